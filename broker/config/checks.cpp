@@ -229,6 +229,9 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
     if (!config.metrics.listen.empty() && !can_listen(config.metrics.listen)) {
         problems.push_back({"metrics.listen", "expected a numeric address and a port"});
     }
+    if (!config.metrics.grpc_health.empty() && !can_listen(config.metrics.grpc_health)) {
+        problems.push_back({"metrics.grpc_health", "expected a numeric address and a port"});
+    }
     check_admin(config.admin, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);
     if (config.cluster.clustered()) check_cluster(config, problems);

@@ -163,6 +163,7 @@ struct AdminConfig {
 
 struct MetricsConfig {
     HostPort listen{"127.0.0.1", 9641};
+    HostPort grpc_health;
     uint32_t max_connections = 64;
 };
 

@@ -128,6 +128,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
 
     OPTION(metrics.listen, 0, 0, Restart,
            "Address of /metrics, /healthz and /readyz, a numeric one; empty: none."),
+    OPTION(metrics.grpc_health, 0, 0, Restart,
+           "Address of `grpc.health.v1.Health` without TLS, for probes: services `startup`, "
+           "`liveness`, `readiness`; empty: it is at `admin.listen` alone."),
     OPTION(metrics.max_connections, 1, 1024, Restart,
            "Connections to that address at a time; further ones are closed."),
 

@@ -288,8 +288,8 @@ void Listener::take_in(AcceptedSocket accepted) {
         return;
     }
     accepted.count = OpenCount(counts.connections);
-    if (counts.connections.load(std::memory_order_relaxed) >
-        group_.connections_max_.load(std::memory_order_relaxed)) {
+    if (!group_.enabled() || counts.connections.load(std::memory_order_relaxed) >
+                                 group_.connections_max_.load(std::memory_order_relaxed)) {
         counts.refused_full.fetch_add(1, std::memory_order_relaxed);
         return;
     }

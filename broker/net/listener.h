@@ -68,6 +68,9 @@ class ListenerGroup {
     // Thread: any. Connections that are open stay.
     void set_connections_max(uint32_t most) { connections_max_.store(most); }
     [[nodiscard]] uint32_t connections_max() const { return connections_max_.load(); }
+    // Thread: any. One that is not enabled is as if it were full.
+    void set_enabled(bool enabled) { enabled_.store(enabled); }
+    [[nodiscard]] bool enabled() const { return enabled_.load(); }
     // The real port, when 0 was asked for; options().address has it too.
     [[nodiscard]] uint16_t port() const { return options_.address.port; }
     // The URL with the real port.
@@ -93,6 +96,7 @@ class ListenerGroup {
     std::vector<UniqueFd> sockets_;  // one per loop; a Unix listener has only the first
     bool unlink_on_close_ = false;
     std::atomic<uint32_t> connections_max_;
+    std::atomic<bool> enabled_{true};
     Atomics counts_;
 };
 

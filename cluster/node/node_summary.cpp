@@ -6,6 +6,7 @@
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
 #include "proto/base/bytes.h"
+#include "storage/state_store.h"
 
 namespace quorate::cluster {
 namespace {
@@ -60,6 +61,15 @@ MetaCommandBody command_of(const NodeOrder& order) {
             return ForgetNode{order.node};
     }
     return ForgetNode{};
+}
+
+Result<MetaCode> rehearse(MetaState meta, const NodeOrder& order) {
+    std::string command;
+    encode_meta_command(command, 1, command_of(order));
+    storage::StateBatch unwritten;
+    const auto answer = meta.apply(command, unwritten);
+    if (!answer.ok()) return answer.error();
+    return answer->code;
 }
 
 ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(GroupId)>& leader_of) {

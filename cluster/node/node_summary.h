@@ -73,12 +73,15 @@ struct NodeOrder {
 
     Verb verb = Verb::Drain;
     NodeId node;
-    std::string note;    // who asks, and why; of Drain and Decommission
-    bool force = false;  // of Decommission
+    std::string note;      // who asks, and why; of Drain and Decommission
+    bool force = false;    // of Decommission
+    bool dry_run = false;  // it is answered by rehearse()
 };
 
 // What `meta` is told. Views into the order.
 [[nodiscard]] MetaCommandBody command_of(const NodeOrder& order);
+// What `meta` would answer; the order is carried out on a copy.
+[[nodiscard]] Result<MetaCode> rehearse(MetaState meta, const NodeOrder& order);
 
 // All that `meta` says; `self` and `not_ready` are left to the node that answers.
 [[nodiscard]] ClusterSummary summarize(const MetaState& meta,

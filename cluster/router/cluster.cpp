@@ -408,6 +408,7 @@ Result<ClusterSummary> Cluster::asked_summary() const {
 }
 
 Result<MetaCode> Cluster::order(const NodeOrder& order) {
+    if (order.dry_run) return rehearse(*impl_->meta_view().state, order);
     if (impl_->nodes) return impl_->nodes->order(order);
     return impl_->change(command_of(order));
 }

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstring>
+#include <deque>
 #include <functional>
 #include <mutex>
 #include <system_error>
@@ -23,6 +24,7 @@ namespace {
 
 constexpr size_t kQueuedLines = 4096;
 constexpr size_t kCausePlaces = 1024;
+constexpr size_t kRecentBytes = 256U << 10;
 constexpr auto kFlushWait = std::chrono::seconds(2);
 
 // Writes whole lines to a descriptor; called by the writer thread, one line at a time.
@@ -43,6 +45,9 @@ class DescriptorSink final : public spdlog::sinks::sink {
         if (!write_all()) failed_.fetch_add(1);
         const std::lock_guard lock(mutex_);
         ++done_;
+        recent_bytes_ += recent_.emplace_back(msg.payload.data(), msg.payload.size()).size();
+        for (; recent_bytes_ > kRecentBytes; recent_.pop_front())
+            recent_bytes_ -= recent_.front().size();
         changed_.notify_all();
     }
     void flush() override {}
@@ -51,6 +56,10 @@ class DescriptorSink final : public spdlog::sinks::sink {
 
     void reopen() { reopen_.store(true); }
     [[nodiscard]] uint64_t failed() const { return failed_.load(); }
+    [[nodiscard]] Logger::Recent recent() {
+        const std::lock_guard lock(mutex_);
+        return {{recent_.begin(), recent_.end()}, done_};
+    }
     // Waits until `finished(lines done)` or the deadline.
     void wait(const std::function<bool(uint64_t)>& finished) {
         const auto deadline = std::chrono::steady_clock::now() + kFlushWait;
@@ -84,9 +93,11 @@ class DescriptorSink final : public spdlog::sinks::sink {
     std::string line_;
     std::atomic<bool> reopen_{false};
     std::atomic<uint64_t> failed_{0};
-    std::mutex mutex_;  // guards done_
+    std::mutex mutex_;  // guards what follows
     std::condition_variable changed_;
     uint64_t done_ = 0;
+    std::deque<std::string> recent_;
+    size_t recent_bytes_ = 0;
 };
 
 // What one cause did in the current second.
@@ -166,6 +177,7 @@ class Logger::Impl {
         sink_->wait([&](uint64_t done) { return done + pool_->overrun_counter() >= goal; });
     }
     void reopen() { sink_->reopen(); }
+    [[nodiscard]] Recent recent() const { return sink_->recent(); }
 
     [[nodiscard]] uint64_t lines(LogLevel level) const {
         return lines_[static_cast<size_t>(level)].load(std::memory_order_relaxed);
@@ -273,6 +285,9 @@ void Logger::flush() {
 }
 void Logger::report_suppressed() {
     impl_->report_suppressed();
+}
+Logger::Recent Logger::recent() const {
+    return impl_->recent();
 }
 uint64_t Logger::lines(LogLevel level) const {
     return impl_->lines(level);

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <vector>
 
 #include "proto/base/result.h"
 
@@ -121,6 +122,13 @@ class Logger {
     // Writes a line for every cause with suppressed lines that has been silent since. Call it from
     // a timer, about once a second.
     void report_suppressed();
+
+    // The last 256 KiB of what was written, whatever the target is, for administrators.
+    struct Recent {
+        std::vector<std::string> lines;  // oldest first
+        uint64_t last = 0;               // number of the last one; the first of the process has 1
+    };
+    [[nodiscard]] Recent recent() const;
 
     // Lines written by level since the start, for log_messages_total.
     [[nodiscard]] uint64_t lines(LogLevel level) const;

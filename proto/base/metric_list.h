@@ -116,6 +116,30 @@
 #define QUORATE_LABEL_HTTP_STATUS(VALUE) \
     VALUE(Ok, "200") VALUE(BadRequest, "400") VALUE(NotFound, "404") VALUE(Method, "405") \
     VALUE(TooLarge, "431") VALUE(Unavailable, "503")
+#define QUORATE_ADMIN_METHODS(EACH, VALUE) \
+    EACH(VALUE, ClusterStatus) EACH(VALUE, NodeList) EACH(VALUE, GroupList) EACH(VALUE, NodeDrain) \
+    EACH(VALUE, NodeUndrain) EACH(VALUE, NodeDecommission) EACH(VALUE, NodeForget) \
+    EACH(VALUE, UserList) EACH(VALUE, UserPut) EACH(VALUE, UserRemove) EACH(VALUE, AclList) \
+    EACH(VALUE, AclGet) EACH(VALUE, AclPut) EACH(VALUE, AclRemove) EACH(VALUE, AclTest) \
+    EACH(VALUE, ClientList) EACH(VALUE, ClientShow) EACH(VALUE, ClientDisconnect) \
+    EACH(VALUE, TopicExplain) EACH(VALUE, TraceTail) EACH(VALUE, NodeFiguresList) \
+    EACH(VALUE, DebugBundle) EACH(VALUE, BackupCreate) EACH(VALUE, SessionList) \
+    EACH(VALUE, SessionShow) EACH(VALUE, SessionDelete) EACH(VALUE, QueueShow) \
+    EACH(VALUE, QueuePurge) EACH(VALUE, SubscriptionList) EACH(VALUE, RetainedList) \
+    EACH(VALUE, RetainedGet) EACH(VALUE, RetainedDelete) EACH(VALUE, ClusterHealth) \
+    EACH(VALUE, ClusterTopology) EACH(VALUE, NodeShow) EACH(VALUE, ListenerList) \
+    EACH(VALUE, CertificateList) EACH(VALUE, CertificateReload) EACH(VALUE, ConfigReload) \
+    EACH(VALUE, ReplicaList) EACH(VALUE, StateHash) EACH(VALUE, LeaderTransfer) \
+    EACH(VALUE, ClientBan) EACH(VALUE, ClientUnban) EACH(VALUE, BanList) EACH(VALUE, QueuePeek) \
+    EACH(VALUE, RestartCheck) EACH(VALUE, LogTail) EACH(VALUE, AuditTail) EACH(VALUE, OptionList) \
+    EACH(VALUE, OptionExplain) EACH(VALUE, OptionSet) EACH(VALUE, ListenerSwitch) \
+    EACH(VALUE, Snapshot) EACH(VALUE, MetricList) EACH(VALUE, ThreadList) EACH(VALUE, TraceStart) \
+    EACH(VALUE, TraceStop) EACH(VALUE, TokenIssue) EACH(VALUE, TokenRevoke) EACH(VALUE, TokenList) \
+    EACH(VALUE, RoleShow)
+#define QUORATE_ADMIN_CODES(VALUE, method) \
+    VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
+    VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")
+#define QUORATE_LABEL_ADMIN_CALL(VALUE) QUORATE_ADMIN_METHODS(QUORATE_ADMIN_CODES, VALUE)
 #define QUORATE_LABEL_TRAFFIC_CLASS(VALUE) \
     VALUE(Consensus, "consensus") VALUE(Publishes, "publishes") VALUE(Bulk, "bulk")
 #define QUORATE_LABEL_LINK_REFUSAL(VALUE) \
@@ -156,6 +180,7 @@
     LABEL(ContentCheck, "check", QUORATE_LABEL_CONTENT_CHECK) \
     LABEL(RaftRoleLabel, "role", QUORATE_LABEL_RAFT_ROLE) \
     LABEL(HttpStatusLabel, "code", QUORATE_LABEL_HTTP_STATUS) \
+    LABEL(AdminCall, "method,code", QUORATE_LABEL_ADMIN_CALL) \
     LABEL(TrafficClass, "class", QUORATE_LABEL_TRAFFIC_CLASS) \
     LABEL(LinkRefusal, "reason", QUORATE_LABEL_LINK_REFUSAL) \
     LABEL(LinkEnd, "reason", QUORATE_LABEL_LINK_END)
@@ -238,6 +263,10 @@
            "1 while the service of auth.hook does not answer, and who is unknown is refused.") \
     METRIC(ContentRefused, Counter, None, "quorate_content_refused_total", ContentCheck, \
            "Messages of clients that content rules refused, dropped or sent elsewhere.") \
+    METRIC(AdminRequests, Counter, None, "quorate_admin_requests_total", AdminCall, \
+           "Calls of the administration services; refused: wrong, not found or in conflict.") \
+    METRIC(AdminRequest, Histogram, Seconds, "quorate_admin_request_seconds", NoLabel, \
+           "Time of such a call, but for traces and backups, which last as long as is wanted.") \
     METRIC(AuditLines, CounterSet, None, "quorate_audit_lines_total", NoLabel, \
            "Lines of the audit log.") \
     METRIC(AuditHeldBack, CounterSet, None, "quorate_audit_held_back_total", NoLabel, \

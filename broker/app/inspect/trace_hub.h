@@ -7,8 +7,9 @@
 // Thread: on() and note() on the loops, take() on the inspector's. The lock is held for the copy of
 // one event. Owner: the node's status, which all loops share.
 // Errors: of take(): InvalidArgument for a topic that is no Topic Filter; LimitExceeded.
-// Bounded: kTracesMax traces with kLinesMax lines each; what has no room is counted. A trace that
-// nobody has come for since kIdleMax ends.
+// Bounded: kTracesMax traces with kLinesMax lines and about kBytesMax each; what has no room is
+// counted. A trace that nobody has come for since kIdleMax ends, unless it is a recording, which
+// waits kKeptMax after its time.
 #pragma once
 
 #include <atomic>
@@ -49,6 +50,8 @@ class TraceHub {
     static constexpr std::size_t kTracesMax = 8;
     static constexpr int kLinesMax = 1000;
     static constexpr std::chrono::seconds kIdleMax{10};
+    static constexpr std::size_t kBytesMax = 512U << 10;
+    static constexpr std::chrono::hours kKeptMax{24};
 
     TraceHub();
     ~TraceHub();

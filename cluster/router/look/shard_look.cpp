@@ -19,6 +19,11 @@ Error undecided() {
     return {ErrorCode::Unavailable, "no quorum has answered in time"};
 }
 
+bool is_true_by(const std::shared_future<bool>& answer,
+                std::chrono::steady_clock::time_point until) {
+    return answer.valid() && answer.wait_until(until) == std::future_status::ready && answer.get();
+}
+
 }  // namespace
 
 Result<SessionView> find_session(const ShardState& state, std::string_view client_id) {
@@ -50,7 +55,7 @@ Status ShardLook::on_leader(const std::function<Status()>& work) const {
     return answer.get();
 }
 
-Status ShardLook::read(const std::function<Status(const ShardRunner&)>& look) const {
+std::shared_future<bool> ShardLook::confirm() const {
     // style-exempt(shared_ptr): the answer may come when nobody waits any more.
     const auto confirmed = std::make_shared<std::promise<bool>>();
     auto answer = confirmed->get_future();
@@ -58,9 +63,15 @@ Status ShardLook::read(const std::function<Status(const ShardRunner&)>& look) co
         const bool asks = shard_.confirm([confirmed](bool leads) { confirmed->set_value(leads); });
         return asks ? Status() : not_led();
     });
-    if (!asked.ok() || answer.wait_until(deadline_) != std::future_status::ready || !answer.get()) {
-        return not_led();
-    }
+    return asked.ok() ? answer.share() : std::shared_future<bool>();
+}
+
+bool ShardLook::confirmed_by(std::chrono::steady_clock::time_point until) const {
+    return is_true_by(ahead_, until);
+}
+
+Status ShardLook::read(const std::function<Status(const ShardRunner&)>& look) const {
+    if (!is_true_by(ahead_.valid() ? ahead_ : confirm(), deadline_)) return not_led();
     return on_leader([&] { return look(shard_); });
 }
 

@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <string_view>
 
 #include "cluster/group/worker.h"
@@ -36,6 +37,11 @@ class ShardLook {
     // was answered before.
     [[nodiscard]] Status read(const std::function<Status(const ShardRunner&)>& look) const;
 
+    // For who reads many shards: asks the quorum now, so that all answer at the same time.
+    void ask_ahead() { ahead_ = confirm(); }
+    // Whether that has confirmed this leader by then; read() does not ask again.
+    [[nodiscard]] bool confirmed_by(std::chrono::steady_clock::time_point until) const;
+
     // Returns when it has ended: a connection has let go by then.
     [[nodiscard]] Result<Removal> end_session(std::string_view client_id, Effect effect) const;
     // Of what waits at the time of the call.
@@ -44,6 +50,8 @@ class ShardLook {
     [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
 
   private:
+    // Not valid: the shard is not led here.
+    [[nodiscard]] std::shared_future<bool> confirm() const;
     [[nodiscard]] Status on_leader(const std::function<Status()>& work) const;
     // Answers how many messages it has purged.
     [[nodiscard]] Result<uint64_t> commit(const CommandBody& body) const;
@@ -51,6 +59,7 @@ class ShardLook {
     Worker& worker_;
     ShardRunner& shard_;
     const std::chrono::steady_clock::time_point deadline_;
+    std::shared_future<bool> ahead_;
 };
 
 // NotFound, with a text for people.
