@@ -54,7 +54,7 @@ void append_frame(std::string& out, std::string_view key, std::string_view body,
 
 // The file FORMAT, text with a checksum line, and the cluster id in it (empty: none yet).
 // `path` is for the error text. Another version than this program's says so before anything else.
-inline constexpr uint32_t kFormatVersion = 2;
+inline constexpr uint32_t kFormatVersion = 3;
 [[nodiscard]] std::string encode_format(const std::string& cluster_id);
 [[nodiscard]] Result<std::string> decode_format(const std::string& path, const std::string& text);
 

@@ -134,6 +134,8 @@ cluster::NodeOptions node_options(const Config& config) {
     options.seeds = from.seeds;
     options.expect = from.bootstrap_expect;
     options.replication_factor = from.replication_factor;
+    if (from.feature_level != 0)
+        options.feature_level = std::min(from.feature_level, cluster::kFeatureLevel);
     if (!from.tls.cert.empty()) options.tls = {from.tls.cert, from.tls.key, from.tls.ca};
     options.allow_plaintext = from.allow_plaintext;
     options.abandoned = from.abandon;

@@ -141,6 +141,7 @@ struct ClusterConfig {
     uint32_t bootstrap_expect = 1;
     uint32_t shards = 64;
     uint32_t replication_factor = 3;
+    uint32_t feature_level = 0;
     uint32_t topic_hash_levels = 0;
     TlsFiles tls;
     bool allow_plaintext = false;

@@ -94,6 +94,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(cluster.replication_factor, 1, 7, Restart,
            "Copies of each shard, the largest odd number of nodes at most; a single node holds one "
            "whatever this says."),
+    OPTION(cluster.feature_level, 0, 1000, Restart,
+           "The highest level of features that this node offers; 0: all of its version. The "
+           "cluster uses what all its nodes offer, and from then on starts no node that offers "
+           "less. Set it to the present level before an upgrade that you may want to take back."),
     OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
            "How many first levels of a topic choose its shard; 0: the whole topic."),
     OPTION(cluster.tls.cert, 0, 0, Restart,

@@ -58,6 +58,7 @@ void write_body(RecordWriter& out, const JoinNode& body) {
 void write_body(RecordWriter& out, const StartNode& body) {
     out.id(body.node);
     out.text(body.address);
+    out.u32(body.feature_level);
 }
 void write_body(RecordWriter& out, const DrainNode& body) {
     out.id(body.node);
@@ -158,12 +159,6 @@ Configured read_configured(RecordReader& in) {
     return body;
 }
 
-template <typename Body>
-MetaCommandBody read_node_and_text(RecordReader& in) {
-    const auto node = in.id<NodeId>();
-    return Body{node, in.text()};
-}
-
 DecommissionNode read_decommission(RecordReader& in) {
     DecommissionNode body;
     body.node = in.id<NodeId>();
@@ -184,7 +179,7 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return JoinNode{name, in.text()};
         }
         case 2:
-            return read_node_and_text<StartNode>(in);
+            return StartNode{in.id<NodeId>(), in.text(), in.u32()};
         case 3:
             return IncarnationDown{in.id<Incarnation>()};
         case 4:
@@ -192,7 +187,7 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
         case 5:
             return SetReplication{in.u32()};
         case 6:
-            return read_node_and_text<DrainNode>(in);
+            return DrainNode{in.id<NodeId>(), in.text()};
         case 7:
             return UndrainNode{in.id<NodeId>()};
         case 8:
@@ -277,6 +272,8 @@ const char* to_string(MetaCode code) {
             return "a limit is reached";
         case MetaCode::TooFew:
             return "too few nodes would be left for every copy";
+        case MetaCode::TooOld:
+            return "the cluster uses features of a later version (see cluster.feature_level)";
     }
     return "unknown";
 }

@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/meta/features.h"
 #include "cluster/raft/configuration.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/ids.h"
@@ -50,6 +51,7 @@ struct JoinNode {
 struct StartNode {
     NodeId node;
     std::string_view address;
+    uint32_t feature_level = kFeatureLevel;
 };
 // `note`, of these three: who asked, when and why, for whoever looks at the node later.
 // Leads nothing and serves nobody; keeps its replicas. One node has to go on serving.
@@ -150,8 +152,9 @@ enum class MetaCode : uint8_t {
     Invalid,        // what no cluster could be like
     LimitExceeded,  // of how many there may be, or of a text's length
     TooFew,         // without the node there would be fewer copies, or nobody to hold them
+    TooOld,         // a node is below the feature level of the cluster, or of what was asked
 };
-inline constexpr MetaCode kLastMetaCode = MetaCode::TooFew;
+inline constexpr MetaCode kLastMetaCode = MetaCode::TooOld;
 [[nodiscard]] const char* to_string(MetaCode code);
 
 struct MetaAnswer {

@@ -162,12 +162,27 @@ void MetaState::on(const StartNode& body, MetaAnswer& answer) {
         answer.code = MetaCode::LimitExceeded;
         return;
     }
+    if (body.feature_level < cluster_.feature_level) {
+        answer.code = MetaCode::TooOld;
+        return;
+    }
+    node->feature_level = body.feature_level;
     // One process at a time: whoever starts later is the node.
     node->running = make_incarnation(body.node, node->next_incarnation++);
     node->first_up = node->running;
     node->address = body.address;
     node->start_token = answer.token;
     answer.incarnation = node->running;
+}
+
+void MetaState::raise_feature_level() {
+    uint32_t oldest = UINT32_MAX;
+    for (const auto& [id, node] : nodes_) {
+        if (node.state != NodeState::Gone) oldest = std::min(oldest, node.feature_level);
+    }
+    if (oldest == UINT32_MAX || oldest <= cluster_.feature_level) return;
+    cluster_.feature_level = oldest;
+    changed_.cluster = true;
 }
 
 void MetaState::on(const DrainNode& body, MetaAnswer& answer) {

@@ -8,8 +8,12 @@
 namespace quorate::cluster {
 namespace {
 
-// Version 1 held all of meta in one record.
-constexpr uint8_t kVersion = 2;
+constexpr uint8_t kVersion = 3;
+constexpr uint8_t kVersionWithoutLevels = 2;  // in backups
+
+bool known(uint8_t version) {
+    return version == kVersion || version == kVersionWithoutLevels;
+}
 
 using Ids = std::vector<ReplicaId>;
 
@@ -85,6 +89,7 @@ void write_record(RecordWriter& out, const MetaCluster& cluster) {
     out.u32(cluster.layout.topic_hash_levels);
     out.u32(cluster.replication_factor);
     out.id(cluster.next_node);
+    out.u32(cluster.feature_level);
 }
 
 bool read_record(RecordReader& in, MetaCluster& cluster) {
@@ -94,7 +99,8 @@ bool read_record(RecordReader& in, MetaCluster& cluster) {
     cluster.layout.topic_hash_levels = in.u32();
     cluster.replication_factor = in.u32();
     cluster.next_node = in.id<NodeId>();
-    return version == kVersion && in.finished() && cluster.id != 0;
+    if (version == kVersion) cluster.feature_level = in.u32();
+    return known(version) && in.finished() && cluster.id != 0;
 }
 
 void write_record(RecordWriter& out, const MetaNode& node) {
@@ -110,6 +116,7 @@ void write_record(RecordWriter& out, const MetaNode& node) {
     out.u32(node.next_replica);
     out.u64(node.join_token);
     out.u64(node.start_token);
+    out.u32(node.feature_level);
 }
 
 bool read_record(RecordReader& in, MetaNode& node) {
@@ -126,7 +133,8 @@ bool read_record(RecordReader& in, MetaNode& node) {
     node.next_replica = in.u32();
     node.join_token = in.u64();
     node.start_token = in.u64();
-    return version == kVersion && in.finished() && state <= static_cast<uint8_t>(NodeState::Gone) &&
+    if (version == kVersion) node.feature_level = in.u32();
+    return known(version) && in.finished() && state <= static_cast<uint8_t>(NodeState::Gone) &&
            node.next_incarnation > 0 && node.next_replica > 0;
 }
 
@@ -149,7 +157,7 @@ bool read_record(RecordReader& in, MetaGroup& group) {
     auto configured = raft::decode_configuration(in.text());
     if (configured) group.configured = std::move(*configured);
     group.voided = read_ids(in);
-    return version == kVersion && in.finished() && configured && raft::valid(group.target());
+    return known(version) && in.finished() && configured && raft::valid(group.target());
 }
 
 }  // namespace quorate::cluster

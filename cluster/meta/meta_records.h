@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/meta/features.h"
 #include "cluster/raft/configuration.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/bytes.h"
@@ -24,6 +25,7 @@ struct MetaCluster {
     ShardLayout layout;
     uint32_t replication_factor = 3;
     NodeId next_node{1};
+    uint32_t feature_level = kFirstFeatureLevel;
 };
 
 //     Active ◄──undrain──► Draining        leads nothing, keeps its replicas
@@ -48,6 +50,7 @@ struct MetaNode {
     uint32_t next_replica = 1;
     uint64_t join_token = 0;  // of the last commands, to answer them again
     uint64_t start_token = 0;
+    uint32_t feature_level = kFirstFeatureLevel;  // as of its last start
 
     [[nodiscard]] bool up() const { return running.value() != 0; }
     // It may be given replicas, and keeps those it has.

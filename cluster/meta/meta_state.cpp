@@ -45,6 +45,7 @@ Result<MetaAnswer> MetaState::apply(std::string_view command, storage::StateBatc
     }
     changed_ = Changed{};
     std::visit([&](const auto& body) { on(body, answer); }, decoded->body);
+    if (!changed_.nodes.empty()) raise_feature_level();
     answer.cluster_id = cluster_.id;
     write(batch);
     return answer;

@@ -94,6 +94,7 @@ class MetaState {
     // Without it groups would have fewer copies than now, or copies would have no node that runs.
     [[nodiscard]] bool too_few_without(NodeId id) const;
     void end_incarnations(NodeId id, MetaNode& node);
+    void raise_feature_level();
 
     // meta_nodes.cpp
     void on(const FormCluster& body, MetaAnswer& answer);

@@ -40,7 +40,8 @@ Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& 
 }
 
 Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,
-                                const DiskName& name, std::chrono::milliseconds limit) {
+                                const DiskName& name, uint32_t feature_level,
+                                std::chrono::milliseconds limit) {
     std::promise<void> begun;
     Worker& worker = host.worker_of(kMetaGroup);
     worker.post_reserved([&] {
@@ -60,7 +61,7 @@ Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& as
     if (!formed.ok()) return formed.error();
     const MetaView view = meta.view();
     if (view.state->nodes().empty()) return refused(*formed);
-    const StartNode start{view.state->nodes().begin()->first, ""};
+    const StartNode start{view.state->nodes().begin()->first, "", feature_level};
     const auto started = asker.ask_and_wait(new_token(), start, limit);
     if (!started.ok()) return started.error();
     if (started->code != MetaCode::Applied) return refused(*started);

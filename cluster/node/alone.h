@@ -22,7 +22,7 @@ namespace quorate::cluster {
 // Forms the cluster when the disk is empty, then starts a new incarnation of its node. Requires:
 // the host has started.
 [[nodiscard]] Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,
-                                              const DiskName& name,
+                                              const DiskName& name, uint32_t feature_level,
                                               std::chrono::milliseconds limit);
 
 }  // namespace quorate::cluster

@@ -216,7 +216,7 @@ Result<Incarnation> NodeControl::start_incarnation() {
     thread_ = std::thread([this] { run(); });
     poke();
 
-    const StartNode start{identity_.node, options_.bootstrap.address};
+    const StartNode start{identity_.node, options_.bootstrap.address, options_.feature_level};
     for (;;) {
         const auto answer = asker_.ask_and_wait(start_token_, start, kStartFor);
         if (answer.ok() && answer->code == MetaCode::Applied) {

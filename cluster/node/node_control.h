@@ -48,6 +48,7 @@ struct NodeControlOptions {
     BootstrapOptions bootstrap;  // the name, the addresses, what a new cluster begins with
     GroupOptions group;          // of every group, but for its id and who takes part
     uint64_t seed = 0;
+    uint32_t feature_level = kFeatureLevel;
 };
 
 // Which start of a node counts; also of this one.

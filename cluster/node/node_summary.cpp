@@ -77,6 +77,7 @@ ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(Group
     out.cluster_id = meta.cluster_id();
     out.shards = meta.cluster().layout.shards;
     out.replication_factor = meta.cluster().replication_factor;
+    out.feature_level = meta.cluster().feature_level;
     out.meta_leader = leader_of(kMetaGroup);
     std::map<NodeId, uint32_t> leads;
     for (const auto& [id, group] : meta.groups()) {

@@ -56,6 +56,7 @@ struct ClusterSummary {
     std::string not_ready;
     uint32_t shards = 0;
     uint32_t replication_factor = 0;
+    uint32_t feature_level = 0;
     NodeId meta_leader;       // 0: nobody is known to lead it
     uint32_t leaderless = 0;  // groups without a known leader
     uint32_t moving = 0;      // groups that are not where they are to be

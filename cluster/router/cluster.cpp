@@ -249,7 +249,7 @@ Result<Incarnation> Cluster::Impl::begin() {
     const DiskName name{options.seed, options.layout};
     return start_alone(*host, *meta, *asker,
                        decode_disk_name(host->engine().cluster_id()).value_or(name),
-                       kIncarnationLimit);
+                       options.node.feature_level, kIncarnationLimit);
 }
 
 void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {
@@ -504,6 +504,8 @@ Result<MetaCode> Cluster::change_user(const std::string& name,
 }
 
 Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
+    const uint32_t level = impl_->meta_view().state->cluster().feature_level;
+    if (!allows(level, Feature::ReplaceUser)) return MetaCode::TooOld;
     return impl_->change(command, kReplaceLimit);
 }
 

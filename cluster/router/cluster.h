@@ -51,6 +51,7 @@ struct NodeOptions {
     std::vector<std::string> seeds;  // host:port of any nodes
     uint32_t expect = 1;             // nodes with empty disks that form a new cluster
     uint32_t replication_factor = 3;
+    uint32_t feature_level = kFeatureLevel;  // the most that this node offers, also when alone
     std::optional<TlsFiles> tls;
     bool allow_plaintext = false;  // links without TLS beyond loopback
     uint64_t abandoned = 0;        // a cluster that is given up; 0: none

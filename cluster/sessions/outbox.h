@@ -48,6 +48,7 @@ class Outbox {
     };
 
     Outbox(ShardId source, const Limits& limits) : source_(source), limits_(limits) {}
+    void set_entries_max(uint64_t entries) { limits_.entries_max = entries; }
 
     // A message of any size goes into an empty outbox.
     [[nodiscard]] bool full(uint64_t bytes) const {

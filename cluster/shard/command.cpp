@@ -34,6 +34,7 @@ enum class Kind : uint8_t {
     OutboxReturn = 19,
     Replay = 20,
     PurgeQueue = 21,
+    SetLimits = 22,
 };
 
 template <typename Enum>
@@ -207,6 +208,9 @@ void write(RecordWriter& out, const EndSession& body) {
 void write(RecordWriter& out, const PurgeQueue& body) {
     out.id(body.session);
     out.id(body.before);
+}
+void write(RecordWriter& out, const SetLimits& body) {
+    body.limits.write(out);
 }
 void write(RecordWriter& out, const GroupPick& body) {
     out.text(body.group);
@@ -497,6 +501,8 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return read_replay(in);
         case Kind::PurgeQueue:
             return PurgeQueue{in.id<SessionId>(), in.id<MessageNumber>()};
+        case Kind::SetLimits:
+            return SetLimits{ShardLimits::read(in)};
     }
     in.fail();
     return Void{};
@@ -547,51 +553,13 @@ Result<Command> decode_command(std::string_view in) {
 }
 
 const char* command_name(const CommandBody& body) {
-    switch (kind_of(body)) {
-        case Kind::Attach:
-            return "attach";
-        case Kind::Detached:
-            return "detached";
-        case Kind::Subscribe:
-            return "subscribe";
-        case Kind::Unsubscribe:
-            return "unsubscribe";
-        case Kind::Enqueue:
-            return "enqueue";
-        case Kind::EnqueueGroup:
-            return "enqueue-group";
-        case Kind::Ack:
-            return "ack";
-        case Kind::OutboxPut:
-            return "outbox-put";
-        case Kind::Release:
-            return "release";
-        case Kind::Retain:
-            return "retain";
-        case Kind::OutboxDone:
-            return "outbox-done";
-        case Kind::Route:
-            return "route";
-        case Kind::Made:
-            return "made";
-        case Kind::NodeDown:
-            return "node-down";
-        case Kind::Tick:
-            return "tick";
-        case Kind::Void:
-            return "void";
-        case Kind::EndSession:
-            return "end-session";
-        case Kind::GroupPick:
-            return "group-pick";
-        case Kind::OutboxReturn:
-            return "outbox-return";
-        case Kind::Replay:
-            return "replay";
-        case Kind::PurgeQueue:
-            return "purge-queue";
-    }
-    return "unknown";
+    static constexpr const char* kNames[] = {
+        "attach",        "detached",   "subscribe",   "unsubscribe", "enqueue",     "enqueue-group",
+        "ack",           "outbox-put", "release",     "retain",      "outbox-done", "route",
+        "made",          "node-down",  "tick",        "void",        "end-session", "group-pick",
+        "outbox-return", "replay",     "purge-queue", "set-limits"};
+    static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
+    return kNames[body.index()];
 }
 
 }  // namespace quorate::cluster

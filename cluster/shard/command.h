@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "cluster/sessions/outbox_source.h"
+#include "cluster/shard/shard_limits.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/replay.h"
 #include "proto/base/ids.h"
@@ -257,10 +258,16 @@ struct PurgeQueue {
     MessageNumber before;
 };
 
+// By a leader whose node has other limits than the shard. What is held already stays, until a new
+// message meets the limit.
+struct SetLimits {
+    ShardLimits limits;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
-                 GroupPick, OutboxReturn, Replay, PurgeQueue>;
+                 GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits>;
 
 struct Command {
     CommandHeader header;

@@ -126,6 +126,7 @@ class ShardState::Impl {
     void on(const OutboxReturn& body);
     void on(const Replay& body);
     void on(const PurgeQueue& body);
+    void on(const SetLimits& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -201,6 +202,8 @@ class ShardState::Impl {
 
     // Load.
     [[nodiscard]] Status load_header(const storage::StateStore& store);
+    [[nodiscard]] Status load_limits(const storage::StateStore& store);
+    void obey(const ShardLimits& limits);
     void count_after_load();
 
     // Of the apply() under way.

@@ -284,6 +284,21 @@ void ShardState::Impl::on(const Void& body) {
     answer(body.refused ? AnswerCode::LimitExceeded : AnswerCode::Applied);
 }
 
+void ShardState::Impl::on(const SetLimits& body) {
+    obey(body.limits);
+    batch_->put_with(StateKey(Family::Limits).view(), [&body](RecordWriter& out) {
+        out.u8(kVersion);
+        body.limits.write(out);
+    });
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::obey(const ShardLimits& limits) {
+    static_cast<ShardLimits&>(options_) = limits;
+    outbox_.set_entries_max(limits.outbox_entries_max);
+    retained_.set_topics_max(limits.retained_max);
+}
+
 void ShardState::Impl::end_entry(storage::StateBatch& batch) {
     sessions_.end_entry(batch);
     outbox_.end_entry(batch);
@@ -330,6 +345,20 @@ Status ShardState::Impl::load_header(const storage::StateStore& store) {
     return corrupt_record("shard", key.view());
 }
 
+Status ShardState::Impl::load_limits(const storage::StateStore& store) {
+    std::string value;
+    const StateKey key(Family::Limits);
+    const Result<bool> found = store.get(key.view(), value);
+    if (!found.ok()) return found.error();
+    if (!*found) return {};
+    RecordReader in(value);
+    const uint8_t version = in.u8();
+    const ShardLimits limits = ShardLimits::read(in);
+    if (!in.finished() || version != kVersion) return corrupt_record("limits", key.view());
+    obey(limits);
+    return {};
+}
+
 void ShardState::Impl::count_after_load() {
     for (const Session* session : sessions_.ordered(SessionId(), sessions_.size())) {
         if (session->will_due_at.value() != 0) ++wills_pending_;
@@ -343,6 +372,7 @@ void ShardState::Impl::count_after_load() {
 Status ShardState::Impl::load(const storage::StateStore& store) {
     store_ = &store;
     Status status = load_header(store);
+    if (status.ok()) status = load_limits(store);
     if (status.ok()) status = producers_.load(store);
     if (status.ok()) status = bodies_.load(store);
     if (status.ok()) status = subscriptions_.load(store);
@@ -364,6 +394,7 @@ uint64_t ShardState::Impl::digest() const {
     RecordWriter out(bytes);
     out.id(now_);
     out.id(bodies_.next());
+    options_.write(out);
     out.u64(bodies_.size());
     out.u64(producers_.digest());
     out.u64(sessions_.digest());
@@ -420,6 +451,9 @@ void ShardState::end_entry(storage::StateBatch& batch) {
 }
 std::optional<ClusterTime> ShardState::next_deadline() const {
     return impl_->next_deadline();
+}
+const ShardLimits& ShardState::limits() const {
+    return impl_->options_;
 }
 ClusterTime ShardState::now() const {
     return impl_->now_;

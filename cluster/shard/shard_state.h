@@ -38,32 +38,21 @@ class StateStore;
 
 namespace quorate::cluster {
 
-// What happens to a message for a full queue. Whatever is dropped is counted.
-enum class QueuePolicy : uint8_t { DropOldest, DropNewest, Reject };
-
-// All replicas of a cluster must hold equal values: they decide what commands do.
-struct ShardOptions {
-    uint32_t queue_messages_max = 10'000;     // per session
-    uint64_t queue_bytes_max = 64ULL << 20U;  // per session
-    QueuePolicy queue_full = QueuePolicy::DropOldest;
+// The limits are those that hold until a SetLimits is applied. All replicas must begin with equal
+// values: they decide what commands do.
+struct ShardOptions : ShardLimits {
     // A queue spans at most 4 * queue_messages_max + this many numbers, settled ones included;
     // beyond that the newest is dropped under any policy.
     uint32_t queue_span_slack = 65'536;
-    // QoS 0 for a session that is away is handed to the leader, which keeps it in memory.
-    bool queue_qos0 = false;
     uint32_t kept_qos0_max = 1000;               // of a session; may differ between replicas,
     uint64_t kept_qos0_bytes_max = 4ULL << 20U;  // as may the bytes of all sessions of the shard
     uint32_t sessions_max = 10'000'000;
-    uint32_t subscriptions_max = 1000;      // per session
-    uint32_t received_ids_max = 65'535;     // unreleased QoS 2 packet ids per session
-    uint64_t outbox_entries_max = 100'000;  // per shard
+    uint32_t received_ids_max = 65'535;  // unreleased QoS 2 packet ids per session
     uint64_t outbox_bytes_max = 256ULL << 20U;
-    uint32_t outbox_window = 256;       // W of R-5, per target
-    uint64_t retained_max = 1'000'000;  // topics per shard
+    uint32_t outbox_window = 256;  // W of R-5, per target
     uint64_t retained_bytes_max = 1ULL << 30U;
     uint32_t group_messages_max = 100'000;  // per shared group
     uint64_t group_bytes_max = 256ULL << 20U;
-    bool shared_handover_on_disconnect = false;  // QoS 1 entries return when a member goes away
     uint32_t takeover_wait_ms = 10'000;
     uint32_t step_limit = 256;  // sessions or entries a Tick or NodeDown touches
     // Of the first message of a session. Simulations begin where packet identifiers come round.
@@ -216,6 +205,7 @@ class ShardState {
     void end_entry(storage::StateBatch& batch);
 
     // What a leader asks.
+    [[nodiscard]] const ShardLimits& limits() const;
     // The earliest time at which a Tick has something to do.
     [[nodiscard]] std::optional<ClusterTime> next_deadline() const;
     [[nodiscard]] ClusterTime now() const;

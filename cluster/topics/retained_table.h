@@ -40,6 +40,7 @@ class RetainedTable {
     // `users` null: nobody asks.
     explicit RetainedTable(const Limits& limits, UserCounts* users = nullptr)
         : limits_(limits), users_(users) {}
+    void set_topics_max(uint64_t topics) { limits_.topics_max = topics; }
     ~RetainedTable();
     RetainedTable(const RetainedTable&) = delete;
     RetainedTable& operator=(const RetainedTable&) = delete;

@@ -19,6 +19,7 @@ enum class Family : uint8_t {
     Lane = 2,            // lane -> last number
     MinIncarnation = 3,  // node -> lowest incarnation not down
     Heard = 4,           // source shard -> highest term
+    Limits = 5,          // -> ShardLimits, once they were set
     Session = 16,        // session
     Subscription = 17,   // session, filter
     Cursor = 18,         // session -> first, next, mark of its queue

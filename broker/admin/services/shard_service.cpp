@@ -208,16 +208,13 @@ class ShardService final : public v1::Shards::Service {
     }
 
     [[nodiscard]] grpc::Status all_know_purge() const {
-        v1::NodeQuestion question;
-        question.set_knows_purge(true);
-        for (const NodeAnswer& answer : NodeAsker(target_.nodes).ask_all(question)) {
-            if (answer.bytes.ok()) continue;
-            const Error& error = answer.bytes.error();
-            return {error.code == ErrorCode::InvalidArgument ? grpc::StatusCode::FAILED_PRECONDITION
-                                                             : grpc::StatusCode::UNAVAILABLE,
-                    fmt::format("node {}: {}", answer.node.value(), error.message)};
-        }
-        return grpc::Status::OK;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return {grpc::StatusCode::UNAVAILABLE, summary.error().message};
+        if (allows(summary->feature_level, cluster::Feature::PurgeQueue)) return grpc::Status::OK;
+        return {
+            grpc::StatusCode::FAILED_PRECONDITION,
+            fmt::format("the oldest node keeps the cluster at feature level {}, which has no purge",
+                        summary->feature_level)};
     }
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::RemoveRequest& request,

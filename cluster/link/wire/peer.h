@@ -13,9 +13,10 @@
 
 namespace quorate::link {
 
-// The protocol versions this build speaks.
-inline constexpr uint32_t kVersionMin = 1;
-inline constexpr uint32_t kVersionMax = 1;
+// The protocol versions this build speaks: of the links themselves. What travels on them is gated
+// by cluster/meta/features.h.
+inline constexpr uint32_t kVersionMin = 2;
+inline constexpr uint32_t kVersionMax = 2;
 
 // TrafficClass (Consensus, Publishes, Bulk) is a label of the metrics, in proto/base/metric_list.h.
 inline constexpr std::size_t kTrafficClasses = 3;

@@ -56,7 +56,10 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
     actions_.clear();
     waiting_.clear();
     changed_filters_.clear();
-    state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, router_.layout()}, options_);
+    // Not the limits of this node: another node, or the last start of this one, may have others.
+    ShardOptions alike = options_;
+    static_cast<ShardLimits&>(alike) = {};
+    state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, router_.layout()}, alike);
     return state_->load(store);
 }
 
@@ -281,6 +284,7 @@ ShardCounters ShardRunner::counted() const {
 }
 
 void ShardRunner::begin_leading() {
+    if (state_->limits() != options_) propose_own(SetLimits{options_});
     before_term_ = state_->counters();
     count_retained();
     count_sessions();

@@ -1,0 +1,28 @@
+// The feature gate: what a cluster may write and send, so that a version runs beside the next one.
+//
+// Each start of a node tells `meta` the highest level it understands. The cluster's level is that
+// of its oldest member, running or not, and never falls: what was written under it stays in logs
+// and state, so a node below it is not started. Whatever an older build could not read (a command,
+// a record, an item on a link) gets the next level here, and is not used before the cluster has it.
+//
+// Pure. Thread: any. Errors: none.
+#pragma once
+
+#include <cstdint>
+
+namespace quorate::cluster {
+
+// The value is the level that brings it.
+enum class Feature : uint32_t {
+    PurgeQueue = 2,   // a command of shards
+    ReplaceUser = 2,  // a command of `meta`
+};
+
+inline constexpr uint32_t kFirstFeatureLevel = 1;
+inline constexpr uint32_t kFeatureLevel = 2;  // of this build
+
+[[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
+    return level >= static_cast<uint32_t>(feature);
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,63 @@
+// What an operator may choose of the things that decide what a shard's commands do.
+//
+// They are part of the replicated state: a leader that was configured otherwise proposes its own
+// (SetLimits), so all replicas change at the same entry, whatever their nodes' files say. The
+// defaults hold until then, which makes them a part of the stored format.
+//
+// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no limits. Spec: R4, G1.
+#pragma once
+
+#include <cstdint>
+
+#include "proto/base/bytes.h"
+
+namespace quorate::cluster {
+
+// What happens to a message for a full queue. Whatever is dropped is counted.
+enum class QueuePolicy : uint8_t { DropOldest, DropNewest, Reject };
+
+struct ShardLimits {
+    uint32_t queue_messages_max = 10'000;     // per session
+    uint64_t queue_bytes_max = 64ULL << 20U;  // per session
+    QueuePolicy queue_full = QueuePolicy::DropOldest;
+    // QoS 0 for a session that is away is handed to the leader, which keeps it in memory.
+    bool queue_qos0 = false;
+    uint32_t subscriptions_max = 1000;           // per session
+    uint64_t outbox_entries_max = 100'000;       // per shard
+    uint64_t retained_max = 1'000'000;           // topics per shard
+    bool shared_handover_on_disconnect = false;  // QoS 1 entries return when a member goes away
+
+    bool operator==(const ShardLimits&) const = default;
+
+    void write(RecordWriter& out) const {
+        out.u32(queue_messages_max);
+        out.u64(queue_bytes_max);
+        out.u8(static_cast<uint8_t>(queue_full));
+        out.u8(queue_qos0 ? 1 : 0);
+        out.u32(subscriptions_max);
+        out.u64(outbox_entries_max);
+        out.u64(retained_max);
+        out.u8(shared_handover_on_disconnect ? 1 : 0);
+    }
+
+    [[nodiscard]] static ShardLimits read(RecordReader& in) {
+        const auto up_to = [&in](uint8_t most) {
+            const uint8_t value = in.u8();
+            if (value > most) in.fail();
+            return value;
+        };
+        ShardLimits limits;
+        limits.queue_messages_max = in.u32();
+        limits.queue_bytes_max = in.u64();
+        limits.queue_full =
+            static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Reject)));
+        limits.queue_qos0 = up_to(1) == 1;
+        limits.subscriptions_max = in.u32();
+        limits.outbox_entries_max = in.u64();
+        limits.retained_max = in.u64();
+        limits.shared_handover_on_disconnect = up_to(1) == 1;
+        return limits;
+    }
+};
+
+}  // namespace quorate::cluster
