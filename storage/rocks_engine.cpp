@@ -144,8 +144,10 @@ std::string whose(rocksdb::DB& db, const std::string& complaint) {
 // Reports the first background error, and keeps `state` behind the log when that is not synced.
 class Listener final : public rocksdb::EventListener {
   public:
-    Listener(StorageCounts& counts, std::function<void(const Error&)> on_error)
-        : counts_(counts), on_error_(std::move(on_error)) {}
+    Listener(StorageCounts& counts, const StorageOptions& options)
+        : counts_(counts),
+          on_error_(options.on_background_error),
+          on_compaction_(options.on_compaction) {}
 
     void set_before_flush(std::function<void()> hook) { before_flush_ = std::move(hook); }
 
@@ -177,6 +179,11 @@ class Listener final : public rocksdb::EventListener {
     void OnCompactionBegin(rocksdb::DB* db, const rocksdb::CompactionJobInfo& /*info*/) override {
         compacted_ = db;
     }
+    void OnCompactionCompleted(rocksdb::DB* /*db*/,
+                               const rocksdb::CompactionJobInfo& info) override {
+        if (!on_compaction_) return;
+        on_compaction_(info.status.ok(), std::chrono::microseconds(info.stats.elapsed_micros));
+    }
     void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
         if (before_flush_) before_flush_();
     }
@@ -184,6 +191,7 @@ class Listener final : public rocksdb::EventListener {
   private:
     StorageCounts& counts_;
     const std::function<void(const Error&)> on_error_;
+    const decltype(StorageOptions::on_compaction) on_compaction_;
     std::function<void()> before_flush_;
     std::atomic<bool> reported_{false};
     std::atomic<rocksdb::DB*> compacted_{nullptr};
@@ -285,6 +293,21 @@ class RocksEngine::Impl {
         return sync_directory(options_.data_dir);
     }
 
+    [[nodiscard]] StorageUsage usage() const {
+        StorageUsage usage{.cache_bytes = cache_->GetUsage()};
+        for (rocksdb::DB* db : databases_) {
+            uint64_t bytes = 0;
+            db->GetIntProperty(rocksdb::DB::Properties::kSizeAllMemTables, &bytes);
+            usage.write_buffer_bytes += bytes;
+        }
+        std::error_code failure;
+        for (std::filesystem::directory_iterator at(options_.data_dir + "/log", failure), end;
+             !failure && at != end; at.increment(failure)) {
+            if (at->path().extension() == ".log") ++usage.wal_files;
+        }
+        return usage;
+    }
+
     Status remove_unnamed_generations();
 
   private:
@@ -338,6 +361,7 @@ class RocksEngine::Impl {
         rocksdb::DB* db = nullptr;
         const rocksdb::Status status = rocksdb::DB::Open(options, path, &db);
         if (!status.ok()) return rocks_error(path.c_str(), status);
+        databases_.push_back(db);
         return std::unique_ptr<rocksdb::DB>(db);
     }
 
@@ -357,8 +381,7 @@ class RocksEngine::Impl {
         options.recycle_log_file_num = 0;
         options.avoid_flush_during_shutdown = true;
         options.compression = rocksdb::kNoCompression;
-        options.listeners.push_back(
-            std::make_shared<Listener>(counts_, options_.on_background_error));
+        options.listeners.push_back(std::make_shared<Listener>(counts_, options_));
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log");
         if (!db) return db.error();
         auto log =
@@ -380,7 +403,7 @@ class RocksEngine::Impl {
         rocksdb::Options options = base_options(env_.get(), cache_, options_.state_memtable_bytes);
         options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                                          deep_compression()};
-        auto listener = std::make_shared<Listener>(counts_, options_.on_background_error);
+        auto listener = std::make_shared<Listener>(counts_, options_);
         if (options_.log_sync_interval) {
             listener->set_before_flush([this] {
                 const Status synced = log_->sync();
@@ -405,6 +428,7 @@ class RocksEngine::Impl {
     std::shared_ptr<rocksdb::Cache> cache_;
     std::unique_ptr<RocksLogStore> log_;
     std::unique_ptr<RocksStateStore> state_;
+    std::vector<rocksdb::DB*> databases_;  // of these two
 };
 
 Status RocksEngine::Impl::remove_unnamed_generations() {
@@ -445,6 +469,9 @@ Result<std::unique_ptr<RocksEngine>> RocksEngine::open(const StorageOptions& opt
 
 const StorageCounts& RocksEngine::counts() const {
     return impl_->counts();
+}
+StorageUsage RocksEngine::usage() const {
+    return impl_->usage();
 }
 LogStore& RocksEngine::log() {
     return impl_->log();

@@ -11,6 +11,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -43,6 +44,15 @@ struct StorageOptions {
     // flush or compaction): the node must stop. A compaction that finds no room is only counted.
     // Default: fatal.
     std::function<void(const Error&)> on_background_error;
+    // Called after each compaction, from RocksDB's threads, also two at once. May be null.
+    std::function<void(bool ok, std::chrono::nanoseconds took)> on_compaction{};
+};
+
+// What the engine holds now; for metrics.
+struct StorageUsage {
+    uint64_t write_buffer_bytes = 0;
+    uint64_t cache_bytes = 0;
+    uint64_t wal_files = 0;
 };
 
 enum class StorageOp : uint8_t { Open, Read, Write, Sync, Flush, Compact };
@@ -88,6 +98,8 @@ class RocksEngine {
     [[nodiscard]] StateStore& state();
 
     [[nodiscard]] const StorageCounts& counts() const;
+    // Reads a directory. *Thread*: any.
+    [[nodiscard]] StorageUsage usage() const;
 
     // Empty until set once. Setting another id than the stored one is refused (InvalidArgument).
     [[nodiscard]] const std::string& cluster_id() const;

@@ -108,10 +108,11 @@ std::string HttpEndpoint::answer(const Request& request) {
     Page page;
     if (request.method == Request::Method::Other) {
         page = plain(405, "expected GET or HEAD");
-    } else if (request.path == "/metrics") {
-        page = request.takes_open_metrics
-                   ? Page{200, kOpenMetricsType, open_metrics(options_.metrics_text())}
-                   : Page{200, kMetricsType, options_.metrics_text()};
+    } else if (request.path == "/metrics" || request.path == "/metrics/groups") {
+        std::string text =
+            request.path == "/metrics" ? options_.metrics_text() : options_.groups_text();
+        page = request.takes_open_metrics ? Page{200, kOpenMetricsType, open_metrics(text)}
+                                          : Page{200, kMetricsType, std::move(text)};
     } else if (request.path == "/healthz") {
         page = options_.alive() ? plain(200, "alive") : plain(503, "a front-end loop stands still");
     } else if (request.path == "/readyz") {

@@ -28,6 +28,7 @@ struct Readiness {
 // What the endpoint asks the program; all are called on the endpoint's thread.
 struct HttpEndpointOptions {
     std::function<std::string()> metrics_text;  // the whole page for /metrics
+    std::function<std::string()> groups_text;   // and for /metrics/groups
     std::function<Readiness()> readiness;
     std::function<bool()> alive;  // the front-end loops turn
     std::string_view status_html;

@@ -4,6 +4,7 @@ quorate_library(quorate_app
             desks/local_subscriptions.cpp desks/publish_desk.cpp desks/replay_schedule.cpp desks/shared_budgets.cpp
             desks/retained_desk.cpp desks/route_cache.cpp desks/session_deliveries.cpp desks/session_desk.cpp
             desks/subscription_desk.cpp desks/subscription_rights.cpp front_end.cpp front_end_access.cpp
+            broker_metrics.cpp figures/families.cpp figures/node_figures.cpp
             front_end_auth.cpp front_end_limits.cpp front_end_metrics.cpp front_end_tracing.cpp http_server.cpp
             inspect/client_reader.cpp inspect/inspector.cpp inspect/loop_visit.cpp inspect/node_report.cpp inspect/patterns.cpp
             inspect/certificates.cpp inspect/own_facts.cpp inspect/shard_reader.cpp inspect/trace_hub.cpp memory_watch.cpp

@@ -9,7 +9,6 @@
 
 #include "broker/admin/status_page.h"
 #include "broker/app/access/access_file.h"
-#include "broker/app/front_end_metrics.h"
 #include "broker/app/settings.h"
 #include "proto/base/assert.h"
 
@@ -52,6 +51,7 @@ Broker::Broker(Config config, ConfigSources sources, Logger& logger, BuildInfo b
       build_(std::move(build)),
       seams_(std::move(seams)),
       own_metrics_(metrics_.make_shard()),
+      figures_(metrics_, node_name(config_), among_others_),
       will_rights_(log_.as("mqtt")),
       auth_seed_(system_seed()),
       listener_urls_(listener_urls(config_)) {
@@ -132,6 +132,7 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     options.host.clock = &clock_;
     options.host.metrics = &metrics_;
     options.host.log = &storage_log_;
+    options.host.storage.on_compaction = std::bind_front(&NodeFigures::note_compaction, &figures_);
     options.host.on_failure = [this](const Error& error) {
         logger_.flush();
         QUORATE_FATAL(error.message.c_str());
@@ -239,7 +240,10 @@ std::optional<Broker::Failure> Broker::open_http() {
     options.reserved_descriptors = config_.limits.fd_reserve / 2;
     HttpEndpointOptions endpoint;
     endpoint.header_bytes_max = config_.limits.http_header.value;
-    endpoint.metrics_text = [this] { return metrics_text_->page(); };
+    endpoint.metrics_text = [this] { return metrics_page(); };
+    endpoint.groups_text = [this] {
+        return serving_.load() ? figures_.groups_page(*cluster_) : std::string();
+    };
     endpoint.readiness = [this] { return readiness(); };
     endpoint.alive = [this] { return alive(); };
     endpoint.status_html = status_html();
@@ -287,62 +291,6 @@ std::vector<std::string> Broker::listeners() const {
             fmt::format("http://{}:{}/metrics", config_.metrics.listen.host, http_->port()));
     }
     return urls;
-}
-
-void Broker::refresh_metrics(MetricsShard& shard) {
-    if (!serving_.load()) return;  // its parts are still being made
-    const cluster::ClusterCounts counts = cluster_->counts();
-    const uint64_t offline = counts.shards.sessions - counts.shards.attached;
-    shard.set<Metric::Sessions>(SessionStateLabel::Connected, counts.shards.attached);
-    shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
-    shard.set<Metric::Subscriptions>(counts.shards.subscriptions + counts.filters);
-    shard.set<Metric::SharedGroups>(counts.shards.groups);
-    shard.set<Metric::WillsPending>(counts.shards.wills_pending);
-    shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
-    shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
-    shard.set<Metric::RetainedMessages>(counts.shards.retained);
-    shard.set<Metric::RetainedBytes>(counts.shards.retained_bytes);
-    shard.set<Metric::Routes>(RouteKindLabel::Exact, counts.shards.routes);
-    shard.set<Metric::Routes>(RouteKindLabel::Wildcard,
-                              counts.filters - std::min(counts.filters, counts.shards.routes));
-    reported_listeners_.resize(listener_groups_.size());
-    for (std::size_t i = 0; i < listener_groups_.size(); ++i) {
-        report_listener_counts(shard, listener_groups_[i]->counts(), reported_listeners_[i]);
-    }
-    report_shard_counters(shard, counts.counters, reported_);
-    const uint64_t denied = will_rights_.denied();
-    shard.add<Metric::Acl>(AclResult::WillDenied,
-                           denied - std::exchange(reported_wills_denied_, denied));
-    shard.set<Metric::UnreadBytes>(counts.unread_bytes);
-    const auto more = [](uint64_t now, uint64_t& last) { return now - std::exchange(last, now); };
-    shard.add<Metric::PublishDropped>(DropReason::ThreadBusy,
-                                      more(counts.unread_dropped, reported_unread_dropped_));
-    shard.add<Metric::PublishDropped>(DropReason::Refused,
-                                      more(counts.publishes_cut_off, reported_cut_off_));
-    shard.add<Metric::Throttled>(LimitLabel::Retained, more(counts.not_retained, not_retained_));
-    shard.add<Metric::Throttled>(LimitLabel::Disk, more(counts.disk_refusals, disk_refusals_));
-    shard.add<Metric::LinkFull>(TrafficClass::Publishes,
-                                more(counts.link_dropped, reported_link_dropped_));
-    shard.add<Metric::LinkStrange>(more(counts.link_strange, reported_link_strange_));
-    if (const auto shown = certificates(); !shown.empty()) {
-        // "For ever" is the year 9999 (RFC 5280 §4.1.2.5), which nanoseconds do not reach.
-        constexpr auto kLast =
-            std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds::max());
-        const auto first = std::ranges::min_element(shown, {}, &CertificateFacts::not_after);
-        const std::chrono::nanoseconds end =
-            std::clamp(first->not_after, std::chrono::seconds(1), kLast);
-        shard.set<Metric::CertificateExpiry>(static_cast<uint64_t>(end.count()));
-    }
-    shard.set<Metric::OverloadLevel>(status_.overload.load());
-    shard.set<Metric::Ready>(readiness().ready ? 1 : 0);
-    shard.set<Metric::MemoryLimit>(memory_limit_.load());
-    uint64_t connections = 0;
-    for (const auto& group : listener_groups_)
-        connections += group->connections_max();
-    shard.set<Metric::ConnectionLimit>(connections);
-    shard.set<Metric::QueueDepth>(StageLabel::Loop, counts.loop_parcels);
-    if (audit_ != nullptr) report_audit_counts(shard, audit_->counts());
-    if (hook_ != nullptr) shard.set<Metric::AuthHookFailing>(hook_->failing() ? 1 : 0);
 }
 
 void Broker::stop() {

@@ -20,6 +20,7 @@
 #include "broker/admin/metrics_text.h"
 #include "broker/app/accept_spread.h"
 #include "broker/app/access/will_rights.h"
+#include "broker/app/figures/node_figures.h"
 #include "broker/app/front_end.h"
 #include "broker/app/http_server.h"
 #include "broker/app/inspect/inspector.h"
@@ -166,6 +167,9 @@ class Broker {
     [[nodiscard]] std::string what_is(const std::string& name) const;
     [[nodiscard]] bool alive() const;
     void refresh_metrics(MetricsShard& shard);
+    void refresh_drain(MetricsShard& shard) const;
+    // The text of /metrics. Thread: any.
+    [[nodiscard]] std::string metrics_page();
     void watch_memory();
     [[nodiscard]] AdminTarget admin_target();
     [[nodiscard]] OwnFacts own_facts();
@@ -190,6 +194,7 @@ class Broker {
     SystemClock clock_;
     Metrics metrics_;
     MetricsShard& own_metrics_;  // of the main thread
+    NodeFigures figures_;
     NodeStatus status_;
     std::atomic<uint64_t> memory_limit_{0};
     std::atomic<std::chrono::milliseconds> loop_stall_{std::chrono::milliseconds(0)};

@@ -131,6 +131,7 @@ void Broker::start_passwords(const Config& config) {
 
 FrontEndOptions Broker::loop_options() const {
     FrontEndOptions options = front_end_options(config_, loop_count(config_));
+    options.stamps = true;
     options.auth = auth_.chain;
     options.bans = bans_;
     for (const ScramHash hash : kScramHashes) {

@@ -8,6 +8,7 @@
 
 #include "broker/admin/status_page.h"
 #include "broker/app/broker.h"
+#include "broker/app/inspect/node_report.h"
 #include "broker/app/memory_watch.h"
 #include "broker/app/settings.h"
 #include "broker/config/reload.h"
@@ -74,6 +75,7 @@ void Broker::log_starting() const {
 }
 
 void Broker::note_limits() {
+    figures_.note_config(config_text(config_));
     memory_limit_.store(memory_high_water(config_));
     loop_stall_.store(bounded(config_.limits.loop_stall));
     const Rate& failures = config_.limits.auth_failure_rate;
@@ -127,7 +129,7 @@ void Broker::open_inspector() {
         front_ends.push_back(made->front_end.get());
     inspector_ = std::make_unique<Inspector>(Inspector::Parts{
         *cluster_, std::move(front_ends), listener_urls_, status_, metrics_,
-        [this] { return metrics_text_->page(); },
+        [this] { return metrics_page(); },
         fmt::format("quorate {} {} {}\n", build_.version, build_.revision, build_.compiler),
         own_facts()});
     inspector_->note(config_);
@@ -148,6 +150,10 @@ void Broker::rotate_ticket_keys() {
 void Broker::supervise() {
     if (!alive()) QUORATE_FATAL("a front-end loop stands still: a bug, or a machine without time");
     watch_memory();
+    figures_.look(*cluster_, clock_.now());
+    if (passwords_ != nullptr) {
+        own_metrics_.set<Metric::QueueDepth>(StageLabel::Pool, passwords_->waiting());
+    }
     publish_sys_topics();
     rotate_ticket_keys();
     follow_wish();

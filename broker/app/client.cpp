@@ -122,7 +122,7 @@ void Client::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
 }
 
 PublishVerdict Client::publish(const InboundPublish& publish) {
-    if (front_end_.traced()) [[unlikely]]
+    if (front_end_.time_next() || front_end_.traced()) [[unlikely]]
         return front_end_.publish_traced(*this, publish);
     return front_end_.publish(*this, publish);
 }

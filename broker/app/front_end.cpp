@@ -213,8 +213,6 @@ void FrontEnd::log_end(Client& client, const CloseCause& cause) {
         metrics_.add<Metric::Connects>(ConnectResult::Timeout);
     } else if (cause.kind == CloseKind::KeepAliveTimeout) {
         metrics_.add<Metric::KeepAliveTimeouts>();
-    } else if (cause.kind == CloseKind::TakenOver) {
-        metrics_.add<Metric::SessionTakeovers>(ScopeLabel::Local);
     }
     const bool usual = cause.kind == CloseKind::ClientDisconnect ||
                        cause.kind == CloseKind::ClientDisconnectWithWill ||

@@ -89,6 +89,7 @@ struct FrontEndOptions {
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
     std::function<void(const std::string& user, SecretText password)> rehash;
     TraceOptions traces;
+    bool stamps = false;  // messages may be given the time of day; not in simulations
     std::vector<std::string> listener_urls;  // by listener
     // By listener, as new clients find it; null: no TLS.
     std::vector<std::shared_ptr<const TlsContext>> tls;
@@ -191,6 +192,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // For the metrics: a PUBLISH read at `since` is answered now; one match in 64.
     void note_ack(mqtt::QoS qos, LoopTime since);
     void note_match(std::chrono::nanoseconds took, std::size_t subscriptions);
+    // Its CONNACK has said Session Present.
+    void note_resumed(const Client& client);
     // After what a client can make expensive: once the turn has taken long enough, no more is read
     // in it, or few packets could hold up everybody else on this loop.
     void look_at_time();
@@ -201,6 +204,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // trace of their own (W3C) are told to the log or to a receiver of traces, or are given one.
     // Looked up once a turn.
     [[nodiscard]] bool traced() const { return context_.traced; }
+    // Asked once for each PUBLISH: whether it is the one in kTimedOneIn whose delivery is timed.
+    [[nodiscard]] bool time_next() { return --until_timed_ == 0; }
     void trace(const Client& client, TraceEvent event);
     void trace_delivery(const Client& client, const mqtt::PublishFields& publish);
     [[nodiscard]] PublishVerdict publish_traced(Client& client, const InboundPublish& publish);
@@ -415,6 +420,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::vector<NoRoom> no_room_;
     uint64_t reported_unmatched_ = 0;
     Random trace_ids_;
+    static constexpr uint32_t kTimedOneIn = 127;  // a prime: not always the same of a batch
+    uint32_t until_timed_ = kTimedOneIn;
     LoopTime now_{0};
     LoopTime last_sweep_{0};
     std::optional<std::chrono::nanoseconds> mail_since_;   // into the turn; none: not looked yet

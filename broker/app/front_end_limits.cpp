@@ -160,6 +160,10 @@ void FrontEnd::note_match(std::chrono::nanoseconds took, std::size_t subscriptio
     metrics_.observe<Metric::RoutingFanout>(uint64_t{subscriptions});
 }
 
+void FrontEnd::note_resumed(const Client& client) {
+    metrics_.observe<Metric::SessionResume>(std::chrono::nanoseconds(now_ - client.opened_at_));
+}
+
 void FrontEnd::look_at_time() {
     constexpr std::chrono::milliseconds kReadingMax{20};
     context_.enough = context_.enough || loop_.turn_took() > kReadingMax;

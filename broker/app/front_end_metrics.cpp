@@ -165,6 +165,10 @@ void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& 
     dropped(DropReason::Refused, now.group_full, reported.group_full);
     metrics.add<Metric::SessionsCreated>(now.sessions_created - reported.sessions_created);
     metrics.add<Metric::SessionsExpired>(now.sessions_expired - reported.sessions_expired);
+    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Local,
+                                          now.taken_local - reported.taken_local);
+    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Remote,
+                                          now.taken_remote - reported.taken_remote);
     metrics.add<Metric::WillsPublished>(now.wills_published - reported.wills_published);
     reported = now;
 }

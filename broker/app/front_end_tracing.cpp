@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "broker/app/front_end.h"
 #include "broker/tracing/trace_context.h"
 #include "proto/mqtt/encoder.h"
@@ -24,21 +26,28 @@ MessageSpan span_of(const Client& client, const TraceEvent& event) {
     return span;
 }
 
+uint64_t stamp_of(std::chrono::system_clock::time_point time) {
+    return static_cast<uint64_t>(std::chrono::nanoseconds(time.time_since_epoch()).count());
+}
+
 }  // namespace
 
 void FrontEnd::trace(const Client& client, TraceEvent event) {
     const std::string_view context = traceparent(event.properties);
-    if (context.empty() && !status_.traces.on()) return;
+    const bool logged = log_.debug_enabled() && (event.stamp != 0 || !context.empty());
+    if (!logged && !status_.traces.on()) return;
     const Principal who = client.principal();
     event.client_id = who.client_id;
     event.user = who.username;
     event.peer = who.peer;
     if (status_.traces.on()) status_.traces.note(event);
-    if (context.empty()) return;
-    log_.debug("message with a trace", {{"event", event.what},
-                                        {"client", event.client_id},
-                                        {"topic", event.topic},
-                                        {"traceparent", context}});
+    if (!logged) return;
+    log_.debug("message with a trace",
+               {{"request_id", event.stamp == 0 ? "" : fmt::format("{:016x}", event.stamp)},
+                {"event", event.what},
+                {"client", event.client_id},
+                {"topic", event.topic},
+                {"traceparent", context}});
 }
 
 bool FrontEnd::exported(std::string_view properties) const {
@@ -48,12 +57,22 @@ bool FrontEnd::exported(std::string_view properties) const {
 }
 
 void FrontEnd::trace_delivery(const Client& client, const mqtt::PublishFields& publish) {
+    if (publish.stamp != 0) {
+        const std::chrono::nanoseconds took(
+            static_cast<int64_t>(stamp_of(std::chrono::system_clock::now()) - publish.stamp));
+        // What was retained, or waited for its client, says nothing of the broker's speed.
+        if (!publish.retain && !publish.dup && took <= now_ - client.opened_at_ + LoopTime(1)) {
+            metrics_.observe<Metric::Delivery>(static_cast<QosLabel>(publish.qos), took);
+        }
+    }
+    if (!traced()) return;
     const TraceEvent event{.what = "deliver",
                            .topic = publish.topic,
                            .qos = publish.qos,
                            .bytes = publish.payload.size(),
                            .detail = publish.dup ? "again" : "",
-                           .properties = publish.forward};
+                           .properties = publish.forward,
+                           .stamp = publish.stamp};
     trace(client, event);
     if (exported(publish.forward)) options_.traces.exporter->add(span_of(client, event));
 }
@@ -61,6 +80,9 @@ void FrontEnd::trace_delivery(const Client& client, const mqtt::PublishFields& p
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {
     const auto began = std::chrono::system_clock::now();
     InboundPublish traced = publish;
+    const bool timed = until_timed_ == 0;
+    if (timed) until_timed_ = kTimedOneIn;
+    if (options_.stamps && (timed || log_.debug_enabled())) traced.message.stamp = stamp_of(began);
     std::string place;
     const bool first = begin_trace(traced.message, place);
     const PublishVerdict verdict = this->publish(client, traced);
@@ -70,7 +92,8 @@ PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& pu
                            .qos = traced.message.qos,
                            .bytes = traced.message.payload.size(),
                            .reason = verdict.reason,
-                           .properties = traced.message.forward};
+                           .properties = traced.message.forward,
+                           .stamp = traced.message.stamp};
     trace(client, event);
     if (!exported(traced.message.forward)) return verdict;
     MessageSpan span = span_of(client, event);

@@ -26,6 +26,7 @@ mqtt::PublishFields fields_of(const mqtt::MessageView& message) {
     fields.qos = message.qos;
     fields.retain = message.retain;
     fields.message_expiry_s = message.message_expiry_s;
+    fields.stamp = message.stamp;
     return fields;
 }
 
@@ -136,7 +137,7 @@ bool Channel::write(mqtt::PublishFields& fields) {
     if (aliases_out_) aliases_out_->sent(choice, topic);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(fields.qos)];
-    if (context_.traced) [[unlikely]] {
+    if (context_.traced || fields.stamp != 0) [[unlikely]] {
         fields.topic = topic;
         host_.on_sent(fields);
     }
@@ -164,7 +165,7 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     host_.commit(size);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(offer.qos)];
-    if (context_.traced) [[unlikely]] {
+    if (context_.traced || offer.message->stamp != 0) [[unlikely]] {
         mqtt::PublishFields fields = fields_of(*offer.message);
         fields.qos = offer.qos;
         host_.on_sent(fields);

@@ -235,7 +235,7 @@ class ChannelHost {
     // the output. Called at most once per on_bytes(), after its last packet, and by
     // on_output_drained().
     virtual void window_open() = 0;
-    // A PUBLISH was written; told while ChannelContext::traced.
+    // A PUBLISH was written; told while ChannelContext::traced, and of one with a stamp.
     virtual void on_sent(const mqtt::PublishFields& /*publish*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
     [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }

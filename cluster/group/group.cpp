@@ -8,6 +8,7 @@
 #include "cluster/group/group_reader.h"
 #include "cluster/group/group_runner.h"
 #include "proto/base/assert.h"
+#include "proto/base/metrics.h"
 
 namespace quorate::cluster {
 
@@ -294,6 +295,11 @@ void Group::count_role() {
             counted_role_ == raft::Role::Candidate || counted_role_ == raft::Role::PreCandidate;
         if (stood && role == raft::Role::Follower) ++counters_->elections_lost;
         counted_role_ = role;
+    }
+    const bool transferred = std::exchange(counted_transfer_, raft_->transferring());
+    if (transferred && !counted_transfer_ && context_.metrics != nullptr) {
+        context_.metrics->add<Metric::RaftTransfers>(
+            role == raft::Role::Leader ? ResultLabel::Failed : ResultLabel::Ok);
     }
     const ReplicaId leader = raft_->leader();
     if (leader.value() != 0 && leader != counted_leader_) {

@@ -31,6 +31,10 @@
 #include "storage/log_writer.h"
 #include "storage/state_store.h"
 
+namespace quorate {
+class MetricsShard;
+}
+
 namespace quorate::cluster {
 
 struct GroupCounters;
@@ -97,6 +101,7 @@ struct GroupContext {
     // The runner's own.
     const storage::LogPace* pace = nullptr;
     Heartbeats* heartbeats = nullptr;
+    MetricsShard* metrics = nullptr;  // of its worker, for what is rare; null: nobody counts
 };
 
 // What a leader knows of another replica.
@@ -188,6 +193,9 @@ class Group {
     [[nodiscard]] bool transferring() const { return raft_ && raft_->transferring(); }
     // 0 when not Sound.
     [[nodiscard]] LogIndex committed() const;
+    [[nodiscard]] LogIndex last_index() const {
+        return raft_ ? raft_->log().last().index : LogIndex();
+    }
     // The entry that opened the term. Requires: leading().
     [[nodiscard]] LogIndex term_start() const { return raft_->term_start(); }
     // Sorted; empty unless it leads.
@@ -344,6 +352,7 @@ class Group {
         raft::SnapshotMeta snapshot;
         Generation generation;
         std::unique_ptr<SnapshotWriter> writer;
+        std::chrono::nanoseconds began{};
         bool whole = false;  // it waits for the flush only
     };
 
@@ -367,6 +376,8 @@ class Group {
     GroupCounters* counters_ = nullptr;  // of the runner; null: nobody counts
     raft::Role counted_role_ = raft::Role::Follower;
     ReplicaId counted_leader_;
+    bool counted_transfer_ = false;  // one is under way
+    std::optional<std::pair<raft::ReadId, std::chrono::nanoseconds>> timed_read_;  // and since when
 
     CommandBatch pending_;
     std::deque<CommandBatch> sealed_;  // full ones of this turn

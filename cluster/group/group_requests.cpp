@@ -4,13 +4,16 @@
 
 #include "cluster/group/group.h"
 #include "cluster/group/group_runner.h"
+#include "proto/base/metrics.h"
 
 namespace quorate::cluster {
 
 Result<EntryId> Group::change(const raft::Configuration& target) {
     if (health() != GroupHealth::Sound) return Error{ErrorCode::Unavailable, "out of service"};
     touch();
-    return raft_->change(target);
+    Result<EntryId> begun = raft_->change(target);
+    if (begun && context_.metrics != nullptr) context_.metrics->add<Metric::RebalanceMoves>();
+    return begun;
 }
 
 Status Group::transfer(ReplicaId to) {
@@ -61,6 +64,10 @@ Status Group::read(std::function<void(bool)> done) {
     if (health() != GroupHealth::Sound) return Error{ErrorCode::Unavailable, "out of service"};
     const Result<raft::ReadId> read = raft_->read_index();
     if (!read) return read.error();
+    // One at a time is timed.
+    if (context_.metrics != nullptr && (!timed_read_ || !reads_.contains(timed_read_->first))) {
+        timed_read_.emplace(*read, context_.clock.now());
+    }
     reads_.emplace(*read, std::move(done));
     touch();
     return {};
@@ -78,6 +85,10 @@ void Group::answer_reads() {
     while (!confirmed_reads_.empty() && confirmed_reads_.front().index <= applied_.index) {
         auto found = reads_.extract(confirmed_reads_.front().id);
         confirmed_reads_.pop_front();
+        if (found && timed_read_ && found.key() == timed_read_->first) {
+            context_.metrics->observe<Metric::RaftReadIndex>(context_.clock.now() -
+                                                             timed_read_->second);
+        }
         if (found) found.mapped()(true);
     }
 }

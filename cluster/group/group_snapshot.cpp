@@ -11,9 +11,21 @@
 #include "cluster/group/group_reader.h"
 #include "cluster/mutants.h"
 #include "proto/base/assert.h"
+#include "proto/base/metrics.h"
 #include "storage/keys.h"
 
 namespace quorate::cluster {
+namespace {
+
+void count_bytes(MetricsShard* metrics, DirectionLabel direction, const SharedBytes& bytes) {
+    if (metrics != nullptr) metrics->add<Metric::RaftSnapshotBytes>(direction, bytes.size());
+}
+
+void count_end(MetricsShard* metrics, ResultLabel result) {
+    if (metrics != nullptr) metrics->add<Metric::RaftSnapshots>(result);
+}
+
+}  // namespace
 
 void Group::read_chunk(const raft::SnapshotRequest& request) {
     auto source = sources_.find(request.transfer);
@@ -33,6 +45,7 @@ void Group::read_chunk(const raft::SnapshotRequest& request) {
         fail(GroupHealth::Failed, bytes.error().message);
         return;
     }
+    count_bytes(context_.metrics, DirectionLabel::Out, *bytes);
     raft_->snapshot_chunk(request, source->second.snapshot, std::move(*bytes), reader.done());
 }
 
@@ -44,9 +57,11 @@ void Group::keep_part(const raft::SnapshotPart& part) {
         incoming_.emplace(
             Incoming{part.snapshot, last_generation_,
                      std::make_unique<SnapshotWriter>(
-                         context_.state, storage::state_prefix(options_.id, last_generation_))});
+                         context_.state, storage::state_prefix(options_.id, last_generation_)),
+                     context_.clock.now()});
     }
     if (!incoming_) return;
+    count_bytes(context_.metrics, DirectionLabel::In, part.data);
     const Status written = incoming_->writer->add(part.data.text());
     if (!written && written.error().code != ErrorCode::Corrupt) {
         fail(GroupHealth::Failed, written.error().message);
@@ -66,17 +81,20 @@ void Group::keep_part(const raft::SnapshotPart& part) {
 void Group::restore(Generation generation) {
     if (health() != GroupHealth::Sound || !incoming_ || incoming_->generation != generation) return;
     const raft::SnapshotMeta snapshot = std::move(incoming_->snapshot);
+    const std::chrono::nanoseconds began = incoming_->began;
     incoming_.reset();
     auto state = std::make_unique<storage::StateView>(
         context_.state, storage::state_prefix(options_.id, generation));
     const Result<AppliedRecord> applied = read_applied(*state);
     if (!applied || applied->id != snapshot.last) {
+        count_end(context_.metrics, ResultLabel::Failed);
         void_generation(generation);
         raft_->abandon_snapshot();
         return;
     }
     touch();
     if (!raft_->restore(snapshot)) {
+        count_end(context_.metrics, ResultLabel::Failed);
         void_generation(generation);
         return;
     }
@@ -90,12 +108,17 @@ void Group::restore(Generation generation) {
     // The machine still refers to the old view while it loads from the new one.
     state_.swap(state);
     if (Status loaded = machine_.load(*state_, applied_.index, time_); !loaded) {
+        count_end(context_.metrics, ResultLabel::Failed);
         fail(GroupHealth::Failed, "a snapshot could not be loaded: " + loaded.error().message);
         return;
     }
     state_written_.store(applied_.index.value(), std::memory_order_release);
     log_spans_.clear();
     log_bytes_.store(0, std::memory_order_relaxed);
+    count_end(context_.metrics, ResultLabel::Ok);
+    if (context_.metrics != nullptr) {
+        context_.metrics->observe<Metric::RaftSnapshotTime>(context_.clock.now() - began);
+    }
 }
 
 void Group::flush_state(std::function<void()> then) {
@@ -127,6 +150,7 @@ void Group::watch_incoming() {
 // What has arrived of a snapshot is of no use any more.
 void Group::drop_incoming() {
     if (!incoming_) return;
+    count_end(context_.metrics, ResultLabel::Failed);
     const Generation generation = incoming_->generation;
     incoming_.reset();
     void_generation(generation);

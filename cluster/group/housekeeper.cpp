@@ -208,6 +208,11 @@ void Housekeeper::look() {
     if (options_.metrics != nullptr) {
         options_.metrics->set<Metric::RaftLogBytes>(bytes);
         report_errors();
+        const storage::StorageUsage usage = engine_.usage();
+        options_.metrics->set<Metric::MemoryUsed>(MemoryLabel::WriteBuffers,
+                                                  usage.write_buffer_bytes);
+        options_.metrics->set<Metric::MemoryUsed>(MemoryLabel::BlockCache, usage.cache_bytes);
+        options_.metrics->set<Metric::WalSegments>(usage.wal_files);
         report_replication(now);
     }
     if (bytes == 0) {

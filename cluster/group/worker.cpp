@@ -18,15 +18,24 @@
 #include "proto/base/mailbox.h"
 
 namespace quorate::cluster {
+namespace {
+
+GroupContext counting(GroupContext context, MetricsShard* metrics) {
+    context.metrics = metrics;
+    return context;
+}
+
+}  // namespace
 
 class Worker::Impl {
   public:
     Impl(WorkerOptions options, GroupContext context, storage::LogSink& sink)
         : options_(std::move(options)),
           clock_(context.clock),
+          metrics_(options_.metrics == nullptr ? nullptr : &options_.metrics->make_shard()),
           mailbox_(options_.mailbox_tasks_max, [this] { wake(); }),
           runner_(
-              context, sink,
+              counting(context, metrics_), sink,
               GroupRunnerOptions{options_.tick, options_.id, options_.workers,
                                  [this] { mailbox_.push_reserved([this] { runner_.log_done(); }); },
                                  options_.on_failure}) {}
@@ -34,7 +43,6 @@ class Worker::Impl {
 
     void start() {
         ASSERT(!thread_.joinable() && !options_.awake, "a worker with a thread starts once");
-        if (options_.metrics != nullptr) metrics_ = &options_.metrics->make_shard();
         thread_ = std::thread([this] { run(); });
     }
 
@@ -221,6 +229,7 @@ class Worker::Impl {
 
     const WorkerOptions options_;
     const Clock& clock_;
+    MetricsShard* const metrics_;  // null: nobody counts
     std::mutex mutex_;
     std::condition_variable wake_;
     bool signalled_ = false;
@@ -237,7 +246,6 @@ class Worker::Impl {
     std::unordered_map<TimerId, std::chrono::nanoseconds> due_of_;
     TimerId last_timer_;
     std::vector<std::function<void()>> hooks_;
-    MetricsShard* metrics_ = nullptr;
     GroupCounters reported_;  // as last added to the metrics
 };
 

@@ -175,7 +175,8 @@ Hello LinkCore::hello(TrafficClass traffic, StreamEpoch epoch) const {
     return out;
 }
 
-void LinkCore::sent(TrafficClass traffic, uint32_t items, std::size_t bytes) {
+void LinkCore::sent(NodeId to, TrafficClass traffic, uint32_t items, std::size_t bytes) {
+    if (Peer* peer = find(to)) peer->lines[index_of(traffic)].bytes_out += bytes;
     metrics_.add<Metric::LinkItemsSent>(traffic, items);
     metrics_.add<Metric::LinkBytesSent>(traffic, bytes);
     metrics_.add<Metric::LinkBatchesSent>(traffic);
@@ -186,16 +187,23 @@ void LinkCore::lost(TrafficClass traffic, uint32_t items) {
 }
 
 void LinkCore::received(const StreamId& from, ReceivedBatch batch, std::size_t bytes) {
+    if (Peer* peer = find(from.peer.node)) peer->lines[index_of(from.traffic)].bytes_in += bytes;
     metrics_.add<Metric::LinkItemsReceived>(from.traffic, batch.count());
     metrics_.add<Metric::LinkBytesReceived>(from.traffic, bytes);
     metrics_.add<Metric::LinkBatchesReceived>(from.traffic);
     handler_.on_batch(from, std::move(batch));
 }
 
-void LinkCore::round_trip(const OutgoingStream& stream, std::chrono::nanoseconds time) {
+void LinkCore::round_trip(const OutgoingStream& stream, std::chrono::nanoseconds time,
+                          uint64_t theirs) {
     metrics_.observe<Metric::LinkRtt>(stream.route().traffic, time);
     if (Peer* peer = find(stream.route().node)) {
-        peer->lines[index_of(stream.route().traffic)].rtt = time;
+        Line& line = peer->lines[index_of(stream.route().traffic)];
+        line.rtt = time;
+        // It was read at some moment of the round trip: only what lies outside is skew.
+        const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+        const std::chrono::nanoseconds said(static_cast<int64_t>(theirs));
+        if (said.count() > 0) line.skew = said - std::clamp(said, now - time, now);
     }
 }
 
@@ -240,6 +248,9 @@ std::vector<LinkState> LinkCore::states() const {
             state.queue_bytes = line.queue.bytes();
             state.attempts = line.attempts;
             state.rtt = line.rtt;
+            state.skew = line.skew;
+            state.bytes_out = line.bytes_out;
+            state.bytes_in = line.bytes_in;
             out.push_back(state);
         }
     }

@@ -80,10 +80,11 @@ class LinkCore {
     void next_question();
     [[nodiscard]] std::size_t questions_under_way() const { return calls_.answering(); }
     void answer(uint64_t number, Result<std::string> result);
-    void sent(TrafficClass traffic, uint32_t items, std::size_t bytes);
+    void sent(NodeId to, TrafficClass traffic, uint32_t items, std::size_t bytes);
     void lost(TrafficClass traffic, uint32_t items);
     void received(const StreamId& from, ReceivedBatch batch, std::size_t bytes);
-    void round_trip(const OutgoingStream& stream, std::chrono::nanoseconds time);
+    // `theirs`: the time of day at the far end, see FromAcceptor.
+    void round_trip(const OutgoingStream& stream, std::chrono::nanoseconds time, uint64_t theirs);
     // Something came from that start of the node.
     void alive(const PeerId& peer);
     void refused(LinkRefusal reason);
@@ -111,6 +112,9 @@ class LinkCore {
         std::size_t next_address = 0;
         uint64_t attempts = 0;
         std::chrono::nanoseconds rtt{0};
+        std::chrono::nanoseconds skew{0};
+        uint64_t bytes_out = 0;
+        uint64_t bytes_in = 0;
         std::string logged_failure;  // repeated ones are not logged
     };
     struct Peer {

@@ -169,6 +169,11 @@ void IncomingStream::pump() {
     if (pong_ == 0 && taken - told_bytes_ < receipt_step_) return;
     v1::FromAcceptor& out = wire_->out;
     out.set_taken_bytes(taken);
+    out.clear_time();
+    if (pong_ != 0) {
+        const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+        out.set_time(static_cast<uint64_t>(now.count()));
+    }
     out.set_pong(std::exchange(pong_, 0));
     told_bytes_ = taken;
     wire_->stream.Write(out, write_.tag());

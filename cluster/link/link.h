@@ -126,8 +126,11 @@ struct LinkState {
     bool up_in = false;
     Incarnation heard;  // 0: never
     std::size_t queue_bytes = 0;
-    uint64_t attempts = 0;            // to open the outgoing stream
-    std::chrono::nanoseconds rtt{0};  // of the last ping; 0: none yet
+    uint64_t attempts = 0;             // to open the outgoing stream
+    std::chrono::nanoseconds rtt{0};   // of the last ping; 0: none yet
+    std::chrono::nanoseconds skew{0};  // its time of day is ahead by so much at least, or behind
+    uint64_t bytes_out = 0;
+    uint64_t bytes_in = 0;
 };
 
 // What the links know of one start of a node.

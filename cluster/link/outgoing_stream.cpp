@@ -176,7 +176,7 @@ void OutgoingStream::on_receipt() {
     core_.alive({route_.node, peer_});
     const uint64_t now = nanoseconds(heard_);
     if (in.pong() != 0 && in.pong() <= now) {
-        core_.round_trip(*this, std::chrono::nanoseconds(now - in.pong()));
+        core_.round_trip(*this, std::chrono::nanoseconds(now - in.pong()), in.time());
     }
     pump();
 }
@@ -197,7 +197,7 @@ void OutgoingStream::pump() {
         out.set_sequence(++sequence_);
         out.set_items(items);
         sent_bytes_ += out.data().size();
-        core_.sent(route_.traffic, items, out.data().size());
+        core_.sent(route_.node, route_.traffic, items, out.data().size());
         if (unreceipted() < window_bytes_ && !queue_.empty()) options.set_buffer_hint();
     }
     wire_->stream->Write(out, options, write_.tag());

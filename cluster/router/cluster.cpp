@@ -326,7 +326,7 @@ void Cluster::Impl::report(WorkerId worker) {
         if (&shard->router() != routers[worker.value()].get()) continue;
         add(made.counters, shard->counted());
         if (!shard->serving()) continue;
-        add(made.shards, shard->state().counts());
+        add(made.shards, shard->state().counts(shard->time()));
         const KeptQos0& kept = shard->kept_qos0();
         made.shards.queued_messages += kept.messages();
         made.shards.queued_bytes += kept.bytes();
@@ -558,6 +558,10 @@ ClusterCounts Cluster::counts() const {
         counts.link_strange = impl_->nodes->refused();
     }
     return counts;
+}
+
+std::vector<link::LinkState> Cluster::links() const {
+    return impl_->nodes ? impl_->nodes->link_states() : std::vector<link::LinkState>();
 }
 
 const UserTally* Cluster::tally() const {

@@ -188,6 +188,8 @@ class Cluster {
     [[nodiscard]] const ShardLayout& layout() const;
     // The counts as the workers last reported them, at most a second old. Thread: any.
     [[nodiscard]] ClusterCounts counts() const;
+    // To other nodes. Thread: any but that of the links, which it waits for.
+    [[nodiscard]] std::vector<link::LinkState> links() const;
     // Sessions of all shards, as of the last applied entries. Thread: any.
     [[nodiscard]] const std::atomic<int64_t>& sessions() const;
     // What each user has; null: not counted. Thread: any.

@@ -95,6 +95,7 @@ class ClusterNodes final : private TableLeases {
     void ask_broker(NodeId node, std::string question, BrokerReply reply);
     [[nodiscard]] std::vector<NodeId> running() const;
     [[nodiscard]] uint64_t dropped() const { return office_.dropped(); }
+    [[nodiscard]] std::vector<link::LinkState> link_states() const { return links_->states(); }
     [[nodiscard]] uint64_t refused() const { return office_.refused() + group_post_.refused(); }
 
   private:

@@ -34,6 +34,7 @@ struct QueuedMessage {
     BodyId body;                            // 0: the message stands in the record
     SharedBytes record;                     // as stored; empty when it left the tail cache
     ClusterTime expires_at;                 // 0: never
+    uint32_t queued_at_s = 0;               // cluster time
     uint32_t bytes = 0;                     // of the message
     uint16_t share = 0;                     // which shared subscription it came by; 0: none
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;  // of the delivery

@@ -226,7 +226,9 @@ bool read_received(std::string_view value, DurableState& durable) {
 
 void write_entry_head(RecordWriter& out, const EntryRecord& entry) {
     out.u8(kVersion);
-    out.u8(static_cast<uint8_t>(static_cast<unsigned>(entry.qos) | (entry.retain ? 4U : 0U)));
+    out.u8(static_cast<uint8_t>(static_cast<unsigned>(entry.qos) | (entry.retain ? 4U : 0U) |
+                                (entry.queued_at_s != 0 ? 8U : 0U)));
+    if (entry.queued_at_s != 0) out.u32(entry.queued_at_s);
     out.u16(entry.share);
     out.id(entry.expires_at);
     out.u32(entry.bytes);
@@ -242,6 +244,9 @@ bool read_entry(std::string_view value, EntryRecord& entry) {
     const uint8_t flags = in.u8();
     entry.qos = static_cast<mqtt::QoS>(flags & 3U);
     entry.retain = (flags & 4U) != 0;
+    const bool dated = (flags & 8U) != 0;
+    entry.queued_at_s = dated ? in.u32() : 0;
+    if (dated && entry.queued_at_s == 0) return false;
     entry.share = in.u16();
     entry.expires_at = in.id<ClusterTime>();
     entry.bytes = in.u32();
@@ -253,7 +258,7 @@ bool read_entry(std::string_view value, EntryRecord& entry) {
     entry.message = in.rest();
     const bool inline_fits =
         entry.body.value() == 0 ? entry.message.size() == entry.bytes : entry.message.empty();
-    return !in.failed() && version == kVersion && flags < 8 && (flags & 3U) != 3 && inline_fits;
+    return !in.failed() && version == kVersion && flags < 16 && (flags & 3U) != 3 && inline_fits;
 }
 
 }  // namespace quorate::cluster

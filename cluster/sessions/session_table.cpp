@@ -258,6 +258,7 @@ bool SessionTable::load_entry(Session& session, uint64_t number, std::string_vie
     QueuedMessage message;
     message.body = record.body;
     message.expires_at = record.expires_at;
+    message.queued_at_s = record.queued_at_s;
     message.bytes = record.bytes;
     message.share = record.share;
     message.qos = record.qos;

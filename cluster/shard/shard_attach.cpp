@@ -161,6 +161,11 @@ void ShardState::Impl::on(const Detached& body) {
         answer(AnswerCode::StaleEpoch);
         return;
     }
+    if (session->waiting && body.how == DetachHow::TakenOver) {
+        const Incarnation holder = session->attachment->connection.incarnation;
+        ++(session->waiting->connection.incarnation == holder ? counters_.taken_local
+                                                              : counters_.taken_remote);
+    }
     const uint64_t ended = actions_->ended.size();
     detach(*session, body.how, body.new_expiry_s, body.highest_written);
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
@@ -234,6 +239,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         queued_messages_ -= durable.queue.messages();
         queued_bytes_ -= durable.queue.bytes();
         durable.queue.for_each(MessageNumber(), [this](MessageNumber, const QueuedMessage& entry) {
+            ages_.remove(entry.queued_at_s);
             if (entry.body.value() != 0) bodies_.release(entry.body);
             return true;
         });

@@ -19,6 +19,7 @@
 #include "cluster/sessions/subscription_index.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/shard/producers.h"
+#include "cluster/shard/queue_ages.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/shard/tail_cache.h"
 #include "cluster/topics/retained_table.h"
@@ -59,6 +60,7 @@ class ShardState::Impl {
     TailCache tail_;
     ShardCounters counters_;
     uint64_t queued_messages_ = 0;
+    QueueAges ages_;
     uint64_t queued_bytes_ = 0;
     uint64_t subscription_count_ = 0;
     uint64_t wills_pending_ = 0;

@@ -204,6 +204,7 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     entry.retain = delivery.retain;
     entry.share = delivery.share;
     entry.expires_at = incoming.expires_at;
+    entry.queued_at_s = QueueAges::second_of(now_);
     entry.bytes = bytes;
     entry.body = body;
     if (delivery.id_count > 0) {
@@ -219,6 +220,7 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     message.record =
         SharedBytes(as_bytes(record_), body.value() == 0 ? as_bytes(incoming.flat) : ByteView{});
     message.expires_at = entry.expires_at;
+    message.queued_at_s = entry.queued_at_s;
     message.bytes = bytes;
     message.share = delivery.share;
     message.qos = delivery.qos;
@@ -227,6 +229,7 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     const MessageNumber number = queue.push(std::move(message));
     batch_->put(StateKey(Family::Entry).u64(session.id.value()).u64(number.value()).view(), record);
     ++queued_messages_;
+    ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;
     ++result.queued;
     sessions_.mark(session, SessionTable::kCursor);
@@ -265,6 +268,7 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {
     QueuedMessage entry = session.durable->queue.settle(number);
     --queued_messages_;
+    ages_.remove(entry.queued_at_s);
     queued_bytes_ -= entry.bytes;
     sessions_.mark(session, SessionTable::kCursor);
     return entry;

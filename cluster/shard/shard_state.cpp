@@ -365,6 +365,10 @@ void ShardState::Impl::count_after_load() {
         if (!session->durable) continue;
         queued_messages_ += session->durable->queue.messages();
         queued_bytes_ += session->durable->queue.bytes();
+        session->durable->queue.for_each({}, [this](MessageNumber, const QueuedMessage& entry) {
+            ages_.add(entry.queued_at_s);
+            return true;
+        });
         subscription_count_ += session->durable->subscriptions.size();
     }
 }
@@ -464,8 +468,10 @@ const RouteTable& ShardState::routes() const {
 const ShardCounters& ShardState::counters() const {
     return impl_->counters_;
 }
-ShardCounts ShardState::counts() const {
-    return impl_->counts();
+ShardCounts ShardState::counts(ClusterTime leader_now) const {
+    ShardCounts counts = impl_->counts();
+    counts.oldest_queued_s = impl_->ages_.oldest(leader_now);
+    return counts;
 }
 uint64_t ShardState::digest() const {
     return impl_->digest();

@@ -73,6 +73,8 @@ struct ShardCounters {
     uint64_t sessions_created = 0;
     uint64_t sessions_expired = 0;
     uint64_t takeovers = 0;
+    uint64_t taken_local = 0;   // those that succeeded: by a connection of the same node,
+    uint64_t taken_remote = 0;  // and of another
     uint64_t wills_published = 0;
     uint64_t wills_cancelled = 0;
     uint64_t wills_dropped = 0;  // outbox full
@@ -98,6 +100,7 @@ struct ShardCounts {
     uint64_t outbox = 0;
     uint64_t outbox_bytes = 0;
     uint64_t lanes = 0;
+    uint64_t oldest_queued_s = 0;  // age of a message; of several shards the highest
 };
 
 // One entry of a session's queue, as a leader sees it. Views live during the callback.
@@ -286,7 +289,8 @@ class ShardState {
 
     // Watching.
     [[nodiscard]] const ShardCounters& counters() const;
-    [[nodiscard]] ShardCounts counts() const;
+    // Ages are as of `leader_now`.
+    [[nodiscard]] ShardCounts counts(ClusterTime leader_now = ClusterTime()) const;
     // counts().sessions alone.
     [[nodiscard]] uint64_t session_count() const;
     // Hash of the whole state but for message bodies; equal on replicas at equal indexes (R4).

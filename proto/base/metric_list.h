@@ -76,8 +76,14 @@
     VALUE(Refused, "refused") VALUE(Memory, "memory_pressure") VALUE(ThreadBusy, "thread_busy")
 #define QUORATE_LABEL_DIRECTION(VALUE) VALUE(In, "in") VALUE(Out, "out")
 #define QUORATE_LABEL_SCOPE(VALUE) VALUE(Local, "local") VALUE(Remote, "remote")
-#define QUORATE_LABEL_ROUTE_KIND(VALUE) \
-    VALUE(Exact, "exact") VALUE(Wildcard, "wildcard") VALUE(Node, "node")
+#define QUORATE_LABEL_ROUTE_KIND(VALUE) VALUE(Exact, "exact") VALUE(Wildcard, "wildcard")
+#define QUORATE_LABEL_MEMORY(VALUE) \
+    VALUE(WriteBuffers, "write_buffers") VALUE(BlockCache, "block_cache") \
+    VALUE(Output, "output") VALUE(Mail, "mail") VALUE(Links, "links")
+#define QUORATE_LABEL_PEER_STATE(VALUE) VALUE(Up, "up") VALUE(Down, "down")
+#define QUORATE_LABEL_DRAIN_STATE(VALUE) \
+    VALUE(Serving, "serving") VALUE(Draining, "draining") VALUE(Leaving, "leaving") \
+    VALUE(Stopping, "stopping")
 #define QUORATE_LABEL_STAGE(VALUE) \
     VALUE(Loop, "loop") VALUE(Worker, "worker") VALUE(LogWriter, "log_writer") VALUE(Pool, "pool")
 #define QUORATE_LABEL_LOG_LEVEL(VALUE) \
@@ -169,6 +175,9 @@
     LABEL(DirectionLabel, "dir", QUORATE_LABEL_DIRECTION) \
     LABEL(ScopeLabel, "scope", QUORATE_LABEL_SCOPE) \
     LABEL(RouteKindLabel, "kind", QUORATE_LABEL_ROUTE_KIND) \
+    LABEL(MemoryLabel, "kind", QUORATE_LABEL_MEMORY) \
+    LABEL(PeerStateLabel, "state", QUORATE_LABEL_PEER_STATE) \
+    LABEL(DrainLabel, "state", QUORATE_LABEL_DRAIN_STATE) \
     LABEL(StageLabel, "stage", QUORATE_LABEL_STAGE) \
     LABEL(LogLevelLabel, "level", QUORATE_LABEL_LOG_LEVEL) \
     LABEL(ResultLabel, "result", QUORATE_LABEL_RESULT) \
@@ -202,6 +211,8 @@
            "File descriptors this process may open.") \
     METRIC(MemoryLimit, GaugeSet, Bytes, "quorate_memory_limit_bytes", NoLabel, \
            "Memory above which the server begins to refuse work; 0: no limit.") \
+    METRIC(MemoryUsed, GaugeSet, Bytes, "quorate_memory_used_bytes", MemoryLabel, \
+           "Memory of the buffers and caches that grow with the load.") \
     METRIC(DiskFree, GaugeSet, Bytes, "quorate_disk_free_bytes", NoLabel, \
            "Free space of the file system with the data directory.") \
     METRIC(DiskUsed, GaugeSet, Bytes, "quorate_disk_used_bytes", NoLabel, \
@@ -210,6 +221,12 @@
            "0: none, 1: publishers are paused, 2: connects are refused, 3: buffers are closed.") \
     METRIC(Ready, GaugeSet, None, "quorate_ready", NoLabel, \
            "1 while this node serves clients.") \
+    METRIC(DrainState, GaugeSet, None, "quorate_drain_state", DrainLabel, \
+           "1 for what this node does: draining and leaving by order, stopping by a signal.") \
+    METRIC(DrainLeaders, GaugeSet, None, "quorate_drain_remaining_leaders", NoLabel, \
+           "Groups that this node leads although it is to serve no more.") \
+    METRIC(DrainSessions, GaugeSet, None, "quorate_drain_remaining_sessions", NoLabel, \
+           "Clients that this node has although it is to serve no more.") \
     METRIC(EventLoopDelay, Histogram, Seconds, "quorate_event_loop_delay_seconds", NoLabel, \
            "How late a timer of a front-end loop fires.") \
     METRIC(EventLoopBusy, Counter, Seconds, "quorate_event_loop_busy_seconds_total", NoLabel, \
@@ -228,6 +245,8 @@
            "Log lines lost because the writer was behind or the target failed.") \
     METRIC(ConfigReload, Counter, None, "quorate_config_reload_total", ResultLabel, \
            "Reloads of the configuration.") \
+    METRIC(ConfigHash, GaugeSet, None, "quorate_config_hash", NoLabel, \
+           "A hash of the options in force that clients should find the same on all nodes.") \
     METRIC(HttpRequests, Counter, None, "quorate_http_requests_total", HttpStatusLabel, \
            "Requests to the metrics and health endpoint.") \
     METRIC(Connections, Gauge, None, "quorate_connections", ProtocolLabel, \
@@ -302,7 +321,9 @@
     METRIC(SessionsExpired, Counter, None, "quorate_sessions_expired_total", NoLabel, \
            "Sessions ended by their expiry interval.") \
     METRIC(SessionTakeovers, Counter, None, "quorate_session_takeovers_total", ScopeLabel, \
-           "Connections ended because their client id connected again.") \
+           "Connections ended because their client id connected again, to that or another node.") \
+    METRIC(SessionResume, Histogram, Seconds, "quorate_session_resume_seconds", NoLabel, \
+           "From the accept of the socket to a CONNACK with Session Present.") \
     METRIC(Subscriptions, Gauge, None, "quorate_subscriptions", NoLabel, \
            "Subscriptions of all sessions.") \
     METRIC(SharedGroups, Gauge, None, "quorate_shared_groups", NoLabel, \
@@ -321,12 +342,17 @@
            "Messages that matched no subscription.") \
     METRIC(PublishAck, Histogram, Seconds, "quorate_publish_ack_seconds", QosLabel, \
            "From the reading of a PUBLISH to its PUBACK or PUBREC.") \
+    METRIC(Delivery, Histogram, Seconds, "quorate_end_to_end_delivery_seconds", QosLabel, \
+           "From the reading of a PUBLISH on any node to its writing here, to a subscriber " \
+           "that was connected all the while; one in 127 is sampled.") \
     METRIC(Inflight, Gauge, None, "quorate_inflight_messages", DirectionLabel, \
            "Messages of QoS 1 and 2 that are not yet acknowledged.") \
     METRIC(QueuedMessages, Gauge, None, "quorate_queued_messages", NoLabel, \
            "Messages in the queues of sessions.") \
     METRIC(QueuedBytes, Gauge, Bytes, "quorate_queued_bytes", NoLabel, \
            "Bytes of the messages in the queues of sessions.") \
+    METRIC(OldestQueued, GaugeSet, Seconds, "quorate_oldest_queued_age_seconds", NoLabel, \
+           "Age of the oldest message that a durable session led here has not acknowledged.") \
     METRIC(RetainedMessages, Gauge, None, "quorate_retained_messages", NoLabel, \
            "Retained messages.") \
     METRIC(RetainedBytes, Gauge, Bytes, "quorate_retained_bytes", NoLabel, \
@@ -355,6 +381,18 @@
            "Elections this node stood in.") \
     METRIC(RaftLeaderChanges, Counter, None, "quorate_raft_leader_changes_total", NoLabel, \
            "Changes of leader seen over all groups.") \
+    METRIC(RaftLeaderless, GaugeSet, None, "quorate_raft_leaderless_groups", NoLabel, \
+           "Groups of which this node knows no leader.") \
+    METRIC(RaftLeaderlessTime, Counter, Seconds, "quorate_raft_leaderless_seconds_total", NoLabel, \
+           "Time in which there was such a group, looked at once a second.") \
+    METRIC(RaftSpareVoters, GaugeSet, None, "quorate_raft_spare_voters", NoLabel, \
+           "Voters that may still fail, in the group with the fewest that this node reaches.") \
+    METRIC(RaftTransfers, Counter, None, "quorate_raft_transfer_total", ResultLabel, \
+           "Attempts of this node to hand a leadership over.") \
+    METRIC(RebalanceMoves, Counter, None, "quorate_rebalance_moves_total", NoLabel, \
+           "Changes of who has replicas or votes that this node began as a leader.") \
+    METRIC(RebalancePending, GaugeSet, None, "quorate_rebalance_pending_groups", NoLabel, \
+           "Groups whose replicas are not yet where they are to be.") \
     METRIC(RaftProposals, Counter, None, "quorate_raft_proposals_total", NoLabel, \
            "Entries proposed.") \
     METRIC(RaftProposalsFailed, Counter, None, "quorate_raft_proposals_failed_total", NoLabel, \
@@ -380,14 +418,28 @@
            "what a majority of the voters said to be on its disks. Always 0, or there is a bug.") \
     METRIC(RaftReadIndex, Histogram, Seconds, "quorate_raft_read_index_seconds", NoLabel, \
            "Time of a linearizable read.") \
+    METRIC(RaftSnapshots, Counter, None, "quorate_raft_snapshot_total", ResultLabel, \
+           "Snapshots that this node began to receive, and installed or gave up.") \
+    METRIC(RaftSnapshotTime, Histogram, Seconds, "quorate_raft_snapshot_seconds", NoLabel, \
+           "From the first part of a snapshot to its state being loaded.") \
+    METRIC(RaftSnapshotBytes, Counter, Bytes, "quorate_raft_snapshot_bytes_total", DirectionLabel, \
+           "Bytes of snapshots from and for other nodes.") \
     METRIC(WalWrite, Histogram, Seconds, "quorate_wal_write_seconds", NoLabel, \
            "Time of one write to the log without its sync.") \
     METRIC(WalBatchEntries, Histogram, Items, "quorate_wal_batch_entries", NoLabel, \
            "Raft entries that shared one sync.") \
+    METRIC(WalSegments, GaugeSet, None, "quorate_wal_segments", NoLabel, \
+           "Files of the write-ahead log.") \
+    METRIC(Compactions, Counter, None, "quorate_compaction_total", ResultLabel, \
+           "Compactions of the storage engine.") \
+    METRIC(CompactionTime, Histogram, Seconds, "quorate_compaction_seconds", NoLabel, \
+           "Time of one compaction.") \
     METRIC(StorageErrors, Counter, None, "quorate_storage_errors_total", StorageOpLabel, \
            "Errors of the storage engine.") \
     METRIC(CorruptionDetected, Counter, None, "quorate_corruption_detected_total", NoLabel, \
            "Stored records that failed their checksum.") \
+    METRIC(Peers, GaugeSet, None, "quorate_peers", PeerStateLabel, \
+           "Other nodes; up: all streams to and from it are open.") \
     METRIC(LinkStreamsOut, Gauge, None, "quorate_link_streams_out", TrafficClass, \
            "Open streams to other nodes.") \
     METRIC(LinkStreamsIn, Gauge, None, "quorate_link_streams_in", TrafficClass, \

@@ -33,6 +33,7 @@ struct PublishFields {
     uint16_t topic_alias = 0;  // 0: none
     std::optional<uint32_t> message_expiry_s;
     std::span<const uint32_t> subscription_ids;
+    uint64_t stamp = 0;  // see MessageView; no client is sent it
 };
 
 struct PublishSize {

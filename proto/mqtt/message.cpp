@@ -14,6 +14,8 @@ constexpr uint8_t kQosBits = 0x03;
 constexpr uint8_t kRetainBit = 0x04;
 constexpr uint8_t kExpiryBit = 0x08;
 constexpr uint8_t kAuthorBit = 0x10;
+constexpr uint8_t kStampBit = 0x20;
+constexpr std::size_t kStampBytes = 8;
 constexpr std::size_t kAuthorSizeBytes = 4;
 
 template <typename Integer>
@@ -58,10 +60,11 @@ Message::Message(const MessageView& view)
       message_expiry_s(view.message_expiry_s),
       qos(view.qos),
       retain(view.retain),
-      publisher(view.publisher) {}
+      publisher(view.publisher),
+      stamp(view.stamp) {}
 
 MessageView Message::view() const {
-    return {topic, payload, forward, message_expiry_s, qos, retain, publisher, {}};
+    return {topic, payload, forward, message_expiry_s, qos, retain, publisher, {}, stamp};
 }
 
 MessageView message_of(const PublishView& publish, std::string_view topic, uint64_t publisher) {
@@ -72,7 +75,7 @@ MessageView message_of(const PublishView& publish, std::string_view topic, uint6
 std::size_t encoded_message_size(const MessageView& message) {
     const std::size_t author = message.author.size();
     return kHeaderBytes + message.topic.size() + message.forward.size() + message.payload.size() +
-           (author == 0 ? 0 : author + kAuthorSizeBytes);
+           (message.stamp == 0 ? 0 : kStampBytes) + (author == 0 ? 0 : author + kAuthorSizeBytes);
 }
 
 void encode_message(std::string& out, const MessageView& message) {
@@ -84,9 +87,10 @@ void encode_message(std::string& out, const MessageView& message) {
     const bool expires = message.message_expiry_s.has_value();
     const bool authored = !message.author.empty();
     store(at, kFormat);
-    store(at, static_cast<uint8_t>(static_cast<uint8_t>(message.qos) |
-                                   (message.retain ? kRetainBit : 0) | (expires ? kExpiryBit : 0) |
-                                   (authored ? kAuthorBit : 0)));
+    store(at,
+          static_cast<uint8_t>(static_cast<uint8_t>(message.qos) |
+                               (message.retain ? kRetainBit : 0) | (expires ? kExpiryBit : 0) |
+                               (authored ? kAuthorBit : 0) | (message.stamp != 0 ? kStampBit : 0)));
     store(at, static_cast<uint16_t>(message.topic.size()));
     store(at, static_cast<uint32_t>(message.forward.size()));
     store(at, static_cast<uint32_t>(message.payload.size()));
@@ -99,6 +103,7 @@ void encode_message(std::string& out, const MessageView& message) {
     copy(to, message.topic);
     copy(to, message.forward);
     copy(to, message.payload);
+    if (message.stamp != 0) store(to, message.stamp);
     if (!authored) return;
     copy(to, message.author);
     store(to, static_cast<uint32_t>(message.author.size()));
@@ -109,13 +114,20 @@ std::optional<MessageView> decode_message(std::string_view in) {
     const auto flags = fetch<uint8_t>(in.data() + 1);
     const unsigned qos = flags & kQosBits;
     const bool expires = (flags & kExpiryBit) != 0;
-    constexpr uint8_t kBits = kQosBits | kRetainBit | kExpiryBit | kAuthorBit;
+    constexpr uint8_t kBits = kQosBits | kRetainBit | kExpiryBit | kAuthorBit | kStampBit;
     if (qos > 2 || (flags & ~kBits) != 0) return std::nullopt;
     std::string_view author;
     if ((flags & kAuthorBit) != 0) [[unlikely]] {
         const auto taken = take_author(in);
         if (!taken) return std::nullopt;
         author = *taken;
+    }
+    uint64_t stamp = 0;
+    if ((flags & kStampBit) != 0) [[unlikely]] {
+        if (in.size() < kHeaderBytes + kStampBytes) return std::nullopt;
+        stamp = fetch<uint64_t>(in.data() + in.size() - kStampBytes);
+        if (stamp == 0) return std::nullopt;
+        in.remove_suffix(kStampBytes);
     }
     const std::size_t topic_bytes = fetch<uint16_t>(in.data() + 2);
     const std::size_t forward_bytes = fetch<uint32_t>(in.data() + 4);
@@ -135,7 +147,8 @@ std::optional<MessageView> decode_message(std::string_view in) {
                        static_cast<QoS>(qos),
                        (flags & kRetainBit) != 0,
                        fetch<uint64_t>(in.data() + 16),
-                       author};
+                       author,
+                       stamp};
 }
 
 }  // namespace quorate::mqtt

@@ -3,8 +3,9 @@
 //
 // Encoding, integers little-endian:
 //   u8 version (1) | u8 flags | u16 topic | u32 forward | u32 payload | u32 expiry | u64 publisher
-//   topic bytes | forward bytes | payload bytes [| author bytes | u32 their number]
-// flags: bits 0-1 QoS, bit 2 retain, bit 3 "expiry is set", bit 4 "has an author". Thread: any.
+//   topic bytes | forward bytes | payload bytes [| u64 stamp] [| author bytes | u32 their number]
+// flags: bits 0-1 QoS, bit 2 retain, bit 3 "expiry is set", bit 4 "has an author", bit 5 "has a
+// stamp". Thread: any.
 #pragma once
 
 #include <cstddef>
@@ -30,6 +31,9 @@ struct MessageView {
     uint64_t publisher = 0;  // see publisher.h, for No Local
     // Of a will until it is published: who left it, for who judges then whether he still may.
     std::string_view author{};
+    // When it was read from its client, in nanoseconds since the Unix epoch: of the few messages
+    // whose delivery is timed, and of those that logs follow, as their name. 0: it has none.
+    uint64_t stamp = 0;
 
     bool operator==(const MessageView&) const = default;
 };
@@ -43,6 +47,7 @@ struct Message {
     QoS qos = QoS::AtMostOnce;
     bool retain = false;
     uint64_t publisher = 0;
+    uint64_t stamp = 0;
 
     Message() = default;
     explicit Message(const MessageView& view);

@@ -15,6 +15,8 @@ HttpEndpointOptions options() {
     out.metrics_text = [] { return std::string("m 1\n"); };
     out.readiness = [] { return Readiness{true, ""}; };
     out.alive = [] { return true; };
+    out.groups_text = out.metrics_text;
+    out.status_json = [] { return std::string("{}"); };
     out.header_bytes_max = 512;
     return out;
 }

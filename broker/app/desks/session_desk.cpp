@@ -133,6 +133,7 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
     client.channel().on_attached(front_end_.now(), outcome);
     front_end_.attached(client, outcome.reason);
     if (client.durable_ && client.attached_) {
+        if (outcome.session_present) front_end_.note_resumed(client);
         front_end_.subscriptions().resumed(client, result->subscriptions);
         window_open(client);
         front_end_.go_on_replaying(client, result->replays);

@@ -43,6 +43,7 @@ struct TraceEvent {
     mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
     std::string_view detail{};
     std::string_view properties{};  // that a PUBLISH hands on: they may name a trace (W3C)
+    uint64_t stamp = 0;             // of a PUBLISH, see MessageView
 };
 
 class TraceHub {

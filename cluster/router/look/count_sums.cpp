@@ -1,5 +1,7 @@
 #include "cluster/router/look/count_sums.h"
 
+#include <algorithm>
+
 namespace quorate::cluster {
 
 void add(ShardCounts& sum, const ShardCounts& part) {
@@ -17,6 +19,7 @@ void add(ShardCounts& sum, const ShardCounts& part) {
     sum.outbox += part.outbox;
     sum.outbox_bytes += part.outbox_bytes;
     sum.lanes += part.lanes;
+    sum.oldest_queued_s = std::max(sum.oldest_queued_s, part.oldest_queued_s);
 }
 
 void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
@@ -30,6 +33,8 @@ void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& sin
     sum.sessions_created += part.sessions_created - since.sessions_created;
     sum.sessions_expired += part.sessions_expired - since.sessions_expired;
     sum.takeovers += part.takeovers - since.takeovers;
+    sum.taken_local += part.taken_local - since.taken_local;
+    sum.taken_remote += part.taken_remote - since.taken_remote;
     sum.wills_published += part.wills_published - since.wills_published;
     sum.wills_cancelled += part.wills_cancelled - since.wills_cancelled;
     sum.wills_dropped += part.wills_dropped - since.wills_dropped;

@@ -18,6 +18,7 @@ struct Fixture {
     Fixture()
         : endpoint(HttpEndpointOptions{
                        .metrics_text = [] { return std::string("metric 1\n"); },
+                       .groups_text = [] { return std::string("group 1\n"); },
                        .readiness = [this] { return readiness; },
                        .alive = [this] { return alive; },
                        .status_html = "<p>",
