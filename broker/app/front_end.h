@@ -214,6 +214,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void note_limit(LimitLabel limit) { metrics_.add<Metric::Throttled>(limit); }
     // A publish whose match reached its step limit: refused, or of QoS 0 and not for everybody.
     void note_cut_off();
+    // A publish that is refused because no answer came within mqtt.publish_timeout.
+    void note_unanswered() { metrics_.add<Metric::PublishDropped>(DropReason::Timeout); }
 
     // Access rules for everything from now on; subscriptions that they do not allow end, in steps,
     // and version 5 clients that lose one are told 0x87. Null: no rules. Thread: the loop's, or any

@@ -82,15 +82,13 @@ PublishVerdict FrontEnd::without_lease(Client& client, const InboundPublish& pub
         throttle(client, busy_, LimitLabel::PublishCredit);
         return {PublishVerdict::Kind::Busy, {}};
     }
+    metrics_.add<Metric::PublishDropped>(DropReason::NoQuorum);
     if (client.durable_ && publish.message.qos == mqtt::QoS::ExactlyOnce) {
         // An earlier connection may have had it accepted: see SessionDesk::refuse_late_puts.
         ending_.push_back({{client.slot(), client.generation()},
                            kNoQuorum,
                            "no quorum answers a PUBLISH of QoS 2"});
         return {PublishVerdict::Kind::Busy, {}};
-    }
-    if (publish.message.qos == mqtt::QoS::AtMostOnce) {
-        metrics_.add<Metric::PublishDropped>(DropReason::Refused);
     }
     return {PublishVerdict::Kind::Done, kNoQuorum};
 }

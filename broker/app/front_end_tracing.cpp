@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "broker/app/front_end.h"
 #include "broker/tracing/trace_context.h"
 #include "proto/mqtt/encoder.h"
@@ -42,12 +40,11 @@ void FrontEnd::trace(const Client& client, TraceEvent event) {
     event.peer = who.peer;
     if (status_.traces.on()) status_.traces.note(event);
     if (!logged) return;
-    log_.debug("message with a trace",
-               {{"request_id", event.stamp == 0 ? "" : fmt::format("{:016x}", event.stamp)},
-                {"event", event.what},
-                {"client", event.client_id},
-                {"topic", event.topic},
-                {"traceparent", context}});
+    log_.debug("message", {{"request_id", event.stamp == 0 ? "" : std::to_string(event.stamp)},
+                           {"event", event.what},
+                           {"client", event.client_id},
+                           {"topic", event.topic},
+                           {"traceparent", context}});
 }
 
 bool FrontEnd::exported(std::string_view properties) const {

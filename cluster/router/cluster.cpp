@@ -148,7 +148,8 @@ void Cluster::Impl::make_threads() {
             options.retained_max, users.get(),
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes ? &nodes->others() : nullptr,
-            options.may_publish_will ? &options.may_publish_will : nullptr}));
+            options.may_publish_will ? &options.may_publish_will : nullptr, &log,
+            options.host.metrics}));
     }
 }
 

@@ -1,10 +1,13 @@
 #include "cluster/router/owner.h"
 
 #include <bit>
+#include <chrono>
 #include <iterator>
 #include <optional>
 
 #include "proto/base/assert.h"
+#include "proto/base/log.h"
+#include "proto/base/metrics.h"
 
 namespace quorate::cluster {
 namespace {
@@ -45,7 +48,7 @@ void Owner::pass_on(const mqtt::MessageView& message, std::string_view flat) {
     if (!host_.owns(shard)) return;
     destinations_.clear();
     // Who the match did not reach before it was cut off goes without.
-    if (!host_.match(message.topic, destinations_, false)) ++cut_off_;
+    if (!match(message, false)) ++cut_off_;
     for (uint64_t loops = destinations_.loops; loops != 0; loops &= loops - 1)
         host_.to_loop(LoopId(static_cast<uint16_t>(std::countr_zero(loops))), 0, message, nullptr);
     for (const ShardRoute& route : destinations_.shards)
@@ -118,6 +121,25 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     return true;
 }
 
+bool Owner::match(const mqtt::MessageView& message, bool from_outbox) {
+    if (message.stamp == 0 || log_ == nullptr) [[likely]]
+        return host_.match(message.topic, destinations_, from_outbox);
+    const auto began = std::chrono::steady_clock::now();
+    const bool whole = host_.match(message.topic, destinations_, from_outbox);
+    metrics_->observe<Metric::Match>(std::chrono::steady_clock::now() - began);
+    const uint64_t places = destinations_.shards.size() + destinations_.groups.size() +
+                            destinations_.nodes.size() +
+                            static_cast<uint64_t>(std::popcount(destinations_.loops));
+    metrics_->observe<Metric::RoutingFanout>(places);
+    if (log_->debug_enabled()) {
+        log_->debug("message", {{"request_id", std::to_string(message.stamp)},
+                                {"event", "route"},
+                                {"topic", message.topic},
+                                {"destinations", places}});
+    }
+    return whole;
+}
+
 void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     destinations_.clear();
     Operation& operation = *find(token);
@@ -126,7 +148,7 @@ void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
     const OutboxSource* source = operation.source ? &*operation.source : nullptr;
     const bool committed = message.qos != mqtt::QoS::AtMostOnce;
     // Of QoS 0, who the match did not reach before it was cut off goes without.
-    if (!host_.match(message.topic, destinations_, operation.from_outbox)) {
+    if (!match(message, operation.from_outbox)) {
         ++cut_off_;
         if (committed) return arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
     }

@@ -31,6 +31,11 @@
 #include "proto/base/ids.h"
 #include "proto/mqtt/message.h"
 
+namespace quorate {
+class Log;
+class MetricsShard;
+}  // namespace quorate
+
 namespace quorate::cluster {
 
 // What the owner needs of its worker; implemented by WorkerRouter.
@@ -112,6 +117,12 @@ class Owner {
     // Outbox entries that were to be retained and found no room.
     [[nodiscard]] uint64_t not_retained() const { return not_retained_; }
 
+    // Messages with a stamp are told to the debug log, and their match is timed. Both outlive it.
+    void watch(const Log& log, MetricsShard& metrics) {
+        log_ = &log;
+        metrics_ = &metrics;
+    }
+
   private:
     using Asker = std::variant<LoopAsker, HandOverDone>;
 
@@ -143,6 +154,8 @@ class Owner {
     // True when it holds its topic from now on.
     bool start(const Waiting& item, const mqtt::MessageView& message);
     void distribute(uint64_t token, const mqtt::MessageView& message);
+    // As OwnerHost::match, into destinations_.
+    [[nodiscard]] bool match(const mqtt::MessageView& message, bool from_outbox);
     void to_sessions(uint64_t token, const mqtt::MessageView& message, bool committed);
     void arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code);
     void abandon(uint64_t token);
@@ -162,6 +175,8 @@ class Owner {
     uint64_t cut_off_ = 0;
     uint64_t not_retained_ = 0;
     Destinations destinations_;
+    const Log* log_ = nullptr;  // null: nobody watches
+    MetricsShard* metrics_ = nullptr;
 };
 
 }  // namespace quorate::cluster

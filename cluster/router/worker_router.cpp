@@ -10,6 +10,7 @@
 #include "cluster/router/leader/user_tally.h"
 #include "cluster/router/live_ticket.h"
 #include "proto/base/assert.h"
+#include "proto/base/metrics.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::cluster {
@@ -31,6 +32,9 @@ WorkerRouter::WorkerRouter(const Context& context)
       outbound_(context.exchange, context.exchange.port_of(context.worker), context.others),
       owner_(*this, context.layout),
       reader_(context.directory.reader(outbound_.self().value())) {
+    if (context.others != nullptr && context.metrics != nullptr) {
+        owner_.watch(*context.log, context.metrics->make_shard());
+    }
     if (context.others == nullptr) return;
     nodes_.emplace(WorkerNodes::Context{*this, outbound_, owner_, *context.others, context.layout});
 }

@@ -26,6 +26,10 @@
 #include "cluster/shard/command.h"
 #include "proto/base/ids.h"
 
+namespace quorate {
+class Metrics;
+}
+
 namespace quorate::cluster {
 
 class GroupRunnerBase;
@@ -63,6 +67,8 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
         std::atomic<int64_t>* sessions = nullptr;  // over all shards; outlives the router
         const OtherNodes* others = nullptr;        // outlives the router; null: there are none
         const WillJudge* wills = nullptr;          // outlives the router; null: all are published
+        const Log* log = nullptr;  // both for Owner::watch, among other nodes; or null
+        Metrics* metrics = nullptr;
     };
     explicit WorkerRouter(const Context& context);
 

@@ -26,13 +26,13 @@
     VALUE(Malformed, "malformed") VALUE(Timeout, "timeout") VALUE(Other, "other")
 #define QUORATE_LABEL_DISCONNECT_REASON(VALUE) \
     VALUE(Normal, "normal") VALUE(WithWill, "with_will") VALUE(ClientClosed, "client_closed") \
-    VALUE(ClientError, "client_error") VALUE(KeepAlive, "keep_alive_timeout") \
+    VALUE(KeepAlive, "keep_alive_timeout") \
     VALUE(TakenOver, "session_taken_over") VALUE(ProtocolError, "protocol_error") \
     VALUE(Malformed, "malformed_packet") VALUE(TooLarge, "packet_too_large") \
     VALUE(Quota, "quota_exceeded") VALUE(SlowReader, "slow_reader") \
     VALUE(NotAuthorized, "not_authorized") VALUE(Administrative, "administrative") \
     VALUE(ServerShutdown, "server_shutdown") VALUE(Memory, "memory_pressure") \
-    VALUE(Unavailable, "unavailable") VALUE(IoError, "io_error") VALUE(Other, "other")
+    VALUE(Unavailable, "unavailable") VALUE(Other, "other")
 #define QUORATE_LABEL_PACKET_TYPE(VALUE) \
     VALUE(Connect, "connect") VALUE(Connack, "connack") VALUE(Publish, "publish") \
     VALUE(Puback, "puback") VALUE(Pubrec, "pubrec") VALUE(Pubrel, "pubrel") \
@@ -44,8 +44,8 @@
     VALUE(NotConnected, "first_packet_not_connect") VALUE(TooLarge, "packet_too_large") \
     VALUE(TopicName, "topic_name_invalid") VALUE(TopicFilter, "topic_filter_invalid") \
     VALUE(TopicAlias, "topic_alias_invalid") VALUE(ReceiveMaximum, "receive_maximum_exceeded") \
-    VALUE(QosNotSupported, "qos_not_supported") VALUE(UserProperties, "user_properties") \
-    VALUE(WebSocket, "websocket") VALUE(ProxyHeader, "proxy_header") VALUE(Http, "http") \
+    VALUE(QosNotSupported, "qos_not_supported") \
+    VALUE(WebSocket, "websocket") VALUE(ProxyHeader, "proxy_header") \
     VALUE(Tls, "tls")
 #define QUORATE_LABEL_LIMIT(VALUE) \
     VALUE(ConnectRate, "connect_rate") VALUE(ConnectRateAddress, "connect_rate_per_address") \
@@ -73,7 +73,7 @@
     VALUE(Qos0Queue, "qos0_queue") VALUE(Expired, "expired") VALUE(TooLarge, "too_large") \
     VALUE(Denied, "denied") VALUE(OutboxFull, "outbox_full") VALUE(Timeout, "publish_timeout") \
     VALUE(NoQuorum, "no_quorum") VALUE(Purged, "purged") VALUE(SessionEnded, "session_ended") \
-    VALUE(Refused, "refused") VALUE(Memory, "memory_pressure") VALUE(ThreadBusy, "thread_busy")
+    VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy")
 #define QUORATE_LABEL_DIRECTION(VALUE) VALUE(In, "in") VALUE(Out, "out")
 #define QUORATE_LABEL_SCOPE(VALUE) VALUE(Local, "local") VALUE(Remote, "remote")
 #define QUORATE_LABEL_ROUTE_KIND(VALUE) VALUE(Exact, "exact") VALUE(Wildcard, "wildcard")
@@ -360,9 +360,9 @@
     METRIC(RetainedLookups, Counter, None, "quorate_retained_lookups_total", NoLabel, \
            "Scans of the retained messages for a new subscription.") \
     METRIC(RoutingFanout, Histogram, Items, "quorate_routing_fanout", NoLabel, \
-           "Subscriptions that a PUBLISH matched; one in 64 is sampled.") \
+           "Where a PUBLISH went: subscriptions, loops, shards, groups, nodes; of a sample.") \
     METRIC(Match, Histogram, Seconds, "quorate_match_seconds", NoLabel, \
-           "Time to match a topic; one in 64 is sampled.") \
+           "Time to match a topic; of a sample.") \
     METRIC(Routes, Gauge, None, "quorate_routes", RouteKindLabel, \
            "Routes from topic filters to destinations.") \
     METRIC(Redeliveries, Counter, None, "quorate_redeliveries_total", NoLabel, \

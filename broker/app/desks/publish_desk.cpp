@@ -234,6 +234,7 @@ void PublishDesk::answer(Waiting& waiting) {
         code = mqtt::ReasonCode::NoMatchingSubscribers;
         ++unmatched_;
     }
+    if (code == mqtt::ReasonCode::ImplementationSpecificError) front_end_.note_unanswered();
     front_end_.note_ack(waiting.qos, waiting.since);
     front_end_.end_span(*client, waiting.channel_ticket, code);
     client->channel().on_published(waiting.channel_ticket, code);
@@ -246,6 +247,7 @@ void PublishDesk::sweep(LoopTime now, LoopTime limit) {
         if (!waiting.in_use || waiting.client_generation == 0 || now - waiting.since < limit) {
             continue;
         }
+        front_end_.note_unanswered();
         waiting.code = mqtt::ReasonCode::QuotaExceeded;
         answer(waiting);
         // Its place stays taken until the answer that is still owed comes, so that a late one

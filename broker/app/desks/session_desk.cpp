@@ -383,6 +383,7 @@ void SessionDesk::refuse_late_puts(const std::vector<uint64_t>& tokens) {
         const auto found = operations_.find(token);
         if (found == operations_.end()) continue;
         std::get<Putting>(found->second.kind).told = true;
+        front_end_.note_unanswered();
         Client* client = of(found->second);
         if (client == nullptr) continue;
         client->channel().disconnect(mqtt::ReasonCode::ImplementationSpecificError,

@@ -244,7 +244,7 @@
     - alert: QuorateMessagesDropped
       expr: >-
         sum by (namespace, reason)
-        (increase(quorate_publish_dropped_total{SELF,reason=~"queue_messages|queue_bytes|outbox_full|memory_pressure"}[10m]))
+        (increase(quorate_publish_dropped_total{SELF,reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
         > 0
       labels: {severity: warning}
       annotations:
