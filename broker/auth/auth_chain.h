@@ -108,6 +108,7 @@ class AuthChain {
     // The same with other users of the cluster; null: none.
     [[nodiscard]] std::shared_ptr<const AuthChain> with_cluster_users(
         std::shared_ptr<const PasswordFile> users) const;
+    [[nodiscard]] const TokenKeys& token_keys() const { return tokens_.keys(); }
     // The same with these keys of tokens, which came from a URL.
     [[nodiscard]] std::shared_ptr<const AuthChain> with_token_keys(const TokenKeys& keys) const;
     // Of the file or of the cluster, whatever listener asks for it; null: there is no such user.

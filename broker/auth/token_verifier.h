@@ -37,6 +37,7 @@ class TokenVerifier {
     [[nodiscard]] static Result<TokenVerifier> make(const TokenOptions& options,
                                                     std::string_view keys);
 
+    [[nodiscard]] const TokenKeys& keys() const { return keys_; }
     // The same with other keys.
     [[nodiscard]] TokenVerifier with(TokenKeys keys) const {
         return TokenVerifier(options_, std::move(keys));

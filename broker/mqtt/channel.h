@@ -91,8 +91,9 @@ struct Offer {
 
 enum class OfferResult : uint8_t {
     Sent,
-    Queued,   // QoS 1 and 2: taken into the session's memory queue
-    Dropped,  // by a limit, counted
+    Queued,    // QoS 1 and 2: taken into the session's memory queue
+    Dropped,   // by a limit, counted
+    Rejected,  // the same, by QueueFull::Reject: its publisher is to be told
 };
 
 class Channel {

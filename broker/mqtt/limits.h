@@ -29,6 +29,7 @@ enum class QueueFull : uint8_t {
     DropOldest,  // the front of the queue makes room
     DropNewest,  // the message that came is dropped
     Disconnect,  // the client is told 0x97 and the connection closed
+    Reject,      // as DropNewest, and who offered it learns: OfferResult::Rejected
 };
 
 struct ChannelLimits {

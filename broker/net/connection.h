@@ -171,6 +171,8 @@ class Connection final : public PollHandle::Target {
     [[nodiscard]] const TlsPeer* tls() const;
     // Its certificate or shared key is no good any more where `now` is in use.
     [[nodiscard]] bool withdrawn(const TlsContext& now) const;
+    // TlsStream::peer_mark(); 0 without TLS.
+    [[nodiscard]] uint64_t tls_mark() const;
     // In the middle of a TLS handshake; until on_closed() returns, if it ended there.
     [[nodiscard]] bool handshaking() const { return handshaking_; }
     // Why it ended, in words for the log; empty when the cause says all. Escaped, no secrets.

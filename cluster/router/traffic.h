@@ -356,6 +356,7 @@ struct NodeCopyAnswer {
     uint64_t number = 0;
     CopyVerdict verdict = CopyVerdict::Taken;
     uint32_t receivers = 0;
+    bool rejected = false;  // by a full queue, and its publisher is to be told
 };
 
 // A loop's subscribers of a filter begin or end; within a node only.

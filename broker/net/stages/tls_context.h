@@ -85,6 +85,13 @@ class TlsContext {
     // Empty: nobody has one of that name.
     [[nodiscard]] std::string_view shared_key(std::string_view identity) const;
 
+    // A mark stands for a certificate, or a shared key, when its connection is over. It is the same
+    // in every process, never 0, and tells nothing of a key.
+    [[nodiscard]] static uint64_t mark_of(const x509_st& certificate);
+    [[nodiscard]] bool revokes_marked(uint64_t mark) const;
+    // 0: nobody has one of that name.
+    [[nodiscard]] uint64_t shared_key_mark(std::string_view identity) const;
+
   private:
     [[nodiscard]] Status add(const TlsIdentityFiles& files, const TlsOptions& options);
 
@@ -92,6 +99,7 @@ class TlsContext {
     std::unique_ptr<const PskKeys> psk_keys_;               // null: none
     std::vector<std::unique_ptr<TlsIdentity>> identities_;  // connections begin with the first
     bio_method_st* bio_method_ = nullptr;                   // owned
+    std::vector<uint64_t> revoked_;                         // marks, sorted
     ClientCertificate verify_client_ = ClientCertificate::None;
 };
 

@@ -46,6 +46,8 @@ class TlsStream {
     [[nodiscard]] const TlsPeer* peer() const { return peer_.get(); }
     // What the peer has shown is revoked by this newer context, or its key is another there.
     [[nodiscard]] bool withdrawn(const TlsContext& now) const;
+    // Of the peer's shared key or certificate, see TlsContext::mark_of(); 0: it showed neither.
+    [[nodiscard]] uint64_t peer_mark() const;
 
   private:
     struct Wire;  // what OpenSSL reads from and writes to

@@ -73,6 +73,7 @@ class TransportStack {
     [[nodiscard]] bool withdrawn(const TlsContext& now) const {
         return tls_ && tls_->withdrawn(now);
     }
+    [[nodiscard]] uint64_t tls_mark() const { return tls_ ? tls_->peer_mark() : 0; }
     // The client's address from the PROXY header; null when there is none (LOCAL, UNKNOWN).
     [[nodiscard]] const PeerAddress* proxied() const { return proxied_ ? &*proxied_ : nullptr; }
     // Nothing is wrapped any more: a PROXY header was all, further bytes need no stack.

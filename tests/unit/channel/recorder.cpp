@@ -379,6 +379,7 @@ void Bench::command_offer(const std::vector<std::string>& words) {
             recorder.note("queued");
             break;
         case OfferResult::Dropped:
+        case OfferResult::Rejected:
             recorder.note("dropped");
             break;
     }
