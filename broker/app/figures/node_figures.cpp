@@ -31,7 +31,7 @@ using Peers = std::map<NodeId, PeerFigures>;
 // While a node takes the place of a dead one both have one name: the older one gets its number.
 std::string name_of(const ClusterSummary& summary, NodeId node) {
     const auto found = std::ranges::find(summary.nodes, node, &cluster::NodeSummary::node);
-    std::string number = "#" + std::to_string(node.value());
+    std::string number = std::string("#").append(std::to_string(node.value()));
     if (found == summary.nodes.end()) return number;
     const bool replaced = std::ranges::any_of(summary.nodes, [&](const auto& other) {
         return other.node > node && other.name == found->name;
