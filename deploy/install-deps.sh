@@ -30,6 +30,7 @@ test_requirements=(
 # What a test is skipped without: a large browser, a bare root, Prometheus' promtool.
 optional_requirements=(
     cmd:promtool=prometheus cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
+    logrotate
 )
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }

@@ -4,6 +4,8 @@
 node: {data_dir: /var/lib/quorate}
 # For root: quoratectl --server unix:/run/quorate/admin.sock node list
 admin: {socket: /run/quorate/admin.sock}
+# The log goes to the journal; or to this file, which /etc/logrotate.d/quorate rotates:
+# log: {file: /var/log/quorate/quorate.log}
 listeners:
   - {url: "tcp://127.0.0.1:1883"}
 # Others can reach the broker as soon as a listener has another address. Then this has to be said:

@@ -1,5 +1,9 @@
 #!/usr/bin/python3
-"""The Debian package: made by cpack, installed into a copy of this system, and its service runs."""
+"""The Debian package: made by cpack, installed into a copy of this system, and its service runs.
+
+With CLEAN_ROOT_MIRROR (such as http://deb.debian.org/debian) it is installed into a bare Debian 12
+instead, which has only what the package says it depends on, and logrotate.
+"""
 
 import glob
 import os
@@ -14,12 +18,13 @@ from lib.broker import BINARY
 
 BUILD = os.path.dirname(os.path.dirname(os.path.abspath(BINARY)))
 SERVICE = os.path.join(ROOT, "deploy", "debian", "quorate.service")
-# In a namespace of its own: this system with a layer above it that is thrown away.
+MIRROR = os.environ.get("CLEAN_ROOT_MIRROR")
+# In a namespace of its own: a system with a layer above it that is thrown away.
 INSTALL = """
 set -e
 mount -t tmpfs layers "$1"
 mkdir "$1"/upper "$1"/work "$1"/root
-mount -t overlay root -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
+mount -t overlay root -o "lowerdir=$3,upperdir=$1/upper,workdir=$1/work" "$1/root"
 cd "$1/root"
 mount -t proc proc proc
 mount --rbind /dev dev
@@ -33,21 +38,27 @@ export DEBIAN_FRONTEND=noninteractive
 rm -rf /run/systemd/system
 dpkg -i package.deb
 quorate --config /etc/quorate/quorate.yaml --check-config
-install -d -o quorate -g quorate -m 700 /var/lib/quorate /run/quorate
-touch log
+sed -i 's/^# log:/log:/' /etc/quorate/quorate.yaml
+install -d -o quorate -g quorate /run/quorate
+await() { timeout 60 grep -q -m 1 "$1" <(tail -n +1 -F "$2" 2>/dev/null); }
 setpriv --reuid=quorate --regid=quorate --clear-groups --no-new-privs --bounding-set=-all \
     $(sed -n 's/^ExecStart=//p' /lib/systemd/system/quorate.service) >log 2>&1 &
-timeout 60 bash -c 'tail -n +1 -f log | grep -q -m 1 "quorate ready"'
-mosquitto_pub -h 127.0.0.1 -t hello -m world -q 1 -r
-mosquitto_sub -h 127.0.0.1 -t hello -C 1 -W 10
+broker=$!
+await "quorate ready" log
+quoratectl publish hello world --retain
+echo "$(quoratectl subscribe hello --count 1 --raw)"
+logrotate --force /etc/logrotate.d/quorate
+await reloaded /var/log/quorate/quorate.log
+grep -q starting /var/log/quorate/quorate.log.1
+dpkg -L quorate | grep man1/quoratectl.1.gz
 quoratectl --server unix:/run/quorate/admin.sock node list
-kill $!
-wait $!
+kill $broker
+wait $broker
 echo "# kept" >>/etc/quorate/quorate.yaml
 dpkg -r quorate
 test -e /etc/quorate/quorate.yaml -a -d /var/lib/quorate
 dpkg -P quorate
-test ! -e /etc/quorate/quorate.yaml -a ! -e /var/lib/quorate
+test ! -e /etc/quorate/quorate.yaml -a ! -e /var/lib/quorate -a ! -e /var/log/quorate
 echo "all of it"
 """
 
@@ -62,16 +73,28 @@ class Package(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return glob.glob(os.path.join(folder, "*.deb"))[0]
 
+    def bare_root(self, folder, package):
+        root = os.path.join(folder, "bare")
+        needs = subprocess.check_output(["dpkg-deb", "--field", package, "Depends"], text=True)
+        for command in (["debootstrap", "--variant=minbase", "bookworm", root, MIRROR],
+                        ["chroot", root, "apt-get", "satisfy", "--yes", "--no-install-recommends",
+                         needs.strip(), "logrotate"]):
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return root
+
+    @unittest.skipUnless(MIRROR or shutil.which("logrotate"), "logrotate is not installed")
     @unittest.skipUnless(os.geteuid() == 0, "needs root for namespaces")
-    def test_it_installs_serves_and_leaves_what_it_should(self):
+    def test_it_installs_serves_rotates_its_log_and_leaves_what_it_should(self):
         with tempfile.TemporaryDirectory() as folder:
             package = self.make(folder)
             layers = os.path.join(folder, "layers")
             os.makedirs(layers)
+            system = self.bare_root(folder, package) if MIRROR else "/"
             done = subprocess.run(
                 ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "bash", "-c",
-                 INSTALL, "install", layers, package], input=TRY, capture_output=True, text=True,
-                timeout=300, check=False)
+                 INSTALL, "install", layers, package, system], input=TRY, capture_output=True,
+                text=True, timeout=300, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertIn("\nworld\n", done.stdout)
         self.assertIn("all of it", done.stdout)
