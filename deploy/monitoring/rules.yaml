@@ -9,6 +9,14 @@ groups:
     for: 2m
     labels:
       severity: warning
+  - alert: QuorateQuorumAtRisk
+    annotations:
+      summary: One more lost node stops some shards
+    expr: count(quorate_raft_spare_voters{namespace="quorate",job="quorate-nodes"} == 0 and on (pod) quorate_peers{namespace="quorate",job="quorate-nodes",state="down"}
+      > 0)
+    for: 10m
+    labels:
+      severity: critical
   - alert: QuorateNoMajority
     annotations:
       description: Publishes of QoS 1 and 2, durable sessions and retained messages are refused until
@@ -27,10 +35,35 @@ groups:
     for: 5m
     labels:
       severity: warning
+  - alert: QuorateDrainStuck
+    annotations:
+      summary: Node {{ $labels.pod }} does not get rid of its work
+    expr: quorate_drain_remaining_leaders{namespace="quorate",job="quorate-nodes"} + quorate_drain_remaining_sessions{namespace="quorate",job="quorate-nodes"}
+      > 0 or on (pod) quorate_drain_state{namespace="quorate",job="quorate-nodes",state="leaving"} ==
+      1
+    for: 30m
+    labels:
+      severity: warning
+  - alert: QuorateBudgetBlocks
+    annotations:
+      summary: No host with a node can be drained
+    expr: kube_poddisruptionbudget_status_pod_disruptions_allowed{namespace="quorate",poddisruptionbudget="quorate"}
+      == 0
+    for: 30m
+    labels:
+      severity: warning
   - alert: QuorateRestarts
     annotations:
       summary: Node {{ $labels.pod }} started {{ $value }} times in half an hour
     expr: changes(process_start_time_seconds{namespace="quorate",job="quorate-nodes"}[30m]) > 2
+    labels:
+      severity: warning
+  - alert: QuorateConfigurationsDiffer
+    annotations:
+      summary: The nodes run {{ $value }} configurations
+    expr: count(count_values("hash", quorate_config_hash{namespace="quorate",job="quorate-nodes"})) >
+      1
+    for: 30m
     labels:
       severity: warning
   - alert: QuorateVersionsDiffer
@@ -47,8 +80,8 @@ groups:
     annotations:
       description: Clients of these shards are refused or wait. Compared with the median of the last day.
       summary: Some shards have no leader
-    expr: sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"}) < quantile_over_time(0.5,
-      sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"})[1d:5m])
+    expr: min(quorate_raft_leaderless_groups{namespace="quorate",job="quorate-nodes"}) > 0 or sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"})
+      < quantile_over_time(0.5, sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"})[1d:5m])
     for: 1m
     labels:
       severity: critical
@@ -91,6 +124,15 @@ groups:
       summary: A replica is {{ $value | humanize }} entries behind its leader on {{ $labels.pod }}
     expr: quorate_raft_follower_lag{namespace="quorate",job="quorate-nodes"} > 100000
     for: 10m
+    labels:
+      severity: warning
+  - alert: QuorateSnapshotsFail
+    annotations:
+      summary: '{{ $labels.pod }} does not get the snapshots that it needs'
+    expr: increase(quorate_raft_snapshot_total{namespace="quorate",job="quorate-nodes",result="failed"}[30m])
+      > 3 unless on (pod) increase(quorate_raft_snapshot_total{namespace="quorate",job="quorate-nodes",result="ok"}[30m])
+      > 0
+    for: 5m
     labels:
       severity: warning
   - alert: QuorateProposalsFail
@@ -243,6 +285,14 @@ groups:
     for: 5m
     labels:
       severity: warning
+  - alert: QuorateClocksDiffer
+    annotations:
+      summary: The clock of {{ $labels.pod }} is {{ $value }} s from that of another node
+    expr: max by (namespace, pod) (abs(quorate_clock_skew_seconds{namespace="quorate",job="quorate-nodes"}))
+      > 0.5
+    for: 5m
+    labels:
+      severity: warning
   - alert: QuorateLinksSlow
     annotations:
       summary: A round trip from {{ $labels.pod }} takes {{ $value | humanizeDuration }}
@@ -253,10 +303,18 @@ groups:
       severity: warning
 - name: quorate-messages
   rules:
+  - alert: QuorateMessagesWaitLong
+    annotations:
+      summary: A message has waited for its subscriber for more than a day
+    expr: max by (namespace) (quorate_oldest_queued_age_seconds{namespace="quorate",job="quorate-nodes"})
+      > 86400
+    for: 10m
+    labels:
+      severity: warning
   - alert: QuorateMessagesDropped
     annotations:
       summary: '{{ $value | humanize }} stored messages were dropped: {{ $labels.reason }}'
-    expr: sum by (namespace, reason) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason=~"queue_messages|queue_bytes|outbox_full|memory_pressure"}[10m]))
+    expr: sum by (namespace, reason) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
       > 0
     labels:
       severity: warning

@@ -6,3 +6,6 @@ version: 0.1.0
 appVersion: "0.1.0"
 kubeVersion: ">=1.25.0-0"
 keywords: [mqtt, broker, iot, raft]
+annotations:
+  artifacthub.io/category: streaming-messaging
+  artifacthub.io/prerelease: "true"

@@ -51,6 +51,7 @@ backup:
   schedule: ""
   volumeClaim: ""
   keep: 7
+  awaitRestore: false
 
 service:
   type: ClusterIP
@@ -58,6 +59,10 @@ service:
   externalTrafficPolicy: ""
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
+  preferClose: false
+  perPod: false
+
+routes: {}
 
 persistence:
   enabled: true

@@ -13,6 +13,7 @@ import tempfile
 from chart import PACKAGES
 
 SOURCES = {"monitoring.coreos.com": "@kubernetes-models/prometheus-operator/",
+           "gateway.networking.k8s.io": "@kubernetes-models/gateway-api/",
            "cert-manager.io": "@kubernetes-models/cert-manager/"}
 COMPLAINT = re.compile(r"^\S*?\((\d+),\d+\): error (.*)$", re.MULTILINE)
 

@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 import chart
-from lib.broker import Broker
+from lib.nodes import Nodes
 
 METRIC = re.compile(r"\b(?:quorate|process)_[a-z_]+\b")
 VALUES = {"monitoring": {"rules": {"enabled": True}, "dashboards": {"enabled": True}},
@@ -68,9 +68,9 @@ class Dashboards(chart.ChartCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_every_metric_and_label_exists_in_a_live_scrape(self):
-        broker = Broker()
-        self.addCleanup(broker.stop)
-        page = broker.start().http("/metrics")[1]
+        nodes = Nodes(3)
+        self.addCleanup(nodes.stop)
+        page = nodes.start()[0].http("/metrics")[1]
         labels = {}
         for name, inner in re.findall(r"^(\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', inner))
@@ -81,7 +81,7 @@ class Dashboards(chart.ChartCase):
                 for name in METRIC.findall(re.sub(r'"[^"]*"', '""', text)):
                     self.assertIn(name, labels)
                 for name, inner in re.findall(r"(\w+)\{([^}]*)\}", text):
-                    if name != "up":
+                    if METRIC.fullmatch(name):
                         asked = set(re.findall(r'(\w+)(?:=~?|!~?=?)"', inner))
                         self.assertLessEqual(asked - given, labels[name])
 

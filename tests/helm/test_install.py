@@ -18,7 +18,7 @@ class Release(ReleaseCase):
         notes = self.install()
         self.assertIn("mqtt://quorate.mqtt.svc:1883", notes)
         first = self.cluster.await_nodes(3)[0]
-        self.assertIn("the message: as expected",
+        self.assertIn("retained at QoS 2, MQTT 5: kept",
                       self.succeeds(self.cluster.helm, "test", "--logs"))
         reader = self.client(first, "keeper", clean=False, props={"session_expiry": 3600})
         reader.subscribe("kept", qos=1)

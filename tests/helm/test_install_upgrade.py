@@ -1,14 +1,19 @@
 #!/usr/bin/python3
-"""An upgrade that restarts every node loses nothing, and certificates change while clients stay."""
+"""An upgrade that restarts every node loses nothing, certificates change while clients stay, and a
+new release begins with a backup."""
 
 import base64
 import random
+import re
 import ssl
+import subprocess
 import tempfile
 import unittest
 
+from lib.broker import Broker
 from lib.certs import make_authority, make_leaf
 from lib.client import Client
+from lib.nodes import CTL
 from lib.transport import open_tcp, open_tls
 from lib.wait import wait_until
 from lib.workload import Publisher, Subscriber, judge, wait_until_received
@@ -58,6 +63,26 @@ class RollingUpgrade(ReleaseCase):
             self.assertIsNone(worker.failure, f"{worker.client_id}: {worker.failure!r}")
         self.assertEqual(judge(publishers, [subscriber]), [])
         self.assertGreater(min(len(each.acknowledged) for each in publishers), 0)
+
+
+class Restore(ReleaseCase):
+    def test_three_nodes_begin_with_the_backup_of_one_as_the_notes_say(self):
+        old = Broker({"cluster.shards": 8})
+        self.addCleanup(old.stop)
+        with old.start().client() as client:
+            client.connect("old")
+            client.publish("kept", "from before", 1, retain=True)
+        backup = subprocess.run([CTL, "--server", f"127.0.0.1:{old.admin_port}", "backup", "create",
+                                 "--to", "-"], capture_output=True, check=True).stdout
+        typed = re.search(r"sh -c '(.*)' <FILE", self.install("backup.awaitRestore=true"))[1]
+        first = wait_until(lambda: self.cluster.machine.pods.get("quorate-0"), "its pod")
+        for said, content in (("quorate-0: waits for", backup[:-9]), ("it is refused", backup)):
+            wait_until(lambda said=said: said in first.output(), first.output)
+            given = f"echo {base64.b64encode(content).decode()} | base64 -d | ({typed})"
+            self.assertEqual(first.run(["sh", "-c", given]), (0, ""))
+        reader = self.client(self.cluster.await_nodes(3)[2], "new")
+        reader.subscribe("kept")
+        self.assertEqual(reader.message().payload, b"from before")
 
 
 class Certificates(ReleaseCase):

@@ -74,6 +74,18 @@ class Single(chart.ChartCase):
         self.assertEqual((config["node"]["loops"], config["node"]["workers"]), (7, 2))
 
 
+class Ways(chart.ChartCase):
+    def test_routes_lead_to_their_listeners_and_the_service_of_a_pod_to_that_alone(self):
+        objects = chart.render(values_of("gateway"))
+        for kind, port in (("TCPRoute", 1883), ("TLSRoute", 8883)):
+            self.assertEqual(chart.one(objects, kind)["spec"]["rules"],
+                             [{"backendRefs": [{"name": "quorate", "port": port}]}])
+        for name, pod in (("quorate", None), ("quorate-2", "quorate-2")):
+            service = chart.one(objects, "Service", name)["spec"]
+            self.assertEqual(service["selector"].get("statefulset.kubernetes.io/pod-name"), pod)
+            self.assertEqual(service["trafficDistribution"], "PreferClose")
+
+
 class Changes(chart.ChartCase):
     """What makes an upgrade restart the pods."""
 

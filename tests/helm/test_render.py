@@ -132,6 +132,7 @@ class Matrix(chart.ChartCase):
                           "NetworkPolicy": lambda s: s["podSelector"]["matchLabels"],
                           }.get(item["kind"], lambda s: None)(spec)
                 if wanted is not None:
+                    wanted = {key: value for key, value in wanted.items() if "pod-name" not in key}
                     self.assertLessEqual(wanted.items(), nodes.items())
                     for labels in helpers:
                         self.assertFalse(wanted.items() <= labels.items(), item["kind"])

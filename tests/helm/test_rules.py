@@ -33,7 +33,15 @@ def observed(name, seconds, a_minute=600, **labels):
     return {**series, f"{name}_count{{{inner[1:]}}}": rising(a_minute)}
 
 
+ALLOWED = 'kube_poddisruptionbudget_status_pod_disruptions_allowed{poddisruptionbudget="quorate"}'
 HEALTHY = {
+    ALLOWED: level(1), "quorate_config_hash": level(7), "quorate_raft_leaderless_groups": level(0),
+    "quorate_raft_spare_voters": level(1), 'quorate_peers{state="down"}': level(0),
+    "quorate_drain_remaining_leaders": level(0), "quorate_drain_remaining_sessions": level(0),
+    'quorate_drain_state{state="leaving"}': level(0),
+    'quorate_raft_snapshot_total{result="failed"}': level(5),
+    'quorate_clock_skew_seconds{peer="b"}': level(0.02),
+    "quorate_oldest_queued_age_seconds": level(3600),
     "up": level(1), "quorate_ready": level(1), "process_start_time_seconds": level(-100000),
     'quorate_build_info{version="0.1.0"}': level(1),
     'quorate_raft_groups{role="leader"}': level(22),
@@ -70,9 +78,15 @@ HEALTHY = {
 # (alert, what is different on the first node or on all, minutes until it fires)
 FAULTS = (
     ("QuorateNodeDown", {"up": "1x10 0x100"}, 14),
+    ("QuorateQuorumAtRisk",
+     {"quorate_raft_spare_voters": level(0),
+      'quorate_peers{state="down"}': level(1)}, 15),
     ("QuorateNoMajority", {"*up": "1x10 0x100"}, 13),
     ("QuorateNodeNotReady", {"quorate_ready": "1x10 0x100"}, 17),
+    ("QuorateDrainStuck", {"quorate_drain_remaining_leaders": level(3)}, 35),
+    ("QuorateBudgetBlocks", {ALLOWED: level(0)}, 35),
     ("QuorateRestarts", {"process_start_time_seconds": "0x5 300x5 600x5 900x100"}, 20),
+    ("QuorateConfigurationsDiffer", {"quorate_config_hash": level(8)}, 35),
     ("QuorateVersionsDiffer", {'quorate_build_info{version="0.1.0"}': "1x5 stale",
                                'quorate_build_info{version="0.2.0"}': "_x5 1x100"}, 50),
     ("QuorateShardsWithoutLeader", {'quorate_raft_groups{role="leader"}': "22x60 0x100"}, 65),
@@ -82,6 +96,7 @@ FAULTS = (
      {'quorate_raft_state_checks_total{result="failed"}': "0x10 1x100"}, 12),
     ("QuorateUnreplicated", {"quorate_raft_unreplicated": "0x10 1x100"}, 15),
     ("QuorateFollowersBehind", {"quorate_raft_follower_lag": "0x10 200000x100"}, 25),
+    ("QuorateSnapshotsFail", {'quorate_raft_snapshot_total{result="failed"}': rising(1)}, 20),
     ("QuorateProposalsFail", {"quorate_raft_proposals_failed_total": rising(120)}, 20),
     ("QuorateSlowCommit", observed("quorate_raft_commit_seconds", 0.5), 20),
     ("QuorateSlowDisk", observed("quorate_raft_fsync_seconds", 0.25), 20),
@@ -100,8 +115,10 @@ FAULTS = (
     ("QuorateLoopsLate", observed("quorate_event_loop_delay_seconds", 0.25), 20),
     ("QuorateLinksMissing", {'quorate_link_streams_out{class="consensus"}': "2x10 1x100"}, 15),
     ("QuorateLinksRefused", {'quorate_link_refused_total{reason="cluster_id"}': rising(1)}, 10),
+    ("QuorateClocksDiffer", {'quorate_clock_skew_seconds{peer="b"}': level(-0.7)}, 10),
     ("QuorateLinksSlow",
      observed("quorate_link_rtt_seconds", 0.25, **{"class": "consensus"}), 20),
+    ("QuorateMessagesWaitLong", {"quorate_oldest_queued_age_seconds": level(90000)}, 15),
     ("QuorateMessagesDropped",
      {'quorate_publish_dropped_total{reason="queue_messages"}': "0x10 7x100"}, 12),
     ("QuoratePublishesUnanswered",

@@ -1,6 +1,7 @@
 #!/bin/bash
-# `helm test`: the cluster is whole, and a message published at QoS 1 on the last node reaches a
-# subscriber on the first. MQTT 3.1.1 in bytes, so that no other image is needed.
+# `helm test`: the cluster is whole; what is published on the last node reaches a subscriber on the
+# first, a shared group, and a session that has moved between them; QoS 2 is retained. MQTT 3.1.1
+# in bytes and MQTT 5 by quoratectl, so that no other image is needed.
 set -euo pipefail
 
 last=$((REPLICAS - 1))
@@ -21,7 +22,12 @@ expect() { # DESCRIPTOR HEX WHAT
 }
 text() { printf '%s' "$1" | od -An -v -tx1 | tr -d ' \n'; }
 field() { printf '%04x%s' "${#1}" "$(text "$1")"; }
-packet() { printf '%s%02x%s' "$1" $((${#2} / 2)) "$2"; }
+packet() { # FIRST-BYTE HEX
+    local left=$((${#2} / 2))
+    printf '%s' "$1"
+    for (( ; left > 127; left /= 128)); do printf '%02x' $((left % 128 + 128)); done
+    printf '%02x%s' "$left" "$2"
+}
 
 quoratectl cluster status
 running=$(quoratectl --no-headers node list | awk '$3 == "active" && $4 == "yes"' | wc -l)
@@ -54,5 +60,41 @@ expect 3 9003000100 "SUBACK"
 send 4 "$(packet 32 "$(field "$topic")0001$(text hello)")"
 expect 4 40020001 "PUBACK"
 expect 3 "$(packet 30 "$(field "$topic")$(text hello)")" "the message"
+
+if [ "$SHARED" = true ]; then
+    send 3 "$(packet 82 "0002$(field "\$share/helm-test/$topic/shared")00")"
+    expect 3 9003000200 "SUBACK of a shared subscription"
+    send 4 "$(packet 32 "$(field "$topic/shared")0002$(text hello)")"
+    expect 4 40020002 "PUBACK"
+    expect 3 "$(packet 30 "$(field "$topic/shared")$(text hello)")" "the group's message"
+fi
+send 3 e000
+
+mover=$(field "helm-test-m$RANDOM$RANDOM")$credentials
+resume=$(packet 10 "$(field MQTT)04c0003c$mover")
+exec 3<>"/dev/tcp/$NAME-0.$NODES/$PORT"
+send 3 "$resume$(packet 82 "0001$(field "$topic")00")"
+expect 3 200200009003000100 "a durable session on $NAME-0"
+exec 3<&- 3<>"/dev/tcp/$NAME-$last.$NODES/$PORT"
+send 3 "$resume"
+expect 3 20020100 "the same session on $NAME-$last"
+send 4 "$(packet 32 "$(field "$topic")0003$(text again)")"
+expect 4 40020003 "PUBACK"
+expect 3 "$(packet 30 "$(field "$topic")$(text again)")" "its message"
+exec 3<&- 3<>"/dev/tcp/$NAME-0.$NODES/$PORT"
+send 3 "$(packet 10 "$connect$mover")"
+expect 3 20020000 "its end"
 send 3 e000
 send 4 e000
+
+on() { # ORDINAL VERB ...
+    quoratectl "${@:2}" --qos "$QOS" --broker "tcp://$NAME-$1.$NODES:$PORT" --user "$user" \
+        --password-file "$file"
+}
+if [ "$RETAIN" = true ]; then
+    on "$last" publish "$topic" kept --retain
+    kept=$(on 0 subscribe "$topic" --count 1 --raw) || true
+    on "$last" publish "$topic" "" --retain
+    echo "retained at QoS $QOS, MQTT 5: ${kept:-nothing}"
+    [ "$kept" = kept ]
+fi

@@ -106,6 +106,17 @@
           about: "PUBLISH packets sent again after a reconnect."
           unit: "ops"
           query: 'sum by (pod) (rate(quorate_redeliveries_total{SELF}[$__rate_interval]))'
+    - title: Delay
+      panels:
+        - title: From publisher to subscriber, p99
+          about: "Of a sample, for subscribers that are connected. Across nodes as good as their clocks."
+          unit: "s"
+          legend: 'QoS {{qos}}'
+          query: 'histogram_quantile(0.99, sum by (le, qos) (rate(quorate_end_to_end_delivery_seconds_bucket{SELF}[$__rate_interval])))'
+        - title: Oldest undelivered message
+          about: "In the queues of durable sessions."
+          unit: "s"
+          query: 'quorate_oldest_queued_age_seconds{SELF}'
     - title: Effort
       panels:
         - title: Time to acknowledge by QoS
@@ -187,6 +198,22 @@
           unit: "ops"
           legend: '{{reason}}'
           query: 'sum by (reason) (rate(quorate_tls_handshake_failures_total{SELF}[$__rate_interval]))'
+    - title: Listeners
+      panels:
+        - title: Sockets
+          about: "Open, by listener."
+          unit: "short"
+          legend: '{{listener}}'
+          query: 'sum by (listener) (quorate_listener_sockets{SELF})'
+        - title: Accepted
+          about: "New sockets, by listener."
+          unit: "ops"
+          legend: '{{listener}}'
+          query: 'sum by (listener) (rate(quorate_listener_accepted_total{SELF}[$__rate_interval]))'
+        - title: Resuming a session, p99
+          about: "From the accept to CONNACK."
+          unit: "s"
+          query: 'histogram_quantile(0.99, sum by (le, pod) (rate(quorate_session_resume_seconds_bucket{SELF}[$__rate_interval])))'
 - name: consensus
   title: Consensus and disk
   about: "Why an acknowledgement takes as long as it does."
@@ -238,6 +265,21 @@
           about: "Of the file system with the data."
           unit: "bytes"
           query: 'quorate_disk_free_bytes{SELF}'
+    - title: Store
+      panels:
+        - title: Time in compactions
+          about: "Seconds a second."
+          unit: "percentunit"
+          query: 'sum by (pod) (rate(quorate_compaction_seconds_sum{SELF}[$__rate_interval]))'
+        - title: Files of the write-ahead log
+          about: "Many: flushes do not keep up."
+          unit: "short"
+          query: 'quorate_wal_segments{SELF}'
+        - title: Buffers and caches
+          about: "Memory by what it is for."
+          unit: "bytes"
+          legend: '{{kind}}'
+          query: 'sum by (kind) (quorate_memory_used_bytes{SELF})'
 - name: links
   title: Links between nodes
   about: "Do the nodes reach each other, how fast, how much do they say?"
@@ -275,6 +317,23 @@
           unit: "ops"
           legend: '{{class}}'
           query: 'sum by (class) (rate(quorate_link_full_total{SELF}[$__rate_interval]))'
+    - title: Each pair
+      panels:
+        - title: Links that are up
+          about: "1: all streams in both directions."
+          unit: "short"
+          legend: '{{pod}} to {{peer}}'
+          query: 'quorate_link_up{SELF}'
+        - title: Last round trip
+          about: "On the stream of consensus."
+          unit: "s"
+          legend: '{{pod}} to {{peer}}'
+          query: 'quorate_peer_rtt_seconds{SELF}'
+        - title: Clock skew
+          about: "What a round trip does not explain."
+          unit: "s"
+          legend: '{{pod}} to {{peer}}'
+          query: 'abs(quorate_clock_skew_seconds{SELF})'
 - name: nodes
   title: Nodes
   about: "Use, saturation and errors of each process."
@@ -329,3 +388,58 @@
           about: "Since the process started."
           unit: "s"
           query: 'time() - process_start_time_seconds{SELF}'
+- name: upgrade
+  title: Upgrade and drain
+  about: "May the next node go, and how far is the one that is going?"
+  rows:
+    - title: Safety
+      panels:
+        - title: Voters to spare
+          about: "0: stop no node."
+          unit: "short"
+          query: 'quorate_raft_spare_voters{SELF}'
+        - title: Groups without a leader
+          about: "As each node sees it."
+          unit: "short"
+          query: 'quorate_raft_leaderless_groups{SELF}'
+        - title: Versions
+          about: "Nodes that run each."
+          unit: "short"
+          legend: '{{version}}'
+          query: 'count by (version) (quorate_build_info{SELF})'
+    - title: Draining
+      panels:
+        - title: Nodes by state
+          about: "Draining and leaving by order, stopping by a signal."
+          unit: "short"
+          legend: '{{state}}'
+          query: 'sum by (state) (quorate_drain_state{SELF})'
+        - title: Leaders left
+          about: "On nodes that are to serve no more."
+          unit: "short"
+          query: 'quorate_drain_remaining_leaders{SELF}'
+        - title: Clients left
+          about: "On nodes that are to serve no more."
+          unit: "short"
+          query: 'quorate_drain_remaining_sessions{SELF}'
+        - title: Hand-overs
+          about: "Of leaderships."
+          unit: "ops"
+          legend: '{{result}}'
+          query: 'sum by (result) (rate(quorate_raft_transfer_total{SELF}[$__rate_interval]))'
+    - title: Moving replicas
+      panels:
+        - title: Groups on their way
+          about: "Not yet where they are to be."
+          unit: "short"
+          query: 'quorate_rebalance_pending_groups{SELF}'
+        - title: Snapshots
+          about: "Installed, or given up."
+          unit: "ops"
+          legend: '{{result}}'
+          query: 'sum by (result) (rate(quorate_raft_snapshot_total{SELF}[$__rate_interval]))'
+        - title: Snapshot traffic
+          about: "Received and sent."
+          unit: "Bps"
+          legend: '{{dir}}'
+          query: 'sum by (dir) (rate(quorate_raft_snapshot_bytes_total{SELF}[$__rate_interval]))'

@@ -1,5 +1,6 @@
 # Alerts, each with a section in RUNBOOK.md. SELF stands for the labels of the release's nodes,
-# MAJORITY for more than half of them; both are filled in when the chart is rendered.
+# MAJORITY for more than half of them, BUDGET for the labels of their disruption budget; they are
+# filled in when the chart is rendered.
 - name: quorate-availability
   rules:
     - alert: QuorateNodeDown
@@ -10,6 +11,14 @@
       annotations:
         summary: "Node {{ $labels.pod }} is down"
         description: "The others carry on while they are a majority. Nothing acknowledged is lost."
+    - alert: QuorateQuorumAtRisk
+      expr: >-
+        count(quorate_raft_spare_voters{SELF} == 0 and on (pod) quorate_peers{SELF,state="down"} >
+        0)
+      for: 10m
+      labels: {severity: critical}
+      annotations:
+        summary: "One more lost node stops some shards"
     - alert: QuorateNoMajority
       expr: >-
         count(up{SELF} == 1) < MAJORITY or absent(up{SELF} == 1)
@@ -26,12 +35,34 @@
       annotations:
         summary: "Node {{ $labels.pod }} runs and does not serve"
         description: "Its clients are on other nodes."
+    - alert: QuorateDrainStuck
+      expr: >-
+        quorate_drain_remaining_leaders{SELF} + quorate_drain_remaining_sessions{SELF} > 0 or on
+        (pod) quorate_drain_state{SELF,state="leaving"} == 1
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "Node {{ $labels.pod }} does not get rid of its work"
+    - alert: QuorateBudgetBlocks
+      expr: >-
+        kube_poddisruptionbudget_status_pod_disruptions_allowed{BUDGET} == 0
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "No host with a node can be drained"
     - alert: QuorateRestarts
       expr: >-
         changes(process_start_time_seconds{SELF}[30m]) > 2
       labels: {severity: warning}
       annotations:
         summary: "Node {{ $labels.pod }} started {{ $value }} times in half an hour"
+    - alert: QuorateConfigurationsDiffer
+      expr: >-
+        count(count_values("hash", quorate_config_hash{SELF})) > 1
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "The nodes run {{ $value }} configurations"
     - alert: QuorateVersionsDiffer
       expr: >-
         count(count by (version) (quorate_build_info{SELF})) > 1
@@ -44,6 +75,7 @@
   rules:
     - alert: QuorateShardsWithoutLeader
       expr: >-
+        min(quorate_raft_leaderless_groups{SELF}) > 0 or
         sum(quorate_raft_groups{SELF,role="leader"}) < quantile_over_time(0.5,
         sum(quorate_raft_groups{SELF,role="leader"})[1d:5m])
       for: 1m
@@ -91,6 +123,14 @@
       annotations:
         summary: "A replica is {{ $value | humanize }} entries behind its leader on {{ $labels.pod }}"
         description: "Its shard bears one failure less until it has caught up."
+    - alert: QuorateSnapshotsFail
+      expr: >-
+        increase(quorate_raft_snapshot_total{SELF,result="failed"}[30m]) > 3 unless on (pod)
+        increase(quorate_raft_snapshot_total{SELF,result="ok"}[30m]) > 0
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} does not get the snapshots that it needs"
     - alert: QuorateProposalsFail
       expr: >-
         rate(quorate_raft_proposals_failed_total{SELF}[5m]) > 1
@@ -231,6 +271,13 @@
       annotations:
         summary: "{{ $labels.pod }} refuses greetings: {{ $labels.reason }}"
         description: "A node with a wrong certificate or of another cluster, or somebody who is no node."
+    - alert: QuorateClocksDiffer
+      expr: >-
+        max by (namespace, pod) (abs(quorate_clock_skew_seconds{SELF})) > 0.5
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The clock of {{ $labels.pod }} is {{ $value }} s from that of another node"
     - alert: QuorateLinksSlow
       expr: >-
         histogram_quantile(0.99, sum by (namespace, pod, le)
@@ -241,6 +288,13 @@
         summary: "A round trip from {{ $labels.pod }} takes {{ $value | humanizeDuration }}"
 - name: quorate-messages
   rules:
+    - alert: QuorateMessagesWaitLong
+      expr: >-
+        max by (namespace) (quorate_oldest_queued_age_seconds{SELF}) > 86400
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "A message has waited for its subscriber for more than a day"
     - alert: QuorateMessagesDropped
       expr: >-
         sum by (namespace, reason)

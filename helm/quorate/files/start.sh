@@ -6,6 +6,7 @@
 #   again it would come back.
 # - The volume of such a node may return with a new pod. Nothing counts on it any more, so it is
 #   cleared.
+# - With backup.awaitRestore the first pod begins an empty disk only with a backup.
 # - The server reads its configuration, certificates and users again when they have changed.
 set -uo pipefail
 
@@ -89,6 +90,22 @@ serve() {
     cat "$run/refusal" >&2
 }
 
+await_backup() {
+    local file=${data%/*}/restore.backup
+    [ -e "$data/FORMAT" ] || say "waits for $file"
+    while [ -e "$config/await-restore" ] && ! $stopping; do
+        if [ -e "$file" ]; then
+            quorate --config "$config/quorate.yaml" --restore "$file" || say "it is refused"
+            rm "$file"
+        elif [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
+            break
+        else
+            sleep 1
+        fi
+    done
+    if $stopping; then exit 0; fi
+}
+
 await_deletion() {
     touch "$run/left"
     say "this node has left its cluster; its pod waits to be deleted"
@@ -103,6 +120,7 @@ await_deletion() {
 echo $$ >"$run/pid"
 if [ -e "$run/left" ]; then await_deletion; fi
 write_users
+if [ -e "$config/await-restore" ] && [ "${name##*-}" = 0 ]; then await_backup; fi
 serve
 if [ "$status" -eq 3 ] && ! $stopping && grep -q 'was decommissioned' "$run/refusal"; then
     say "this volume is that of a node which left its cluster; it is cleared, the node joins anew"

@@ -1,7 +1,8 @@
 {{/* files/rules.yaml for this release: SELF is its nodes, MAJORITY how many of them are one. */}}
 {{- define "quorate.rules" -}}
 {{- $self := printf "namespace=%q,job=%q" .Release.Namespace (include "quorate.nodes" .) -}}
-{{- $text := .Files.Get "files/rules.yaml" | replace "SELF" $self | replace "MAJORITY" (add 1 (div (int .Values.replicas) 2) | toString) -}}
+{{- $budget := printf "namespace=%q,poddisruptionbudget=%q" .Release.Namespace (include "quorate.name" .) -}}
+{{- $text := .Files.Get "files/rules.yaml" | replace "SELF" $self | replace "BUDGET" $budget | replace "MAJORITY" (add 1 (div (int .Values.replicas) 2) | toString) -}}
 {{- $groups := fromYamlArray $text -}}
 {{- range $group := $groups -}}
 {{- range $rule := $group.rules -}}

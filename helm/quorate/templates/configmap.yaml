@@ -5,6 +5,12 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "quorate.commonLabels" . | nindent 4 }}
 data:
+  {{- if .Values.backup.awaitRestore }}
+  {{- if gt (int .Values.replicas) 3 }}
+  {{- fail "backup.awaitRestore: expected 3 replicas at most, because more could form a cluster without the first; add them afterwards" }}
+  {{- end }}
+  await-restore: ""
+  {{- end }}
   replicas: {{ .Values.replicas | int | toString | quote }}
   quorate.yaml: | {{- include "quorate.config" . | nindent 4 }}
   {{- with .Values.auth.acl }}

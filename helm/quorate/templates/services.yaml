@@ -1,7 +1,14 @@
+{{- /* One for all pods, and perhaps one for each. */ -}}
+{{- $suffixes := list "" -}}
+{{- range until (ternary (int .Values.replicas) 0 .Values.service.perPod) -}}
+{{- $suffixes = append $suffixes (printf "-%d" .) -}}
+{{- end -}}
+{{- range $suffix := $suffixes }}
+{{- with $ }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "quorate.name" . | quote }}
+  name: {{ print (include "quorate.name" .) $suffix | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "quorate.commonLabels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
@@ -20,7 +27,13 @@ spec:
   loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- end }}
+  {{- if and .Values.service.preferClose (semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version) }}
+  trafficDistribution: PreferClose
+  {{- end }}
   selector: {{- include "quorate.selector" . | nindent 4 }}
+    {{- if $suffix }}
+    statefulset.kubernetes.io/pod-name: {{ print (include "quorate.name" .) $suffix | quote }}
+    {{- end }}
   ports:
     {{- range $name, $listener := .Values.listeners }}
     {{- if $listener.enabled }}
@@ -28,6 +41,8 @@ spec:
     {{- end }}
     {{- end }}
 ---
+{{- end }}
+{{- end }}
 # Names for single nodes, and what Prometheus looks for. Nodes find each other before they are ready.
 apiVersion: v1
 kind: Service

@@ -13,6 +13,6 @@ metadata:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  {{- $environment := dict "PORT" (int .Values.listeners.mqtt.port) }}
+  {{- $environment := dict "PORT" (int .Values.listeners.mqtt.port) "QOS" (dig "mqtt" "max_qos" 2 .Values.config) "RETAIN" (dig "mqtt" "retain" true .Values.config) "SHARED" (dig "mqtt" "shared" true .Values.config) }}
   {{- include "quorate.helperPod" (dict "root" . "script" "check.sh" "environment" $environment) | nindent 2 }}
 {{- end }}
