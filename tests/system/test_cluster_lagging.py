@@ -67,6 +67,8 @@ class Lagging(ClusterCase):
             self.assertEqual({memory.expect(wire.PUBACK).code for _ in range(100)}, {0x83})
             last = durable.receive()
             self.assertEqual((last.kind, last.code), (wire.DISCONNECT, 0x83))
+        self.assertGreaterEqual(
+            self.nodes[2].metric("quorate_publish_dropped_total", reason="no_quorum"), 100)
 
     def test_a_will_that_is_due_there_waits_for_the_new_rules(self):
         self.start("2m")

@@ -11,6 +11,7 @@ import urllib.request
 from lib import mqtt_wire as wire
 from lib.broker import ROOT, Broker
 from lib.case import BrokerCase, quorate_only
+from lib.crowd import crowd, crowd_max
 from lib.ports import free_port
 from lib.wait import wait_until
 
@@ -36,7 +37,9 @@ quorate_session_takeovers_total quorate_sessions quorate_sessions_created_total
 quorate_shared_groups quorate_socket_reads_total quorate_socket_writes_total quorate_sockets
 quorate_start_time_seconds quorate_subscriptions quorate_tls_handshake_failures_total
 quorate_tls_handshake_seconds_count quorate_wal_batch_entries_count quorate_wills_pending
-quorate_wills_published_total
+quorate_wills_published_total quorate_config_hash quorate_drain_state quorate_listener_sockets
+quorate_end_to_end_delivery_seconds_count quorate_memory_used_bytes quorate_node_info
+quorate_oldest_queued_age_seconds quorate_session_resume_seconds_count quorate_wal_segments
 """.split()
 
 
@@ -170,6 +173,20 @@ class Metrics(BrokerCase):
                     if each.startswith("quorate_build_info{"))
         for label in ("version", "revision", "compiler"):
             self.assertRegex(line, label + r'="[^"]+"')
+
+
+@quorate_only
+class Cardinality(BrokerCase):
+    options = {"cluster.shards": 4}
+
+    def test_ten_thousand_clients_users_and_topics_add_no_series(self):
+        if crowd_max() < 10000:
+            self.skipTest("too few file descriptors")
+        before = set(self.broker.metrics())
+        with crowd(self.broker, 10000):
+            self.assertEqual(self.broker.metric("quorate_connections"), 10000)
+            self.assertEqual(set(self.broker.metrics()), before)
+        self.assertLess(len(before), 1500)
 
 
 @quorate_only

@@ -136,8 +136,28 @@ class Live(ClusterCase):
 
 
 class TracedLog(ClusterCase):
-    own = True
     options = {"log.level": "debug", "log.format": "json"}
+
+    def test_a_request_id_follows_each_publish_from_node_to_node(self):
+        topic = self.topic()
+        readers = [self.client(self.nodes[0], version=4), self.durable(self.nodes[2])]
+        for reader in readers:
+            reader.subscribe(topic, qos=2)
+        writer = self.durable(self.nodes[1])
+        for qos in (1, 1, 2):
+            writer.publish(topic, b"the same", qos)
+            for reader in readers:
+                self.assertFalse(reader.message().props)
+
+        def ways():
+            found = {}
+            for node in self.nodes:
+                for told in (json.loads(line) for line in node.lines if f'"{topic}"' in line):
+                    where = "owner" if told["event"] == "route" else node.number
+                    found.setdefault(told["request_id"], set()).add((told["event"], where))
+            return list(found.values())
+        way = {("publish", 2), ("route", "owner"), ("deliver", 1), ("deliver", 3)}
+        wait_until(lambda: ways() == [way] * 3, ways)
 
     def test_a_message_with_a_w3c_context_is_in_the_log_of_every_node_it_passes(self):
         topic = self.topic()

@@ -9,6 +9,7 @@ import tempfile
 import unittest
 
 from lib.broker import Broker
+from lib.nodes import Nodes
 
 CHROMIUM = shutil.which("chromium")
 
@@ -39,6 +40,15 @@ class StatusPage(unittest.TestCase):
         self.assertRegex(page, r'<section id="cluster" hidden')
         status = json.loads(broker.http("/status.json")[1])
         self.assertEqual((status["ready"], status["cluster"]), (True, None))
+
+    def test_a_browser_shows_the_nodes_of_a_cluster_who_leads_what_and_the_lag(self):
+        nodes = Nodes(3)
+        self.addCleanup(nodes.stop)
+        page = seen(f"http://127.0.0.1:{nodes.start()[1].metrics_port}/")
+        self.assertEqual(sorted(re.findall(r"<td>(n\d)</td><td>active", page)), ["n1", "n2", "n3"])
+        self.assertEqual(len(re.findall(r'title="shard-\d: (leads|copy)"', page)), 3 * 8)
+        self.assertRegex(page, r'title="shard-\d: leads"')
+        self.assertRegex(page, r"<b>\d+</b><small>entries a follower lags")
 
 
 if __name__ == "__main__":

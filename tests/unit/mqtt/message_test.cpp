@@ -111,3 +111,20 @@ TEST_CASE("a message keeps what a PUBLISH said and owns its bytes when asked to"
     CHECK(owned.view() == view);
     CHECK(owned.view().payload.data() != view.payload.data());
 }
+
+TEST_CASE("a stamp travels with its message, also beside an author, and is never 0") {
+    MessageView message = sample();
+    message.stamp = 0x1122334455667788U;
+    CHECK(Message(message).view() == message);
+    std::string out;
+    for (const std::string_view author : {"somebody", ""}) {
+        message.author = author;
+        out.clear();
+        encode_message(out, message);
+        CHECK(decode_message(out) == message);
+    }
+    for (std::size_t size = 0; size < out.size(); ++size)
+        CHECK_FALSE(decode_message(std::string_view(out).substr(0, size)).has_value());
+    out.replace(out.size() - 8, 8, 8, '\0');
+    CHECK_FALSE(decode_message(out).has_value());
+}
