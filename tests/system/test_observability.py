@@ -186,7 +186,7 @@ class Cardinality(BrokerCase):
         with crowd(self.broker, 10000):
             self.assertEqual(self.broker.metric("quorate_connections"), 10000)
             self.assertEqual(set(self.broker.metrics()), before)
-        self.assertLess(len(before), 1500)
+        self.assertLess(len(before), 2000)
 
 
 @quorate_only

@@ -28,7 +28,8 @@ def crowd(broker, count):
             for name, client in some.items():
                 client.expect(wire.CONNACK)
                 client.expect(wire.SUBACK)
-                client.send(wire.publish(name, b"x"))
+                client.send(wire.publish(name, b"x", qos=1, packet_id=2))
             for client in some.values():
+                client.expect(wire.PUBACK)
                 client.next_publish()
         yield
