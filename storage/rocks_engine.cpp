@@ -29,6 +29,7 @@
 #include "proto/base/hash.h"
 #include "storage/files/compaction_reserve.h"
 #include "storage/keys.h"
+#include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_log.h"
 #include "storage/rocks_state.h"
@@ -379,6 +380,7 @@ class RocksEngine::Impl {
         options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
         options.track_and_verify_wals_in_manifest = true;
         options.recycle_log_file_num = 0;
+        use_append_hints(options);
         options.avoid_flush_during_shutdown = true;
         options.compression = rocksdb::kNoCompression;
         options.listeners.push_back(std::make_shared<Listener>(counts_, options_));

@@ -6,6 +6,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 
+#include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_engine.h"
 #include "storage/rocks_state.h"
@@ -59,7 +60,7 @@ void add(rocksdb::WriteBatch& out, const LogOperation& operation) {
             out.Delete(operation.key).PermitUncheckedError();
             break;
         case LogOp::RemoveRange:
-            out.DeleteRange(operation.key, operation.value).PermitUncheckedError();
+            remove_log_range(out, operation.key, operation.value);
             break;
     }
 }

@@ -24,8 +24,10 @@ std::string_view view(const rocksdb::Slice& bytes) {
 
 class RocksCursor final : public StateCursor {
   public:
-    RocksCursor(rocksdb::DB& db, StorageCounts& counts, std::string_view from, std::string_view to)
-        : counts_(counts), from_(from), to_(to), to_slice_(to_) {
+    // `so_far`: an error ends it before it begins.
+    RocksCursor(rocksdb::DB& db, StorageCounts& counts, std::string_view from, std::string_view to,
+                Status so_far)
+        : counts_(counts), from_(from), to_(to), to_slice_(to_), status_(std::move(so_far)) {
         rocksdb::ReadOptions options;
         if (!to_.empty()) options.iterate_upper_bound = &to_slice_;
         iterator_.reset(db.NewIterator(options));
@@ -92,12 +94,25 @@ Error rocks_error(const char* what, const rocksdb::Status& status) {
 }
 
 RocksStateStore::RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts)
-    : db_(std::move(db)), counts_(counts) {}
-RocksStateStore::~RocksStateStore() = default;
+    : db_(std::move(db)),
+      counts_(counts),
+      gathered_([this](auto changes) { return write_through(changes); }) {}
+
+// RocksDB flushes when it is closed. What cannot be written is replayed at the next start.
+RocksStateStore::~RocksStateStore() {
+    (void)gathered_.pass_on_all();
+}
 
 Status RocksStateStore::write(const StateBatch& batch) {
-    rocksdb::WriteBatch out(batch.bytes() + batch.count() * (kFrameBytes + 4));
-    batch.for_each([&](const StateChange& change) {
+    return gathered_.add(batch);
+}
+
+Status RocksStateStore::write_through(std::span<const StateChange> changes) {
+    std::size_t bytes = 0;
+    for (const StateChange& change : changes)
+        bytes += change.key.size() + change.value.size() + kFrameBytes + 16;
+    rocksdb::WriteBatch out(bytes);
+    for (const StateChange& change : changes) {
         switch (change.op) {
             case StateOp::Put:
                 put_framed(out, change);
@@ -109,7 +124,7 @@ Status RocksStateStore::write(const StateBatch& batch) {
                 out.DeleteRange(slice(change.key), slice(change.value)).PermitUncheckedError();
                 break;
         }
-    });
+    }
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     // No insert hint per batch: with two workers writing at once RocksDB 7.8 inserts out of order
@@ -120,6 +135,7 @@ Status RocksStateStore::write(const StateBatch& batch) {
 }
 
 Result<bool> RocksStateStore::get(std::string_view key, std::string& value) const {
+    if (Status passed = gathered_.pass_on(key, key); !passed) return passed.error();
     rocksdb::PinnableSlice stored;
     const rocksdb::Status status =
         db_->Get(rocksdb::ReadOptions(), db_->DefaultColumnFamily(), slice(key), &stored);
@@ -138,7 +154,7 @@ Error RocksStateStore::counted(StorageOp op, Error error) const {
 
 std::unique_ptr<StateCursor> RocksStateStore::cursor(std::string_view from,
                                                      std::string_view to) const {
-    return std::make_unique<RocksCursor>(*db_, counts_, from, to);
+    return std::make_unique<RocksCursor>(*db_, counts_, from, to, gathered_.pass_on(from, to));
 }
 
 Status RocksStateStore::drop(const std::string& prefix) {
@@ -171,6 +187,7 @@ Status RocksStateStore::reclaim() {
 
 Status RocksStateStore::flush() {
     if (Status reclaimed = reclaim(); !reclaimed) return reclaimed;
+    if (Status passed = gathered_.pass_on_all(); !passed) return passed;
     rocksdb::FlushOptions options;
     options.allow_write_stall = true;
     const rocksdb::Status status = db_->Flush(options);

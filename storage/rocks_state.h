@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "storage/memtable/gathered_changes.h"
 #include "storage/state_store.h"
 
 namespace rocksdb {
@@ -40,10 +41,12 @@ class RocksStateStore final : public StateStore {
 
   private:
     [[nodiscard]] Error counted(StorageOp op, Error error) const;
+    [[nodiscard]] Status write_through(std::span<const StateChange> changes);
     [[nodiscard]] Status reclaim();
 
     std::unique_ptr<rocksdb::DB> db_;
     StorageCounts& counts_;
+    mutable GatheredChanges gathered_;
     std::mutex reclaim_mutex_;  // one flush at a time gives space back, and others wait for that
     std::mutex dropped_mutex_;
     std::vector<std::string> dropped_;  // prefixes, since the last flush

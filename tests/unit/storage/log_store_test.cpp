@@ -85,6 +85,20 @@ TEST_CASE("a truncated end is gone, and the chain goes on from what is left") {
     });
 }
 
+TEST_CASE("entries are not lost among many removals of ranges beside them") {
+    on_each_store([](Subject& subject) {
+        create(subject.store(), 2);
+        for (uint64_t last = 2; last < 500; ++last) {
+            LogBatch batch;
+            batch.truncate(kGroup, LogIndex(last));
+            batch.append(kGroup, id(last, 1), 1, data("stays"));
+            batch.append(kGroup, id(last + 1, 1), 1, data("goes"));
+            write(subject.store(), batch, Durability::Buffered);
+        }
+        CHECK(subject.reopen().load(kGroup).value().last == id(500, 1));
+    });
+}
+
 TEST_CASE("a cut log begins after its base and still proves its chain") {
     on_each_store([](Subject& subject) {
         create(subject.store(), 10);
