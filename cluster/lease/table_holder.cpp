@@ -18,7 +18,9 @@ void TableHolder::lost() {
 
 std::optional<LeaseRequest> TableHolder::request(BootTime now) {
     const BootTime last = asked_[last_id_ % kRemembered].at;
-    if (last_id_ != 0 && shown_ == told_ && now < last + BootTime(times_.renew)) {
+    // With more under way than it remembers, no answer would ever be understood.
+    const bool news = shown_ != told_ && last_id_ - answered_ < kRemembered / 2;
+    if (last_id_ != 0 && !news && now < last + BootTime(times_.renew)) {
         return std::nullopt;
     }
     ++last_id_;

@@ -81,7 +81,9 @@ ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(Group
     out.meta_leader = leader_of(kMetaGroup);
     std::map<NodeId, uint32_t> leads;
     for (const auto& [id, group] : meta.groups()) {
-        const NodeId leader = leader_of(id);
+        NodeId leader = leader_of(id);
+        // Without a quorum nobody says that it leads in the place of a node that has ended.
+        if (const MetaNode* node = meta.node(leader); node != nullptr && !node->up()) leader = {};
         if (leader == NodeId()) ++out.leaderless;
         ++leads[leader];
         if (!group.settled()) ++out.moving;

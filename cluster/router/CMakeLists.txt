@@ -7,6 +7,6 @@ quorate_library(quorate_router
             node_loop_port.cpp node_loop_streams.cpp owner.cpp nodes/copy_desk.cpp nodes/node_routes.cpp nodes/stream_desk.cpp
             nodes/worker_nodes.cpp remote/ingress.cpp remote/leaders.cpp remote/parcel_codec.cpp remote/parcel_meter.cpp
             remote/post_office.cpp remote/remote_outbound.cpp remote/traffic_fields.cpp
-            traffic.cpp worker_retained.cpp worker_router.cpp
+            traffic.cpp worker_retained.cpp worker_rounds.cpp worker_router.cpp
     DEPS quorate_meta quorate_shard quorate_stream quorate_lease quorate_group quorate_steward quorate_backup quorate_node quorate_mqtt quorate_base
     PRIVATE_DEPS fmt::fmt)

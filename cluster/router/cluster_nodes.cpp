@@ -282,7 +282,7 @@ void ClusterNodes::lease_arrived(NodeId from, std::string item) {
 
 void ClusterNodes::peers_changed(const std::vector<PeerState>& peers) {
     for (const PeerState& peer : peers) {
-        peers_.learn(peer.node, peer.running, peer.first_up);
+        peers_.learn(peer.node, peer.running, peer.first_up, clock_.now());
         if (peer.first_up.value() == 0) continue;
         const Incarnation last_down(peer.first_up.value() - 1);
         for (const GroupId group : {kMetaGroup, kWildcardsGroup}) {
@@ -304,8 +304,8 @@ NodeCondition ClusterNodes::condition() const {
     out.lease_age = std::max(meta_lease_->age(now), wildcards_lease_->age(now));
     for (const auto& [node, peer] : peers_.all()) {
         if (node == others_->self || peer.running == Incarnation()) continue;
-        if (const auto heard = links_->contact(node, peer.running))
-            out.unheard = std::max(out.unheard, heard->ago);
+        const auto heard = links_->contact(node, peer.running);
+        out.unheard = std::max(out.unheard, heard ? heard->ago : now - peer.known_at);
     }
     for (const auto& delay : disk_delays_)
         out.disk_delay = std::max(out.disk_delay, delay.load());

@@ -82,6 +82,8 @@ class LoopPort {
     // The connection of this publisher (MessageView::publisher) is gone: what it had not sent to an
     // owner yet is dropped, and what it had sent is not sent again.
     virtual void publisher_gone(uint64_t publisher) = 0;
+    // Something that such a connection had sent is still unanswered.
+    [[nodiscard]] virtual bool awaits_gone(uint64_t /*publisher*/) const { return false; }
     // A QoS 0 publish for the durable sessions of a shard that are connected. Dropped, and counted,
     // when its queue is full.
     virtual void publish_to_shard(ShardId shard, const mqtt::MessageView& message) = 0;

@@ -364,7 +364,8 @@ void NodeLoopPort::send_routes() {
 
 void NodeLoopPort::flush() {
     send_routes();
-    streams_wait_ = !may_act();
+    const bool waited = std::exchange(streams_wait_, !may_act());
+    if (waited && !streams_wait_) begin_waiting_streams();
     if (!streams_wait_) send_streams();
     outbound_.flush();
     reader_.unpin();

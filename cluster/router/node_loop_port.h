@@ -69,6 +69,7 @@ class NodeLoopPort final : public LoopPort {
     bool owner_distributes() const override { return context_.others != nullptr; }
     bool may_accept() override { return may_act(); }
     void publisher_gone(uint64_t publisher) override;
+    bool awaits_gone(uint64_t publisher) const override;
     void publish_to_shard(ShardId shard, const mqtt::MessageView& message) override;
     bool publish_to_group(const GroupRoute& group, Ticket ticket,
                           const mqtt::MessageView& message) override;
@@ -108,6 +109,7 @@ class NodeLoopPort final : public LoopPort {
     // Settles what was answered or is too old, and begins streams anew whose time has come.
     void look_after_streams();
     void send_streams();
+    void begin_waiting_streams();
     void send_routes();
     // Both leases are valid now. To be asked after the bytes were read.
     [[nodiscard]] bool may_act() const {
@@ -155,6 +157,7 @@ class NodeLoopPort final : public LoopPort {
     std::deque<Waiting> held_;                            // the same
     std::optional<std::chrono::nanoseconds> idle_since_;  // this node may not act since then
     bool streams_wait_ = false;                           // since the last flush
+    std::string flat_;                                    // of one message, kept for its memory
     std::vector<DirectoryOp> route_ops_;
     std::vector<uint64_t> route_tokens_;
     Credit at_workers_;                    // of publishes that take no stream,

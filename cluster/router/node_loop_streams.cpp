@@ -1,10 +1,12 @@
 // NodeLoopPort among other nodes: the loop's streams of publishes to the owners of their topics
 // what shared groups send to its members, what waits while it may not act.
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "cluster/group/group_ids.h"
 #include "cluster/router/node_loop_port.h"
+#include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -18,7 +20,9 @@ NodeLoopPort::Stream& NodeLoopPort::stream(ShardId shard) {
 bool NodeLoopPort::into_stream(Ticket ticket, const mqtt::MessageView& message) {
     const ShardId shard = shard_of_topic(message.topic, context_.layout);
     Stream& stream = this->stream(shard);
-    std::string flat;
+    std::string large;
+    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
+    flat.clear();
     mqtt::encode_message(flat, message);
     if (!stream.items.open()) begin(shard, stream);
     if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
@@ -91,6 +95,23 @@ void NodeLoopPort::look_after_streams() {
     }
     in_streams_.set_used(unanswered);
     if (!settled.taken.empty()) sink_.on_taken(settled);
+}
+
+// What was staged before the wait may have timed out since, or its client has gone on at another
+// node: sent now, it would follow newer messages.
+void NodeLoopPort::begin_waiting_streams() {
+    for (const ShardId shard : staged_) {
+        Stream& stream = *streams_[shard.value()];
+        for (const StreamItem& item : stream.items.take().items) {
+            if (item.number != 0) continue;
+            (void)for_each_in_run(item.message.text(), [this](std::string_view) {
+                context_.exchange.count_drop();
+                return true;
+            });
+        }
+        stream.items.broken();
+        begin(shard, stream);
+    }
 }
 
 void NodeLoopPort::send_streams() {
@@ -174,6 +195,12 @@ void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
 void NodeLoopPort::publisher_gone(uint64_t publisher) {
     for (const ShardId shard : used_)
         streams_[shard.value()]->items.connection_gone(publisher);
+}
+
+bool NodeLoopPort::awaits_gone(uint64_t publisher) const {
+    return std::ranges::any_of(used_, [&](ShardId shard) {
+        return streams_[shard.value()]->items.awaits_gone(publisher);
+    });
 }
 
 }  // namespace quorate::cluster

@@ -119,7 +119,8 @@ bool WorkerRouter::wait_for(ReplayUnderWay& replay, uint64_t token,
     }
     behind_replays_ += flat.size();
     const bool awaited = token != 0 && !nodes_;
-    replay.behind.push_back({awaited ? token : 0, SharedBytes(as_bytes(flat))});
+    replay.behind.push_back(
+        {awaited ? token : 0, SharedBytes(as_bytes(flat)), owner_term(message.topic)});
     return awaited;
 }
 
@@ -144,7 +145,7 @@ void WorkerRouter::on_replayed(uint64_t id, const Answer& answer) {
         behind_replays_ -= live.message.size();
         const auto message = mqtt::decode_message(live.message.text());
         ASSERT(message.has_value(), "a message kept by this process is well formed");
-        send_live(to, *message);
+        send_live(to, live.owner, *message);
         if (live.token != 0) owner_.on_taken({live.token, 0, mqtt::ReasonCode::Success});
     }
     if (answer.code == AnswerCode::StaleSource) {  // to be read where the shard is led now

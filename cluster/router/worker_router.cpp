@@ -134,9 +134,11 @@ bool WorkerRouter::end_turn() {
     hand_over_held();
     read_retained_held();
     if (nodes_) nodes_->end_turn();
+    confirm_answers();
     outbound_.flush();
     reader_.unpin();
-    return proposed;
+    // The heartbeats of a round leave in a turn of the groups, too.
+    return std::exchange(round_begun_, false) || proposed;
 }
 
 void WorkerRouter::hand_over(const HandOver& entry) {
@@ -183,13 +185,6 @@ void WorkerRouter::load_table() {
 
 void WorkerRouter::match_all(std::string_view topic, Destinations& out) {
     (void)match(topic, out, true);
-}
-
-bool WorkerRouter::confirm(ShardId shard, uint64_t round) {
-    ShardRunner* runner = leading_shard(shard);
-    if (runner == nullptr) return false;
-    return runner->confirm(
-        [this, shard, round](bool confirmed) { nodes_->round(shard, round, confirmed); });
 }
 
 void WorkerRouter::send_route(GroupId holder, const NodeRoutes::Change& change) {
@@ -371,15 +366,17 @@ bool WorkerRouter::to_live(ShardId shard, uint64_t token, const mqtt::MessageVie
     if (const auto replay = replay_to(shard); replay != replays_.end()) {
         return wait_for(replay->second, token, message);
     }
-    send_live(shard, message);
+    send_live(shard, owner_term(message.topic), message);
     return false;
 }
 
-void WorkerRouter::send_live(ShardId shard, const mqtt::MessageView& message) {
+Term WorkerRouter::owner_term(std::string_view topic) const {
+    return nodes_ ? nodes_->term_of(shard_of_topic(topic, context_.layout)) : Term();
+}
+
+void WorkerRouter::send_live(ShardId shard, Term owner, const mqtt::MessageView& message) {
     const GroupId group = group_of(shard);
     if (!outbound_.admit(group, message.payload.size())) return;
-    Term owner;
-    if (nodes_) owner = nodes_->term_of(shard_of_topic(message.topic, context_.layout));
     outbound_.leader(group).live.add(live_ticket({shard, owner}), 0, message);
 }
 

@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <variant>
 #include <vector>
 
 #include "cluster/group/worker.h"
@@ -105,6 +106,12 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
 
     void answer_taken(PortRef asker, const TakenBatch::Taken& taken) { answer(asker, taken); }
     void answer_hand_over(const HandOverDone& done) { answer(done); }
+    // Of what the leader of `shard` decided from its memory: once a quorum has confirmed it since.
+    // A deposed one says nothing, and who asked comes to the next.
+    using Unconfirmed = std::variant<std::pair<PortRef, TakenBatch::Taken>, HandOverDone>;
+    void answer_confirmed(ShardId shard, const Unconfirmed& what);
+    // The same at once.
+    void give(const Unconfirmed& what);
 
     // A shard of this worker has so many retained messages now. Before anybody is told of them.
     void retained_changed(ShardId shard, uint64_t before, uint64_t now) {
@@ -187,6 +194,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
         struct Live {
             uint64_t token = 0;  // of the owner; 0: nobody waits
             SharedBytes message;
+            Term owner;  // when it was matched
         };
         PortRef from;
         RetainedCursor at;  // where it begins
@@ -212,7 +220,9 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     [[nodiscard]] Replays::iterator replay_to(ShardId shard);
     [[nodiscard]] bool wait_for(ReplayUnderWay& replay, uint64_t token,
                                 const mqtt::MessageView& message);
-    void send_live(ShardId shard, const mqtt::MessageView& message);
+    [[nodiscard]] Term owner_term(std::string_view topic) const;
+    void send_live(ShardId shard, Term owner, const mqtt::MessageView& message);
+    void confirm_answers();
     LaneClient& lane(GroupId group, LaneClass lane_class);
     void on_answer(const GroupAnswer& routed);
     [[nodiscard]] GroupRunnerBase* leading(GroupId group);
@@ -232,6 +242,8 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     uint64_t next_replay_ = 0;
     Replays replays_;              // bounded by the pages its askers wait for
     uint64_t behind_replays_ = 0;  // bytes
+    std::map<ShardId, std::vector<Unconfirmed>> unconfirmed_;  // no round has begun for them
+    bool round_begun_ = false;                                 // since the last end_turn()
     std::map<GroupId, std::array<std::unique_ptr<LaneClient>, 2>> lanes_;
     uint64_t disk_refusals_ = 0;
 };

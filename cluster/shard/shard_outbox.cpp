@@ -141,18 +141,20 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     }
     EnqueueGroupResult repeat;
     repeat.repeat = true;
+    const uint64_t bytes = body.message.size();
+    const bool full =
+        !returned && (group->messages.size() >= options_.group_messages_max ||
+                      (group->bytes > 0 && group->bytes + bytes > options_.group_bytes_max));
+    // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
+    if (full && !(body.source && repeats_.taken(*body.source, place))) {
+        ++counters_.group_full;
+        answer(AnswerCode::LimitExceeded, result);
+        return;
+    }
     if (!take_from_outbox(body.source, repeat, place)) return;
     if (group == nullptr) {
         ++counters_.session_ended;
         answer(AnswerCode::Applied, repeat);
-        return;
-    }
-    const uint64_t bytes = body.message.size();
-    const bool full = group->messages.size() >= options_.group_messages_max ||
-                      (group->bytes > 0 && group->bytes + bytes > options_.group_bytes_max);
-    if (full && !returned) {
-        ++counters_.group_full;
-        answer(AnswerCode::LimitExceeded, result);
         return;
     }
     result.queued = true;

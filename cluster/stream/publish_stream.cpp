@@ -107,6 +107,8 @@ void PublishStream::release(std::deque<Answer>& answers) {
 
 void PublishStream::forget(std::map<uint64_t, Item>::iterator at) {
     bytes_ -= at->second.publish.message.size();
+    const uint64_t connection = at->second.publish.connection;
+    if (at->second.gone && --gone_[connection] == 0) gone_.erase(connection);
     items_.erase(at);
 }
 
@@ -135,6 +137,7 @@ void PublishStream::connection_gone(uint64_t connection) {
         }
         if (item == items_.end()) continue;
         item->second.gone = true;
+        ++gone_[connection];
         if (item->second.sent_in == 0) forget(item);
     }
     owed_.erase(owed);

@@ -70,6 +70,8 @@ class PublishStream {
     // what was sent is awaited and never sent again, since the client may have gone on at another
     // node.
     void connection_gone(uint64_t connection);
+    // Something that it had sent may still arrive at the owner.
+    [[nodiscard]] bool awaits_gone(uint64_t connection) const { return gone_.contains(connection); }
 
     struct Output {
         std::optional<StreamBegin> begin;
@@ -122,6 +124,7 @@ class PublishStream {
     uint64_t bytes_ = 0;
     std::map<uint64_t, Item> items_;               // by number
     std::map<uint64_t, std::deque<Answer>> owed_;  // by connection, in n order
+    std::map<uint64_t, uint32_t> gone_;            // items, by connection
     std::vector<Settled> settled_;
     std::string run_;  // QoS 0 that follows the last item of `out_`
     Output out_;

@@ -47,7 +47,9 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
               (how == HandedOver::Taken ? done_ : back_)[target].push_back(number);
           },
           [this] { return group_->time(); }),
-      kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}) {}
+      kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}) {
+    if (router.nodes() != nullptr) shared_.confirm_answers();
+}
 
 ShardRunner::~ShardRunner() = default;
 

@@ -193,12 +193,16 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
                                                                    : mqtt::ReasonCode::Success});
 }
 
+// Nothing of it is in the log, and a later leader may know a durable member.
 void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code) {
+    const auto tell = [this](const WorkerRouter::Unconfirmed& what) {
+        confirms_ ? router_.answer_confirmed(shard_, what) : router_.give(what);
+    };
     if (publish.to_outbox) {
-        router_.answer_hand_over(
-            {publish.source->stream.source, publish.source->stream.target, publish.source->number});
+        const OutboxSource& from = *publish.source;
+        tell(HandOverDone{from.stream.source, from.stream.target, from.number});
     } else if (publish.ticket != 0) {
-        router_.answer_taken(publish.from, {publish.ticket, receivers, code});
+        tell(std::pair(publish.from, TakenBatch::Taken{publish.ticket, receivers, code}));
     }
 }
 

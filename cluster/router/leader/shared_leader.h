@@ -125,6 +125,9 @@ class SharedLeader {
     // Once a turn: members as they are now, picks from replicated queues.
     [[nodiscard]] Status work(const ShardState& state, ClusterTime leader_now);
 
+    // Where another node may come to lead: see WorkerRouter::answer_confirmed.
+    void confirm_answers() { confirms_ = true; }
+
   private:
     using Group = LedSharedGroup;
     struct Pick {
@@ -196,6 +199,7 @@ class SharedLeader {
     bool any_outbox_full_ = false;
     uint64_t dropped_ = 0;
     uint64_t next_pick_ = 1;  // of this process, so that no answer is taken for a later one's
+    bool confirms_ = false;
 };
 
 }  // namespace quorate::cluster

@@ -31,8 +31,8 @@ void StreamDesk::lead(ShardId shard, Term term) {
 void StreamDesk::follow(ShardId shard) {
     const auto found = shards_.find(shard);
     if (found == shards_.end()) return;
-    for (const SharedBytes& run : found->second.held)
-        dropped_ += messages_in(run);
+    for (const Held& held : found->second.held)
+        dropped_ += messages_in(held.run);
     shards_.erase(found);
     std::erase_if(open_, [shard](const auto& entry) { return entry.second.answer.shard == shard; });
 }
@@ -41,6 +41,9 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
                          bool may_act) {
     const auto found = shards_.find(parcel.shard);
     if (found == shards_.end()) {
+        for (const StreamItem& item : parcel.items) {
+            if (item.number == 0) dropped_ += messages_in(item.message);
+        }
         // Not led here, or not yet: the loop looks for the owner again.
         if (parcel.begin) return refuse(from, parcel.shard, parcel.begin->attempt);
         if (!parcel.items.empty()) refuse(from, parcel.shard, parcel.items.front().attempt);
@@ -63,6 +66,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
                 refused = item.attempt;
                 break;
             case Acceptance::Ignore:
+                if (item.number == 0) dropped_ += messages_in(item.message);
                 break;
         }
     }
@@ -86,6 +90,8 @@ void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, S
     if (message->qos == mqtt::QoS::ExactlyOnce || message->retain) {
         publish.source = source_of(name, id, item);
     }
+    // Retained QoS 0 waits for no lease, and must not overtake what does.
+    if (message->qos == mqtt::QoS::AtMostOnce) send_held(shard, next_round_);
     host_.distribute(publish);
 }
 
@@ -102,7 +108,14 @@ void StreamDesk::take_qos0(Shard& shard, const SharedBytes& run) {
         return;
     }
     shard.held_bytes += run.size();
-    shard.held.push_back(run);
+    shard.held.push_back({run, next_round_});
+}
+
+void StreamDesk::send_held(Shard& shard, uint64_t round) {
+    for (; !shard.held.empty() && shard.held.front().round <= round; shard.held.pop_front()) {
+        shard.held_bytes -= shard.held.front().run.size();
+        send_qos0(shard.held.front().run);
+    }
 }
 
 void StreamDesk::send_qos0(const SharedBytes& run) {
@@ -156,11 +169,10 @@ void StreamDesk::round(ShardId shard, uint64_t round, bool confirmed) {
     if (begun != led.rounds.end()) led.rounds.erase(begun);
     if (!confirmed) return led.gate.round_failed(round);
     led.lease_until = std::max(led.lease_until, at + Time(kLeaderLease));
-    if (!led.held.empty() && host_.may_act(shard) &&
-        led.gate.may_send_qos0(led.lease_until, host_.now())) {
-        led.held_bytes = 0;
-        for (const SharedBytes& run : std::exchange(led.held, {}))
-            send_qos0(run);
+    if (!led.held.empty() && host_.may_act(shard) && led.gate.may_send_qos0(led.lease_until, at)) {
+        // A round that took longer than a lease lasts still vouches for what came before it.
+        const bool leased = led.gate.may_send_qos0(led.lease_until, host_.now());
+        send_held(led, leased ? next_round_ : round);
     }
     std::vector<uint64_t> answers;
     led.gate.round_confirmed(round, answers);

@@ -84,7 +84,8 @@ class StreamDesk {
     void down(Incarnation incarnation);
 
     [[nodiscard]] std::size_t open() const { return open_.size(); }
-    // QoS 0 that found no room to wait for its leader's lease, or ended with its leadership.
+    // QoS 0 that found no room to wait for its leader's lease, ended with its leadership, or came
+    // to who does not own its topic or may not act.
     [[nodiscard]] uint64_t dropped() const { return dropped_; }
 
     // Followers refuse their votes for 10 ticks of 100 ms after they heard their leader; they count
@@ -95,13 +96,17 @@ class StreamDesk {
 
   private:
     using Time = std::chrono::nanoseconds;
+    struct Held {
+        SharedBytes run;
+        uint64_t round = 0;  // the first that begins after it came
+    };
     struct Shard {
         StreamAcceptor acceptor;
         OwnerGate gate;
         std::map<uint64_t, Time> rounds;  // under way, by when they began
         Time lease_until{0};
         bool lease_wanted = false;
-        std::deque<SharedBytes> held;  // runs of QoS 0 that wait for the lease
+        std::deque<Held> held;  // runs of QoS 0 that wait for the lease
         uint64_t held_bytes = 0;
     };
     // Who waits for an item.
@@ -112,6 +117,8 @@ class StreamDesk {
     };
     void take_qos0(Shard& shard, const SharedBytes& run);
     void send_qos0(const SharedBytes& run);
+    // What came before that round began.
+    void send_held(Shard& shard, uint64_t round);
     void take(const PortRef& from, const StreamName& name, ShardId id, Shard& shard,
               const StreamItem& item);
     void send(const std::vector<uint64_t>& tokens);

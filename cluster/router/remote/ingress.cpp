@@ -59,10 +59,11 @@ bool Ingress::known(const OutboxSource& source) const {
 
 // A question may come by way of a third node: then it says who asked.
 std::optional<PortRef> Ingress::asker_of(const PortRef& named, const PortRef& from) const {
-    if (!exchange_.is_loop(named.port)) return std::nullopt;
     if (named.local()) return PortRef{from.node, named.port};
     if (node_of(named.node) != node_of(self_)) return named;
     if (named.node != self_) return std::nullopt;  // of an earlier start
+    // Only of this node it is known which ports are loops.
+    if (!exchange_.is_loop(named.port)) return std::nullopt;
     return local_port(named.port);
 }
 

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -18,9 +19,10 @@
 namespace quorate::cluster {
 
 struct Peer {
-    Incarnation running;   // 0: none
-    Incarnation first_up;  // lower ones are down, for ever
-    uint64_t links = 0;    // begun so far, in both directions
+    Incarnation running;                   // 0: none
+    Incarnation first_up;                  // lower ones are down, for ever
+    uint64_t links = 0;                    // begun so far, in both directions
+    std::chrono::nanoseconds known_at{0};  // when `running` was learnt
     bool operator==(const Peer&) const = default;
 };
 
@@ -34,12 +36,14 @@ using PeerMap = std::map<NodeId, Peer>;
 
 class Peers {
   public:
-    void learn(NodeId node, Incarnation running, Incarnation first_up) {
+    void learn(NodeId node, Incarnation running, Incarnation first_up,
+               std::chrono::nanoseconds now = {}) {
         const std::lock_guard lock(mutex_);
         Peer& peer = peers_[node];
         if (peer.running == running && peer.first_up == first_up) return;
         peer.running = running;
         peer.first_up = first_up;
+        peer.known_at = now;
         changes_.fetch_add(1, std::memory_order_release);
     }
     // What was under way on an earlier one may be lost.

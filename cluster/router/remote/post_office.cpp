@@ -124,7 +124,9 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
             // A node that is no member yet has nothing to say here.
             if (from.peer.incarnation == Incarnation()) break;
             if (context_.peers.down(from.peer.incarnation)) break;
+            const uint64_t refused = ingress->refused();
             ingress->arrived(from.peer.incarnation, item);
+            if (ingress->refused() != refused) break;
             return;
         }
         case static_cast<uint8_t>(kLeaseItem):
@@ -144,6 +146,10 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
             break;
     }
     refused_.fetch_add(1, std::memory_order_relaxed);
+    if (context_.log == nullptr) return;
+    context_.log->warn(
+        "an item of a link is refused: it is malformed, or its sender is no member",
+        {{"from", node.value()}, {"kind", unsigned{kind_of(item)}}, {"bytes", item.size()}});
 }
 
 void PostOffice::on_question(const link::QuestionView& question, link::AnswerDoor answer) noexcept {

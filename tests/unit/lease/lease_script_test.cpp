@@ -180,5 +180,22 @@ TEST_CASE("An answer to a forgotten or foreign request grants nothing", "[R-10]"
     CHECK(holder.valid(now));
 }
 
+TEST_CASE("Many changes of a table push no request out before its answer has come", "[R-10]") {
+    const Incarnation self = make_incarnation(NodeId(1), 1);
+    const BootTime now = std::chrono::seconds(1);
+    TableHolder holder(self);
+    LeaseAnswer first;
+    first.holder = self;
+    first.id = holder.request(now)->id;
+    first.verdict = LeaseVerdict::Granted;
+    for (uint64_t index = 1; index <= 100; ++index) {
+        holder.shown(LogIndex(index));
+        (void)holder.request(now);
+    }
+    holder.answer(first, now);
+    CHECK(holder.valid(now));
+    CHECK(holder.request(now));
+}
+
 }  // namespace
 }  // namespace quorate::cluster

@@ -242,5 +242,25 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
     }
 }
 
+TEST_CASE("The feature level is that of the oldest member, and starts no node below it") {
+    Meta meta;
+    REQUIRE(meta.code(form_of({"a", "b", "c"}, 3, 1)) == MetaCode::Applied);
+    const auto start = [&](uint32_t node, uint32_t level) {
+        return meta.code(StartNode{NodeId(node), "h:1", level});
+    };
+    start(1, 7);
+    start(2, 7);
+    CHECK(meta.state.cluster().feature_level == kFirstFeatureLevel);
+    start(3, 6);
+    CHECK(meta.state.cluster().feature_level == 6);
+    CHECK(start(2, 6) == MetaCode::Applied);  // an upgrade is taken back before its end
+    start(3, 7);
+    CHECK(meta.state.cluster().feature_level == 6);
+    start(2, 7);
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(meta.state.cluster().feature_level == 7);
+    CHECK(start(1, 6) == MetaCode::TooOld);
+}
+
 }  // namespace
 }  // namespace quorate::cluster

@@ -100,7 +100,9 @@ TEST_CASE("What publishers have waited for too long is given up, and before it w
 TEST_CASE("No publish leaves for an owner while the leases are out", "[R-10][R-2]") {
     TestNode a(1);
     TestNode b(2);
-    const mqtt::MessageView publish = message("one");
+    const bool gone = GENERATE(false, true);
+    mqtt::MessageView publish = message("one");
+    publish.qos = mqtt::QoS::AtLeastOnce;
     const GroupId group = group_of(shard_of_topic("t", kLayout));
     a.leaders.learn(group, Term(1), NodeId(2));
     const auto arrived = [&] {
@@ -118,10 +120,14 @@ TEST_CASE("No publish leaves for an owner while the leases are out", "[R-10][R-2
     REQUIRE(a.loop->publish_to_owner(3, publish, false));
     CHECK(arrived() == 0);
     // Nobody asks about QoS 0: it does not wait.
-    REQUIRE(a.loop->publish_to_owner(0, publish, false));
+    REQUIRE(a.loop->publish_to_owner(0, message("two"), false));
     CHECK(a.exchange_.dropped() == 1);
+    // Nor afterwards, if its client may have gone on elsewhere.
+    if (gone) a.loop->publisher_gone(publish.publisher);
+    CHECK(a.loop->awaits_gone(publish.publisher) == gone);
     a.leases.ok = true;
-    CHECK(arrived() == 1);
+    CHECK(arrived() == (gone ? 0 : 1));
+    CHECK_FALSE(a.loop->awaits_gone(publish.publisher));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // What the leader of a shard sends and to whom, above all among other nodes: when its term begins,
 // and when it is over before what it has read arrives.
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -300,6 +301,23 @@ TEST_CASE("A leader that finds a queued message damaged stops leading: others ha
     led.settle();
     CHECK(led.health() == GroupHealth::Failed);
     CHECK_FALSE(led.runner().leading());
+}
+
+TEST_CASE("What a shared group's leader answers from memory waits for a round, which needs a turn",
+          "[remote][R-1]") {
+    Others others;
+    LedShard shard(&others.nodes);
+    const auto answered = [&] {
+        return std::ranges::any_of(shard.node().to_loop,
+                                   [](const auto& parcel) { return !parcel->taken.taken.empty(); });
+    };
+    const SharedBytes message(as_bytes(flat("t", "m", mqtt::QoS::AtLeastOnce)));
+    shard.runner().publish_group({local_port(PortId(0)), {kHere, "g/t"}, 7, message, std::nullopt});
+    CHECK(shard.node().router.end_turn());
+    shard.node().turn();
+    CHECK_FALSE(answered());
+    shard.turn();
+    CHECK(answered());
 }
 
 }  // namespace

@@ -63,7 +63,8 @@ std::vector<CommandBody> examples() {
                    {ShardId(1), "a"},
                    {"one", "two"},
                    Replay::Position{ShardId(4), "t"}},
-            PurgeQueue{SessionId(1), MessageNumber(7)}};
+            PurgeQueue{SessionId(1), MessageNumber(7)},
+            SetLimits{{1, 2, QueuePolicy::Reject, true, 3, 4, 5, true}}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

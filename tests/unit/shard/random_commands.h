@@ -217,7 +217,7 @@ class RandomCommands {
     }
 
     [[nodiscard]] CommandBody rare() {
-        switch (below_(6)) {
+        switch (below_(7)) {
             case 0: {
                 const auto node = static_cast<uint32_t>(1 + below_(2));
                 const Incarnation down = make_incarnation(NodeId(node), starts_[node]);
@@ -230,6 +230,14 @@ class RandomCommands {
                 return Void{below_(2) == 0};
             case 3:
                 return PurgeQueue{session(), MessageNumber(below_(20))};
+            case 4: {
+                ShardLimits limits;
+                limits.queue_messages_max = static_cast<uint32_t>(1 + below_(8));
+                limits.queue_full = static_cast<QueuePolicy>(below_(3));
+                limits.outbox_entries_max = 1 + below_(8);
+                limits.retained_max = 1 + below_(4);
+                return SetLimits{limits};
+            }
             default:
                 return Tick{};
         }

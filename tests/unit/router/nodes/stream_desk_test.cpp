@@ -347,5 +347,35 @@ TEST_CASE("A hand-over is done when leadership was confirmed after it came", "[R
     CHECK(setup.host.done.size() == 1);
 }
 
+TEST_CASE("A round that outlasts the lease lets go what came before it began", "[R-1]") {
+    Setup setup;
+    setup.desk.lead(kShard, Term(1));
+    setup.stream.begin(Term(1));
+    setup.publish("before", mqtt::QoS::AtMostOnce);
+    setup.carry();
+    setup.desk.end_turn();
+    setup.publish("after", mqtt::QoS::AtMostOnce);
+    setup.carry();
+    setup.host.time += std::chrono::seconds(1);
+    setup.confirm();
+    CHECK(setup.host.payloads == Payloads{"before"});
+}
+
+TEST_CASE("Retained QoS 0 does not overtake QoS 0 that waits for the lease", "[G5]") {
+    Setup setup;
+    setup.desk.lead(kShard, Term(1));
+    setup.stream.begin(Term(1));
+    setup.publish("plain", mqtt::QoS::AtMostOnce);
+    mqtt::MessageView view;
+    view.topic = "t";
+    view.payload = "retained";
+    view.retain = true;
+    std::string flat;
+    mqtt::encode_message(flat, view);
+    REQUIRE(setup.stream.add({1, 0, true, std::chrono::hours(1), SharedBytes(as_bytes(flat))}));
+    setup.carry();
+    CHECK(setup.host.payloads == Payloads{"plain", "retained"});
+}
+
 }  // namespace
 }  // namespace quorate::cluster
