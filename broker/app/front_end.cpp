@@ -467,7 +467,10 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     tell_room();
     // Leaders move and time runs out without a parcel for this loop.
     const bool among_others = port_->owner_distributes();
-    if (among_others) receive();
+    if (among_others) {
+        receive();
+        sessions_->tick(now_);
+    }
     watch_lease();
     if (now_ - last_sweep_ < LoopTime(1000)) return;
     last_sweep_ = now_;

@@ -146,6 +146,10 @@ int restore(const Config& config, const std::string& file) {
 }  // namespace
 
 int run_server(int argc, char** argv, const ServerSeams& seams) {
+    // With its epoll engine every thread that waits in gRPC serves all sockets of the process: the
+    // administration's would read half of what links bring and wake their thread for it, which
+    // costs a cluster an eighth of its processor time.
+    ::setenv("GRPC_POLL_STRATEGY", "poll", /*overwrite=*/0);
     const std::vector<std::string> arguments(argv + 1, argv + argc);
     std::vector<std::string> environment;
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {

@@ -128,4 +128,68 @@ void SessionDesk::acknowledge(Client& client, MessageNumber number, AckKind kind
     stage(client);
 }
 
+void SessionDesk::window_open(Client& client) {
+    if (!client.durable_ || !client.attached_) return;
+    client.want_staged_ = true;
+    stage(client);
+}
+
+void SessionDesk::stage(Client& client) {
+    const bool again = !staged_.empty() && staged_.back().generation == client.generation();
+    if (!again) staged_.push_back({client.slot(), client.generation()});
+}
+
+void SessionDesk::send_acks(Client& client) {
+    cluster::Ack body;
+    body.session = client.session_;
+    body.epoch = client.epoch_;
+    body.items = client.extras().acks;
+    Acking acking;
+    for (const cluster::AckItem& item : body.items) {
+        if (item.kind == cluster::AckKind::PubrecOk) acking.pubrecs.push_back(item.number);
+    }
+    const uint64_t token = begin(client, std::move(acking));
+    if (!port_.command(client.shard_, token, body)) {
+        operations_.erase(token);
+        return;  // kept; tried again at the end of the next turn
+    }
+    client.extras().acks.clear();
+    client.acks_staged_ = false;
+}
+
+// Among other nodes an Ack costs as much as the message did: an entry, and a sync on three disks.
+// Nobody waits for it while what it frees is a small part of window and queue. If this node dies
+// meanwhile, messages of QoS 1 come again.
+bool SessionDesk::acks_may_wait(Client& client) const {
+    if (!among_others_ || !client.acks_staged_ || client.want_again_) return false;
+    const auto& limits = front_end_.channel_context().limits;
+    const Client::Extras& extras = client.extras();
+    const uint64_t bytes =
+        std::min<uint64_t>(limits.max_output_bytes / 2, limits.max_queued_bytes / 16);
+    const bool few_bytes = extras.received + limits.max_output_bytes - bytes < extras.granted;
+    const std::size_t count = extras.acks.size();
+    const bool few =
+        count <= client.channel().credit() / 4 && count <= limits.max_queued_messages / 64;
+    return few && few_bytes && std::ranges::all_of(extras.acks, [](const cluster::AckItem& item) {
+               return item.kind == cluster::AckKind::Puback;
+           });
+}
+
+void SessionDesk::send_staged(bool all) {
+    for (const Staged& entry : std::exchange(staged_, {})) {
+        Client* client = front_end_.client(entry.client);
+        if (client == nullptr || client->generation() != entry.generation) continue;
+        if (!client->attached_) continue;
+        if (!all && acks_may_wait(*client)) {
+            unhurried_.push_back(entry);
+            continue;
+        }
+        if (client->acks_staged_) {
+            send_acks(*client);
+            if (client->acks_staged_) stage(*client);
+        }
+        if (client->want_staged_) send_want(*client);
+    }
+}
+
 }  // namespace quorate::broker

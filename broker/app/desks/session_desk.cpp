@@ -161,7 +161,24 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     if (refused && !client.will_denied_) body.how = cluster::DetachHow::Refused;
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
-    send_or_defer(client.shard_, begin(client, Detaching{}), body);
+    const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
+                          front_end_.now() + kLeavingMax};
+    // A channel that lets go has waited itself.
+    const bool waits = how != DetachHow::LetGo && port_.awaits_gone(leaving.publisher);
+    if (waits && leaving_.try_emplace({client.shard_, client.session_}, leaving).second) return;
+    send_or_defer(client.shard_, leaving.token, body);
+}
+
+void SessionDesk::tick(LoopTime now) {
+    staged_.insert(staged_.end(), unhurried_.begin(), unhurried_.end());
+    unhurried_.clear();
+    send_staged(true);
+    std::erase_if(leaving_, [&](const auto& entry) {
+        const Leaving& leaving = entry.second;
+        if (now < leaving.until && port_.awaits_gone(leaving.publisher)) return false;
+        send_or_defer(entry.first.first, leaving.token, leaving.body);
+        return true;
+    });
 }
 
 template <typename Body>
@@ -216,34 +233,6 @@ void SessionDesk::release(Client& client, PacketId packet_id) {
                   cluster::Release{client.session_, client.epoch_, packet_id});
 }
 
-void SessionDesk::window_open(Client& client) {
-    if (!client.durable_ || !client.attached_) return;
-    client.want_staged_ = true;
-    stage(client);
-}
-
-void SessionDesk::stage(Client& client) {
-    staged_.push_back({client.slot(), client.generation()});
-}
-
-void SessionDesk::send_acks(Client& client) {
-    cluster::Ack body;
-    body.session = client.session_;
-    body.epoch = client.epoch_;
-    body.items = client.extras().acks;
-    Acking acking;
-    for (const cluster::AckItem& item : body.items) {
-        if (item.kind == cluster::AckKind::PubrecOk) acking.pubrecs.push_back(item.number);
-    }
-    const uint64_t token = begin(client, std::move(acking));
-    if (!port_.command(client.shard_, token, body)) {
-        operations_.erase(token);
-        return;  // kept; tried again at the end of the next turn
-    }
-    client.extras().acks.clear();
-    client.acks_staged_ = false;
-}
-
 void SessionDesk::end_turn() {
     std::vector<Refused> refused;
     refused.swap(refused_);
@@ -256,18 +245,7 @@ void SessionDesk::end_turn() {
     if (among_others_ && !given_up_.empty()) port_.give_up(std::move(given_up_));
     given_up_.clear();
     if (any_moved_) want_moved();
-    std::vector<Staged> staged;
-    staged.swap(staged_);
-    for (const Staged& entry : staged) {
-        Client* client = front_end_.client(entry.client);
-        if (client == nullptr || client->generation() != entry.generation) continue;
-        if (!client->attached_) continue;
-        if (client->acks_staged_) {
-            send_acks(*client);
-            if (client->acks_staged_) stage(*client);
-        }
-        if (client->want_staged_) send_want(*client);
-    }
+    send_staged(false);
 }
 
 bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
@@ -325,6 +303,7 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
     const cluster::LetGo& let_go = request.let_go;
     // The end of an earlier start of this node is told by others.
     if (let_go.connection.incarnation != port_.incarnation()) return;
+    if (leaving_.contains({request.shard, let_go.session})) return;
     Client* client = front_end_.client(let_go.connection.slot);
     if (client != nullptr && client->generation() == let_go.connection.generation) {
         if (client->attached_ && client->epoch_ == let_go.epoch) {

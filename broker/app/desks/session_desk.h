@@ -53,6 +53,9 @@ class SessionDesk {
 
     // Sends what this turn has gathered: one Ack and one Want per client.
     void end_turn();
+    // Ten times a second, among other nodes: sends the PUBACKs that could wait, and Detached for
+    // connections whose last publishes are answered now, or were waited for long enough.
+    void tick(LoopTime now);
     // Attaches without an answer for longer than `limit` are refused (G10) and given up; a session
     // that was attached already is detached when that is known. Among other nodes the connection of
     // a QoS 2 publish that waits as long is closed, since its client has to send the same again: a
@@ -92,6 +95,18 @@ class SessionDesk {
         std::variant<cluster::Detached, cluster::Release> body;
     };
 
+    // A connection that has ended with publishes on their way to owners. Its session is not free
+    // before they are there, or the next connection's could overtake them (G5).
+    struct Leaving {
+        uint64_t token = 0;
+        cluster::Detached body;
+        uint64_t publisher = 0;
+        LoopTime until{0};
+    };
+    static constexpr LoopTime kLeavingMax{2000};
+
+    [[nodiscard]] bool acks_may_wait(Client& client) const;
+    void send_staged(bool all);
     [[nodiscard]] uint64_t begin(Client& client, decltype(Operation::kind) kind);
     void attached(Client& client, const cluster::Answer& answer);
     // Sends now, or behind what waits for the shard's lane already.
@@ -118,6 +133,8 @@ class SessionDesk {
         uint32_t generation = 0;
     };
     std::vector<Staged> staged_;
+    std::vector<Staged> unhurried_;  // until the next tick
+    std::map<std::pair<ShardId, SessionId>, Leaving> leaving_;
     std::vector<Staged> gaps_;  // asked again and had nothing since
     std::vector<bool> moved_;   // by shard, in this turn
     bool any_moved_ = false;

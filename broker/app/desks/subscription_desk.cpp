@@ -425,6 +425,11 @@ void SubscriptionDesk::answer(uint64_t id) {
         if (request.subscribe) {
             client->channel().on_subscribed(request.packet_id, request.codes);
             replay_retained(*client, request);
+        } else if (client->channel().version() != mqtt::ProtocolVersion::V5 &&
+                   std::ranges::count(request.codes, mqtt::ReasonCode::QuotaExceeded) > 0) {
+            // Its UNSUBACK cannot say no.
+            client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
+                                         "no room for an UNSUBSCRIBE");
         } else {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }

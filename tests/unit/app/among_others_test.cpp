@@ -449,4 +449,61 @@ TEST_CASE("What CONNECT was not answered with comes when an earlier replay has e
     CHECK(rig.port->queries.size() == 3);
 }
 
+TEST_CASE(
+    "A session is free when its lost connection's publishes have arrived, or after two seconds",
+    "[G5]") {
+    Rig rig;
+    const auto client = rig.durable_client("c1");
+    rig.port->unanswered = true;
+    client->socket().break_off();
+    REQUIRE(rig.until([&] { return !rig.port->gone.empty(); }));
+    cluster::LetGoRequest request{shard_of("c1", 4), {}};
+    request.let_go.session = SessionId(1);
+    request.let_go.connection.incarnation = rig.port->incarnation();
+    rig.front_end.sessions().on_let_go(request);
+    CHECK(rig.port->commands.empty());
+    rig.port->unanswered = GENERATE(false, true);
+    rig.front_end.sessions().tick(rig.front_end.now() + LoopTime(rig.port->unanswered ? 2000 : 0));
+    REQUIRE(rig.port->commands.size() == 1);
+    rig.command("detached");
+}
+
+TEST_CASE("Who leaves before CONNACK takes nothing from the connection that holds the session",
+          "[R-2]") {
+    Rig rig;
+    const auto client = rig.open();
+    client->send("CONNECT v5 id=c1");
+    rig.command("attach");
+    client->socket().break_off();
+    REQUIRE(rig.until([&] { return !rig.port->given_up.empty(); }));
+    CHECK(rig.port->gone.empty());
+}
+
+TEST_CASE("A PUBACK waits for the next tick, a PUBREC for nothing", "[R-6]") {
+    Rig rig;
+    const auto client = rig.durable_client("c1");
+    SessionDesk& desk = rig.front_end.sessions();
+    const auto acknowledge = [&](uint64_t number, AckKind kind) {
+        desk.acknowledge(*rig.front_end.client(0), MessageNumber(number), kind);
+        desk.end_turn();
+        return rig.port->commands.size();
+    };
+    CHECK(acknowledge(1, AckKind::Puback) == 0);
+    desk.tick(rig.front_end.now());
+    CHECK(acknowledge(2, AckKind::Puback) == 1);
+    CHECK(acknowledge(3, AckKind::Pubrec) == 2);
+    CHECK(std::get<cluster::Ack>(rig.port->commands.back().body()).items.size() == 2);
+}
+
+TEST_CASE("Version 3 gets no UNSUBACK for what found no room in its lane", "[G3]") {
+    Rig rig;
+    const auto old = rig.open(mqtt::ProtocolVersion::V311);
+    old->send("CONNECT id=c2");
+    rig.answer(rig.command("attach").token, FrontEndRig::attached(true, 2));
+    CHECK(old->receive(1).size() == 1);
+    rig.port->full_lanes.insert(shard_of("c2", 4));
+    old->send("UNSUBSCRIBE 9 a");
+    CHECK(rig.until([&] { return old->ended(); }));
+}
+
 }  // namespace quorate::broker::test

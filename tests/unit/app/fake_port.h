@@ -42,6 +42,7 @@ class FakePort final : public cluster::LoopPort {
     bool loops_full = false;
     bool cut_off = false;  // every match
     bool clustered = false;
+    bool unanswered = false;   // what publishers that are gone had sent
     bool away = false;         // this node may have rules of before
     bool hold_routes = false;  // loop_route is not answered
     std::set<std::string> full_groups;
@@ -78,6 +79,7 @@ class FakePort final : public cluster::LoopPort {
     bool owner_distributes() const override { return clustered; }
     bool may_accept() override { return !away; }
     void publisher_gone(uint64_t publisher) override { gone.push_back(publisher); }
+    bool awaits_gone(uint64_t) const override { return unanswered; }
     void publish_to_shard(ShardId shard, const mqtt::MessageView& message) override;
     bool publish_to_group(const cluster::GroupRoute& group, cluster::Ticket ticket,
                           const mqtt::MessageView& message) override;
