@@ -362,7 +362,8 @@ void FrontEnd::on_shared(const cluster::SharedDelivery& delivery) {
     const uint32_t subscription_id = member->subscription_id;
     if (subscription_id != 0) offer.subscription_ids = {&subscription_id, 1};
     const OfferResult result = found->channel().offer(now_, offer);
-    if (answered && result == OfferResult::Dropped) shared_settled(ticket, AckKind::Dropped);
+    const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
+    if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
 }
 
 void FrontEnd::shared_settled(uint64_t ticket, AckKind kind) {

@@ -142,6 +142,11 @@ cluster::NodeOptions node_options(const Config& config) {
     return options;
 }
 
+QueueFull memory_queue_policy(QueueFullOption option) {
+    if (option == QueueFullOption::Reject) return QueueFull::Reject;
+    return option == QueueFullOption::DropOldest ? QueueFull::DropOldest : QueueFull::DropNewest;
+}
+
 cluster::QueuePolicy queue_policy(QueueFullOption option) {
     switch (option) {
         case QueueFullOption::DropOldest:
@@ -226,8 +231,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     limits.connect_timeout = config.limits.connect_timeout;
     limits.max_queued_messages = mqtt.max_queued_messages;
     limits.max_queued_bytes = mqtt.max_queued_bytes.value;
-    limits.queue_full = mqtt.queue_full == QueueFullOption::DropOldest ? QueueFull::DropOldest
-                                                                       : QueueFull::DropNewest;
+    limits.queue_full = memory_queue_policy(mqtt.queue_full);
     limits.max_output_bytes = config.limits.output_buffer.value;
     limits.response_topic_prefix = mqtt.response_information;
     options.subscriptions.subscriptions_max = mqtt.max_subscriptions;

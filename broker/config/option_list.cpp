@@ -198,8 +198,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Messages of QoS 1 and 2 that wait for a client."),
     OPTION(mqtt.max_queued_bytes, kKib, kTib, Restart, "Bytes of those messages."),
     CHOICE(mqtt.queue_full, kQueueFullNames, Restart,
-           "What a full queue drops; each drop is counted. `reject`: the newest, and if the queue "
-           "is a durable session's the publisher is told 0x97 (version 3: closed), though other "
+           "What a full queue drops; each drop is counted. `reject`: the newest, and "
+           "the publisher is told 0x97 (version 3: closed), though other "
            "subscribers have the message. Not told: QoS 2 of a durable session, which was "
            "acknowledged before; what goes through a shared group; perhaps what is in flight at a "
            "fail-over."),

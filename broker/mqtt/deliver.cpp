@@ -193,6 +193,10 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
             disconnect(ReasonCode::QuotaExceeded, "the queue of the session is full");
             return OfferResult::Dropped;
         }
+        if (limits.queue_full == QueueFull::Reject) {
+            drop(cause, AckKind::Dropped, offer.shared_ticket);
+            return OfferResult::Rejected;
+        }
         if (limits.queue_full == QueueFull::DropNewest || pending_->empty()) {
             return drop(cause, AckKind::Dropped, offer.shared_ticket);
         }

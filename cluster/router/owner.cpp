@@ -256,9 +256,9 @@ void Owner::on_taken(const TakenBatch::Taken& taken) {
     arrived(taken.ticket, taken.receivers, taken.code);
 }
 
-void Owner::on_copied(uint64_t token, uint32_t receivers, bool stale) {
-    if (stale) return abandon(token);
-    arrived(token, receivers, mqtt::ReasonCode::Success);
+void Owner::on_copied(const TakenBatch::Taken& taken, bool stale) {
+    if (stale) return abandon(taken.ticket);
+    on_taken(taken);
 }
 
 void Owner::abandon(uint64_t token) {

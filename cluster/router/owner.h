@@ -105,7 +105,7 @@ class Owner {
     void on_command(uint64_t token, const Answer& answer);
     void on_taken(const TakenBatch::Taken& taken);
     // Stale: a node has heard a later owner, so that this one answers nothing.
-    void on_copied(uint64_t token, uint32_t receivers, bool stale);
+    void on_copied(const TakenBatch::Taken& taken, bool stale);
     // Another node owns the shard's topics, or nobody: what is under way for them is answered by
     // nobody, and what is held goes nowhere. Loops and outboxes come to the next owner.
     void follow(ShardId shard);

@@ -95,7 +95,7 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
             port_.publish_to_shard(shard.shard, message);
         }
     }
-    const uint32_t receivers = offer_local(plan, message);
+    const auto [receivers, code] = offer_local(plan, message);
     if (look_due(plan.local.size())) front_end_.look_at_time();
     for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
@@ -106,10 +106,11 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
         Waiting& waiting = *find(ticket);
         waiting.awaited = awaited;
         waiting.receivers = receivers;
+        if (code != mqtt::ReasonCode::Success) waiting.code = code;
         return {PublishVerdict::Kind::Pending, {}};
     }
     if (ticket != 0) close(ticket);
-    if (receivers > 0 || to_others) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
+    if (receivers > 0 || to_others) return {PublishVerdict::Kind::Done, code};
     ++unmatched_;
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NoMatchingSubscribers};
 }
@@ -151,8 +152,9 @@ void PublishDesk::gone(const Client& client) {
     if (among_others_) port_.publisher_gone(client.publisher());
 }
 
-uint32_t PublishDesk::offer_local(const RoutePlan& plan, const mqtt::MessageView& message) {
-    if (plan.local.empty()) return 0;
+PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
+                                              const mqtt::MessageView& message) {
+    if (plan.local.empty()) return {};
     const LoopTime now = front_end_.now();
     Offer offer;
     offer.message = &message;
@@ -168,7 +170,7 @@ uint32_t PublishDesk::offer_local(const RoutePlan& plan, const mqtt::MessageView
             if (flat_.capacity() > kKeepBytes) std::string().swap(flat_);
         }
     }
-    uint32_t receivers = 0;
+    Offered offered;
     for (const LocalTarget& target : plan.local) {
         Client* client = front_end_.client(target.client);
         if (client == nullptr) continue;
@@ -183,10 +185,12 @@ uint32_t PublishDesk::offer_local(const RoutePlan& plan, const mqtt::MessageView
             message.retain && (own ? target.own_retain_as_published : target.retain_as_published);
         offer.subscription_ids = {plan.subscription_ids.data() + target.ids_begin,
                                   own ? target.own_ids_count : target.ids_count};
-        client->channel().offer(now, offer);
-        ++receivers;
+        if (client->channel().offer(now, offer) == OfferResult::Rejected) [[unlikely]] {
+            offered.code = mqtt::ReasonCode::QuotaExceeded;
+        }
+        ++offered.receivers;
     }
-    return receivers;
+    return offered;
 }
 
 bool PublishDesk::look_due(std::size_t receivers) {
@@ -202,9 +206,9 @@ bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
         const RoutePlan& plan = cache_.local_plan(message.topic);
         const bool matched = cache_.matches() != before;
         const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
-        const uint32_t receivers = offer_local(plan, message);
+        const auto [receivers, code] = offer_local(plan, message);
         if (ticket != 0) {
-            port_.taken(batch.from, {ticket, receivers, mqtt::ReasonCode::Success});
+            port_.taken(batch.from, {ticket, receivers, code});
         }
         return !look_due(cost) || front_end_.has_time_for_mail();
     });

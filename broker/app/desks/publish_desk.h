@@ -67,7 +67,11 @@ class PublishDesk {
     [[nodiscard]] PublishVerdict by_owner(Client* from, const InboundPublish& publish);
     // The same among other nodes, where the port keeps the order.
     [[nodiscard]] PublishVerdict in_stream(Client* from, const InboundPublish& publish);
-    uint32_t offer_local(const RoutePlan& plan, const mqtt::MessageView& message);
+    struct Offered {
+        uint32_t receivers = 0;
+        mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // QuotaExceeded: a queue rejected it
+    };
+    [[nodiscard]] Offered offer_local(const RoutePlan& plan, const mqtt::MessageView& message);
     // Whether so many receivers more are reason to look at the time: a few bytes of a client may
     // be worth thousands of them.
     [[nodiscard]] bool look_due(std::size_t receivers);

@@ -31,7 +31,7 @@ void CopyDesk::send(Incarnation to, uint64_t token, Copy copy) {
     if (found == senders_.end()) found = senders_.emplace(name, CopySender(kWindow)).first;
     if (found->second.send(token, std::move(copy))) return flush(name, found->second);
     ++refused_;
-    host_.copied(token, 0, false, name.from);
+    host_.copied({token, 0, mqtt::ReasonCode::Success}, false, name.from);
 }
 
 void CopyDesk::pass_on(Incarnation to, const SourceFence& from, std::string_view flat) {
@@ -68,13 +68,13 @@ void CopyDesk::answered(const NodeCopyAnswer& answer) {
     found->second.answered(answer.number, answer.verdict, done);
     flush(found->first, found->second);
     if (over(found->first, found->second)) senders_.erase(found);
-    tell(done, answer.receivers, answer.fence);
+    tell(done, answer);
 }
 
-void CopyDesk::tell(const std::vector<CopySender::Done>& done, uint32_t receivers,
-                    const SourceFence& of) {
+void CopyDesk::tell(const std::vector<CopySender::Done>& done, const NodeCopyAnswer& answer) {
+    const auto code = answer.rejected ? mqtt::ReasonCode::QuotaExceeded : mqtt::ReasonCode::Success;
     for (const CopySender::Done& each : done)
-        host_.copied(each.token, receivers, each.stale, of);
+        host_.copied({each.token, answer.receivers, code}, each.stale, answer.fence);
 }
 
 void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy) {
@@ -108,10 +108,11 @@ void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy)
     host_.answer(from, waiting.answer);
 }
 
-void CopyDesk::taken(uint64_t ticket, uint32_t receivers) {
-    const auto found = waiting_.find(ticket);
+void CopyDesk::taken(const TakenBatch::Taken& taken) {
+    const auto found = waiting_.find(taken.ticket);
     if (found == waiting_.end()) return;
-    found->second.answer.receivers += receivers;
+    found->second.answer.receivers += taken.receivers;
+    if (taken.code != mqtt::ReasonCode::Success) found->second.answer.rejected = true;
     if (--found->second.awaited > 0) return;
     host_.answer(found->second.owner, found->second.answer);
     waiting_.erase(found);
@@ -133,9 +134,10 @@ void CopyDesk::peers_changed(const PeerMap& before, const PeerMap& now) {
             if (at->first.to < peer.first_up) {
                 std::vector<CopySender::Done> done;
                 at->second.down(done);
-                const SourceFence of = at->first.from;
+                NodeCopyAnswer by_nobody;
+                by_nobody.fence = at->first.from;
                 at = senders_.erase(at);
-                tell(done, 0, of);
+                tell(done, by_nobody);
                 continue;
             }
             if (peer.links != was.links) {

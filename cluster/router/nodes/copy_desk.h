@@ -35,8 +35,8 @@ class CopyDeskHost {
     // To this node's loops that have subscribers; the number of loops that answer taken(ticket).
     // Ticket 0: none does.
     [[nodiscard]] virtual uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) = 0;
-    // A copy is done. Stale: by a node that has heard a later owner.
-    virtual void copied(uint64_t token, uint32_t receivers, bool stale, const SourceFence& of) = 0;
+    // A copy is done; the ticket is its token. Stale: by a node that has heard a later owner.
+    virtual void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) = 0;
 };
 
 class CopyDesk {
@@ -56,7 +56,7 @@ class CopyDesk {
     void answered(const NodeCopyAnswer& answer);
 
     void arrived(const PortRef& from, Incarnation owner, const Copy& copy);
-    void taken(uint64_t ticket, uint32_t receivers);
+    void taken(const TakenBatch::Taken& taken);
     // False: this node has heard a later owner of the shard.
     [[nodiscard]] bool hear(const SourceFence& owner) { return fence_.hear(owner); }
     // Whether this node's own loops have not had it, and count it as taken.
@@ -89,7 +89,7 @@ class CopyDesk {
         uint32_t awaited = 0;
     };
     void flush(const SenderName& name, CopySender& sender);
-    void tell(const std::vector<CopySender::Done>& done, uint32_t receivers, const SourceFence& of);
+    void tell(const std::vector<CopySender::Done>& done, const NodeCopyAnswer& answer);
     [[nodiscard]] bool over(const SenderName& name, const CopySender& sender) const;
 
     CopyDeskHost& host_;

@@ -68,7 +68,7 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
 
 bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
     if ((taken.ticket & CopyDesk::kTicketBit) != 0) {
-        if (from.local()) copies_.taken(taken.ticket, taken.receivers);
+        if (from.local()) copies_.taken(taken);
         return true;
     }
     if ((taken.ticket & kGroupTicketBit) == 0) return !from.local();
@@ -149,9 +149,9 @@ uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message
     return loops;
 }
 
-void WorkerNodes::copied(uint64_t token, uint32_t receivers, bool stale, const SourceFence& of) {
+void WorkerNodes::copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) {
     if (stale) streams_.stale(of.source, of.term);
-    context_.owner.on_copied(token, receivers, stale);
+    context_.owner.on_copied(taken, stale);
 }
 
 void WorkerNodes::to_group(const GroupPublish& publish) {

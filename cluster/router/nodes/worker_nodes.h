@@ -138,7 +138,7 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     void send(const NodeCopy& copy) override;
     void answer(const PortRef& owner, const NodeCopyAnswer& answer) override;
     uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) override;
-    void copied(uint64_t token, uint32_t receivers, bool stale, const SourceFence& of) override;
+    void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) override;
 
     [[nodiscard]] bool table_holds() const;
     const GroupPublish& keep(const GroupPublish& publish);

@@ -432,6 +432,7 @@ void write_field(RecordWriter& out, const NodeCopyAnswer& answer) {
     out.u64(answer.number);
     out.u8(static_cast<uint8_t>(answer.verdict));
     out.u32(answer.receivers);
+    write_flag(out, answer.rejected);
 }
 void read_field(RecordReader& in, NodeCopyAnswer& answer) {
     answer.fence.source = in.id<ShardId>();
@@ -440,6 +441,7 @@ void read_field(RecordReader& in, NodeCopyAnswer& answer) {
     answer.number = in.u64();
     answer.verdict = read_enum(in, CopyVerdict::Fenced);
     answer.receivers = in.u32();
+    answer.rejected = read_flag(in);
 }
 
 }  // namespace quorate::cluster

@@ -55,8 +55,8 @@ class Host final : public CopyDeskHost {
         to_loop.emplace_back(ticket, message.payload);
         return loops;
     }
-    void copied(uint64_t token, uint32_t receivers, bool stale, const SourceFence&) override {
-        done.push_back({token, receivers, stale});
+    void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence&) override {
+        done.push_back({taken.ticket, taken.receivers, stale});
     }
 };
 
@@ -84,7 +84,7 @@ struct Pair {
     // Every loop takes what it was given, and the answers come back.
     void take() {
         for (const auto& [ticket, payload] : std::exchange(host.to_loop, {})) {
-            if (ticket != 0) desk.taken(ticket, 1);
+            if (ticket != 0) desk.taken({ticket, 1, mqtt::ReasonCode::Success});
         }
         for (const NodeCopyAnswer& answer : std::exchange(host.answers, {}))
             owner.answered(answer);
@@ -111,9 +111,9 @@ TEST_CASE("A copy is done when every loop has taken it, and what they took adds 
     nodes.send(11, "a");
     nodes.carry();
     const uint64_t ticket = nodes.host.to_loop.at(0).first;
-    nodes.desk.taken(ticket, 3);
+    nodes.desk.taken({ticket, 3, mqtt::ReasonCode::Success});
     CHECK(nodes.host.answers.empty());
-    nodes.desk.taken(ticket, 4);
+    nodes.desk.taken({ticket, 4, mqtt::ReasonCode::Success});
     nodes.take();
     CHECK(nodes.owner_host.done == Dones{{11, 7, false}});
     CHECK(nodes.desk.waiting() == 0);
@@ -165,7 +165,7 @@ TEST_CASE("A copy whose answer was lost is not queued again, and counts as recei
     Pair nodes;
     nodes.send(1, "a");
     nodes.carry();
-    nodes.desk.taken(nodes.host.to_loop.at(0).first, 2);
+    nodes.desk.taken({nodes.host.to_loop.at(0).first, 2, mqtt::ReasonCode::Success});
     nodes.host.answers.clear();  // lost
     nodes.host.to_loop.clear();
     nodes.link_began();
