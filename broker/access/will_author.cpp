@@ -13,6 +13,9 @@ constexpr uint8_t kPassword = 1;  // of the first version alone
 constexpr uint8_t kToken = 2;
 constexpr uint8_t kTokenAllows = 4;
 constexpr uint8_t kRetain = 8;
+constexpr uint8_t kDelayed = 16;
+constexpr uint8_t kCertificate = 32;
+constexpr uint8_t kSharedKey = 64;
 
 }  // namespace
 
@@ -20,9 +23,10 @@ std::string write_author(const WillAuthor& author) {
     std::string bytes;
     RecordWriter out(bytes);
     out.u8(kVersion);
-    out.u8(static_cast<uint8_t>((author.token ? kToken : 0) |
-                                (author.token_allows ? kTokenAllows : 0) |
-                                (author.retain ? kRetain : 0)));
+    out.u8(static_cast<uint8_t>(
+        (author.token ? kToken : 0) | (author.token_allows ? kTokenAllows : 0) |
+        (author.retain ? kRetain : 0) | (author.delayed ? kDelayed : 0) |
+        (author.certificate != 0 ? kCertificate : 0) | (author.key != 0 ? kSharedKey : 0)));
     out.text(author.username);
     out.text(author.client_id);
     out.text(author.common_name);
@@ -37,6 +41,11 @@ std::string write_author(const WillAuthor& author) {
     out.u8(static_cast<uint8_t>(author.basis));
     out.u64(author.mark);
     out.u16(author.prefix_bytes);
+    if (author.certificate != 0) out.u64(author.certificate);
+    if (author.key != 0) {
+        out.text(author.key_identity);
+        out.u64(author.key);
+    }
     return bytes;
 }
 
@@ -44,12 +53,15 @@ std::optional<WillAuthor> read_author(std::string_view bytes) {
     RecordReader in(bytes);
     const uint8_t version = in.u8();
     const uint8_t flags = in.u8();
-    const int known = kToken | kTokenAllows | (version == kVersion ? kRetain : kPassword);
+    const int known =
+        kToken | kTokenAllows |
+        (version == kVersion ? kRetain | kDelayed | kCertificate | kSharedKey : kPassword);
     if (version < kFirstVersion || version > kVersion || (flags & ~known) != 0) return std::nullopt;
     WillAuthor author;
     author.token = (flags & kToken) != 0;
     author.token_allows = (flags & kTokenAllows) != 0;
     author.retain = (flags & kRetain) != 0;
+    author.delayed = (flags & kDelayed) != 0;
     author.username = in.text();
     author.client_id = in.text();
     author.common_name = in.text();
@@ -66,6 +78,15 @@ std::optional<WillAuthor> read_author(std::string_view bytes) {
         author.prefix_bytes = in.u16();
     } else if ((flags & kPassword) != 0) {
         author.basis = WillAuthor::Basis::SomeUser;
+    }
+    if ((flags & kCertificate) != 0) {
+        author.certificate = in.u64();
+        if (author.certificate == 0) return std::nullopt;
+    }
+    if ((flags & kSharedKey) != 0) {
+        author.key_identity = in.text();
+        author.key = in.u64();
+        if (author.key == 0) return std::nullopt;
     }
     const bool good = in.finished() && author.peer.family <= PeerAddress::Family::Unix &&
                       author.basis <= WillAuthor::Basis::TokenKey;

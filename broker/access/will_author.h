@@ -3,6 +3,7 @@
 //
 //   u8 version | u8 flags | user | client id | common name | listener | u8 family | u16 port
 //   | 16 bytes of address | u32 number of groups | groups | u8 basis | u64 mark | u16 prefix_bytes
+//   | u64 certificate, if there is one | identity and u64 mark of the shared key, if there is one
 //
 // Version 1, which is only read, ends behind the groups.
 //
@@ -40,6 +41,11 @@ struct WillAuthor {
     uint64_t mark = 0;          // of the password or the key
     bool token = false;         // a token said what he may do,
     bool token_allows = false;  // and this will is among it
+    bool delayed = false;       // it may wait when its connection is over
+    // What he showed to TLS, beside any basis: marks of TlsContext; 0 and empty: nothing.
+    uint64_t certificate = 0;
+    std::string key_identity;
+    uint64_t key = 0;
     // A will in quarantine is judged as he left it: with RETAIN, and without the prefix.
     bool retain = false;
     uint16_t prefix_bytes = 0;

@@ -104,6 +104,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     }
     follow_wish();  // a drained node serves nobody after a restart either
     if (auto failure = open_listeners()) return failure;
+    note_will_rights();
     if (!among_others_) {
         if (auto failure = open_http()) return failure;
     }

@@ -84,8 +84,11 @@ void Broker::follow_rights() {
 
 void Broker::note_will_rights() {
     WillRights::Known known{rules_, bans_, auth_.chain, audit_.get()};
-    known.same_file = !among_others_;
-    known.same_keys = !among_others_ && (key_url_ == nullptr || token_keys_ != nullptr);
+    for (const auto& slot : tls_) {
+        if (slot != nullptr) known.tls.push_back(slot->get());
+    }
+    known.among_others = among_others_;
+    known.awaits_keys = KeyUrl::is_url(config_.auth.jwt.keys) && token_keys_ == nullptr;
     will_rights_.set(std::move(known));
 }
 

@@ -30,7 +30,6 @@ std::optional<Broker::Failure> Broker::open_auth() {
     if (!use_cluster_bans()) join_bans();
     watch_token_keys(config_);
     use_token_keys();
-    note_will_rights();
     return std::nullopt;
 }
 

@@ -84,6 +84,10 @@ const TlsPeer* Connection::tls() const {
     return transport_ ? transport_->tls() : nullptr;
 }
 
+uint64_t Connection::tls_mark() const {
+    return transport_ ? transport_->tls_mark() : 0;
+}
+
 bool Connection::withdrawn(const TlsContext& now) const {
     return transport_ && transport_->withdrawn(now);
 }

@@ -1,9 +1,13 @@
 """A will that is due is judged as its author left it, by what counts then (G9)."""
 
 import os
+import subprocess
+import tempfile
 import unittest
 
+from lib import mqtt_wire as wire
 from lib.case import quorate_only
+from lib.certs import make_leaf, revoke
 from lib.cluster_case import ClusterCase
 from lib.file_broker import FileBroker
 from lib.tokens import jwt, key_set
@@ -21,8 +25,9 @@ def denied(*nodes):
 
 @quorate_only
 class Authors(UsersCase):
-    def begin(self, options, **files):
-        self.broker = FileBroker({"auth.allow_anonymous": True, **options})
+    def begin(self, options, tls=None, **files):
+        listeners = (("tcp", "tls"), {"tls_options": tls}) if tls else ()
+        self.broker = FileBroker({"auth.allow_anonymous": True, **options}, *listeners)
         self.addCleanup(self.broker.stop)
         self.write(**files)
         self.broker.start()
@@ -70,6 +75,31 @@ class Authors(UsersCase):
         self.broker.hang_up()
         self.assert_will(None, "bob", jwt(new, sub="bob", exp=4e9))
 
+    def leave_by_tls(self, user, *shown):
+        packets = wire.connect(f"c-{user}", will=delayed("w"), props={"session_expiry": 600})
+        done = subprocess.run(
+            ["openssl", "s_client", "-quiet", "-connect", f"127.0.0.1:{self.broker.ports['tls']}",
+             *shown], input=packets + wire.disconnect(0x04), capture_output=True, timeout=60,
+            check=False)
+        self.assertEqual(done.stdout[3:4], b"\0", done.stderr)
+
+    def test_it_outlives_a_restart_and_neither_its_certificate_nor_its_shared_key(self):
+        key, tls = "7f" * 16, {"verify_client": "optional", "psk_file": "keys"}
+        self.begin({"auth.password_file": "users", "auth.certificate_name": "common_name"}, tls,
+                   users="".join(hashed(user, "p") for user in ("ann", "bob", "cy", "di")),
+                   keys=f"cy:{key}\ndi:{key}\n")
+        made = self.broker.certificates
+        for user in ("ann", "bob"):
+            leaf = make_leaf(made.folder, user, made.authority)
+            self.leave_by_tls(user, "-cert", leaf[0], "-key", leaf[1])
+        for user in ("cy", "di"):
+            self.leave_by_tls(user, "-psk_identity", user, "-psk", key)
+        tls["crl"] = revoke(made.folder, made.authority, leaf)
+        self.write(keys=f"cy:{key}\ndi:{'80' * 16}\n")
+        self.broker.restart_after_kill()
+        for user, topic in (("ann", "w"), ("bob", None), ("cy", "w"), ("di", None)):
+            self.assert_will(topic, user, "p")
+
     def test_a_user_of_the_cluster_has_not_the_groups_of_his_namesake_in_the_file(self):
         self.begin({"auth.password_file": "users", "auth.cluster_users": True, "auth.acl": "acl",
                     "auth.chain": ["cluster_users", "password_file"]},
@@ -94,7 +124,41 @@ class Authors(UsersCase):
         self.assert_will(None)
 
 
-class Listeners(ClusterCase):
+class AmongOthers(ClusterCase):
+    OLD, KEPT = b"o" * 40, b"k" * 40
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.options = {"auth.allow_anonymous": True, "auth.password_file": f"{cls.folder}/users",
+                       "auth.jwt.keys": f"{cls.folder}/keys"}
+        cls.ann = hashed("ann", "a")
+        cls.write(users=cls.ann + hashed("bob", "b"), keys=key_set(cls.OLD, cls.KEPT))
+
+    @classmethod
+    def write(cls, **files):
+        for name, text in files.items():
+            with open(os.path.join(cls.folder, name), "w", encoding="utf-8") as out:
+                out.write(text)
+
+    def test_a_delayed_one_outlives_neither_its_password_nor_the_key_of_its_token(self):
+        def token(key, user):
+            return jwt(key, sub=user, exp=4e9)
+        first, reader = self.nodes[0], self.client(self.nodes[1])
+        reader.subscribe("of/+", qos=1)
+        shown = {"ann": "a", "bob": "b", "cy": token(self.KEPT, "cy"), "di": token(self.OLD, "di")}
+        for user, password in shown.items():
+            self.durable(first, user, username=user, password=password.encode(),
+                         will=delayed(f"of/{user}")).disconnect(0x04)
+        self.write(users=self.ann + hashed("bob", "new"), keys=key_set(self.KEPT))
+        for node in self.nodes:
+            self.assertEqual(ctl(node, "config", "reload")[0], 0)
+        for user, password in {**shown, "bob": "new", "di": token(self.KEPT, "di")}.items():
+            self.client(first, user, username=user, password=password.encode())
+        wait_until(lambda: denied(*self.nodes) >= 2, "two are denied")
+        self.assertEqual({each.topic for each in reader.messages(2)}, {"of/ann", "of/cy"})
+        reader.silence()
+
     def test_a_rule_for_one_node_s_listener_fits_no_will_that_came_by_another_s(self):
         first, second, _ = self.nodes
         self.nodes.await_spread()
@@ -106,13 +170,13 @@ class Listeners(ClusterCase):
             self.assertEqual(ctl(second, "acl", "put", "p", given=f"rules: [{rules}]")[0], 0)
             for name in names:
                 self.client(first, name)
-        reader = self.client(first)
+        reader, before = self.client(first), denied(*self.nodes)
         reader.subscribe("w", qos=1)
         leave_then(f'{{deny: publish, listener: "{url}"}}, {{allow: all}}')
         reader.messages(len(names), 30)
         leave_then(f'{{allow: publish, listener: "{url}"}}, {{allow: subscribe}}')
         reader.silence()
-        wait_until(lambda: denied(*self.nodes) >= len(names), "all are denied")
+        wait_until(lambda: denied(*self.nodes) >= before + len(names), "all are denied")
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import unittest
 
 from lib import mqtt_wire as wire
 from lib.case import quorate_only, statement
-from lib.certs import make_leaf, run
+from lib.certs import make_leaf, revoke
 from lib.client import Closed
 from lib.file_broker import FileBroker
 from lib.scram import Scram
@@ -76,25 +76,12 @@ class Certificates(UsersCase):
         lost, kept = (make_leaf(folder, name, authority) for name in ("lost", "kept"))
         gone, stays = self.open(broker, lost), self.open(broker, kept)
         self.assertEqual((gone.connack.code, stays.connack.code), (0, 0))
-        broker.listener_extra["tls_options"]["crl"] = self.revoke(folder, authority, lost)
+        broker.listener_extra["tls_options"]["crl"] = revoke(folder, authority, lost)
         broker.reload()
         self.assertEqual(gone.wait_closed().code, 0x87)
         stays.ping()
         self.assertIsNone(self.connect(broker, lost))
         self.assertEqual(self.connect(broker, kept), 0)
-
-    @staticmethod
-    def revoke(folder, authority, leaf):
-        settings, made = os.path.join(folder, "ca.cnf"), os.path.join(folder, "list.pem")
-        with open(os.path.join(folder, "index.txt"), "w", encoding="ascii"):
-            pass
-        with open(settings, "w", encoding="ascii") as out:
-            out.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={folder}/index.txt\n"
-                      "default_md=sha256\ndefault_crl_days=2\n")
-        common = ["-config", settings, "-cert", authority[0], "-keyfile", authority[1]]
-        run("ca", *common, "-revoke", leaf[0])
-        run("ca", *common, "-gencrl", "-out", made)
-        return made
 
 
 @quorate_only

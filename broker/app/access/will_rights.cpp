@@ -1,9 +1,11 @@
 #include "broker/app/access/will_rights.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
 #include "broker/access/will_author.h"
+#include "broker/net/connection.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 
@@ -61,17 +63,27 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
         known.bans != nullptr &&
         known.bans->holds(author.username, author.client_id, author.peer, SystemClock().wall());
     if (banned) return "who left it is banned";
+    const auto revokes = [&](const auto& tls) { return tls->revokes_marked(author.certificate); };
+    if (std::ranges::any_of(known.tls, revokes)) return "its certificate was revoked";
+    // Without a delay its own node has watched over it until now, and that one's files may be
+    // newer.
+    const bool by_files = author.delayed || !known.among_others;
+    const auto has_key = [&](const auto& tls) {
+        return tls->shared_key_mark(author.key_identity) == author.key;
+    };
+    if (by_files && author.key != 0 && std::ranges::none_of(known.tls, has_key))
+        return "its shared key was withdrawn";
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
     std::span<const std::string> groups = author.groups;
     if (author.basis == Basis::TokenKey) {
-        if (known.same_keys && !users.has_token_key(author.mark))
+        if (by_files && !known.awaits_keys && !users.has_token_key(author.mark))
             return "the key of its token was withdrawn";
     } else if (author.basis != Basis::Other) {
         const PasswordUser* const user = user_of(users, author);
         if (user == nullptr) return "who left it is no user any more";
-        const bool comparable = author.basis == Basis::ClusterUser ||
-                                (author.basis == Basis::FileUser && known.same_file);
+        const bool comparable =
+            author.basis == Basis::ClusterUser || (author.basis == Basis::FileUser && by_files);
         if (comparable && user->hash.mark() != author.mark) return "its password has changed";
         groups = user->groups;
     }
@@ -80,8 +92,8 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
 
 }  // namespace
 
-std::string will_author(const Principal& who, const Proof* proof, const mqtt::MessageView& will,
-                        std::string_view goes_to) {
+std::string will_author(const Principal& who, const WillOrigin& origin,
+                        const mqtt::MessageView& will, std::string_view goes_to) {
     WillAuthor author;
     author.username = who.username;
     author.client_id = who.client_id;
@@ -89,7 +101,13 @@ std::string will_author(const Principal& who, const Proof* proof, const mqtt::Me
     author.listener = who.listener;
     author.peer = who.peer;
     author.groups.assign(who.groups.begin(), who.groups.end());
-    if (proof != nullptr) {
+    author.delayed = origin.delayed;
+    if (origin.connection != nullptr && origin.connection->tls() != nullptr) {
+        author.key_identity = origin.connection->tls()->psk_identity;
+        (author.key_identity.empty() ? author.certificate : author.key) =
+            origin.connection->tls_mark();
+    }
+    if (const Proof* const proof = origin.proof) {
         author.basis = basis_of(*proof);
         author.mark = author.basis == Basis::TokenKey ? proof->entry : proof->password_mark;
     }

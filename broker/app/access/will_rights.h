@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/access/access_rules.h"
 #include "broker/access/ban_list.h"
@@ -24,9 +25,17 @@
 
 namespace quorate::broker {
 
-// `proof`: null for an anonymous client. `will`: as it was left. `goes_to`: its topic, behind
-// a prefix if it is for quarantine.
-[[nodiscard]] std::string will_author(const Principal& who, const Proof* proof,
+class Connection;
+
+// How a will came to be left.
+struct WillOrigin {
+    const Proof* proof = nullptr;            // null: by an anonymous client
+    const Connection* connection = nullptr;  // null: it has ended
+    bool delayed = false;
+};
+
+// `will`: as it was left. `goes_to`: its topic, behind a prefix if it is for quarantine.
+[[nodiscard]] std::string will_author(const Principal& who, const WillOrigin& origin,
                                       const mqtt::MessageView& will, std::string_view goes_to);
 
 class WillRights {
@@ -37,11 +46,10 @@ class WillRights {
         std::shared_ptr<const AccessRules> rules;
         std::shared_ptr<const BanList> bans;
         std::shared_ptr<const AuthChain> users;
-        AuditLog* audit = nullptr;  // null: none is kept
-        // The password file, and the keys of tokens, are those that let every author in, so what
-        // they lack was taken back. Another node's may differ without that.
-        bool same_file = false;
-        bool same_keys = false;
+        AuditLog* audit = nullptr;                             // null: none is kept
+        std::vector<std::shared_ptr<const TlsContext>> tls{};  // of the listeners that have one
+        bool among_others = false;  // the files of another node may have let the author in
+        bool awaits_keys = false;   // those of tokens have not come yet: none was taken back
     };
 
     explicit WillRights(const Log& log) : log_(log) {}

@@ -77,8 +77,10 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     std::string will;
     if (request.will && content.goes_on) {
         message.publisher = client.publisher_;
-        const std::string author = will_author(client.principal(), client.proof_.get(),
-                                               request.will->message, message.topic);
+        const WillOrigin origin{client.proof_.get(), client.connection(),
+                                request.will->delay_seconds > 0};
+        const std::string author =
+            will_author(client.principal(), origin, request.will->message, message.topic);
         message.author = author;
         front_end_.limit_expiry(message);
         mqtt::encode_message(will, message);

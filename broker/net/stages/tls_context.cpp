@@ -1,5 +1,7 @@
 #include "broker/net/stages/tls_context.h"
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 #include <string_view>
 #include <utility>
@@ -8,10 +10,12 @@
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/sha.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 
 #include "broker/net/stages/tls_stream.h"
+#include "proto/base/hash.h"
 
 namespace quorate::broker {
 
@@ -82,6 +86,33 @@ bool set_rules(SSL_CTX* context, const char* ciphers) {
                static_cast<unsigned>(kSessionIdContext.size())) == 1;
 }
 
+uint64_t mark_of_bytes(const unsigned char* bytes, std::size_t size, uint64_t seed) {
+    return hash64({reinterpret_cast<const char*>(bytes), size}, seed) | 1U;
+}
+
+// What names a certificate in a revocation list (RFC 5280 §5.1.2.6).
+uint64_t mark_of_serial(const X509_NAME* issuer, const ASN1_INTEGER* serial) {
+    return mark_of_bytes(ASN1_STRING_get0_data(serial),
+                         static_cast<std::size_t>(ASN1_STRING_length(serial)),
+                         X509_NAME_hash_ex(issuer, nullptr, nullptr, nullptr));
+}
+
+std::vector<uint64_t> revoked_marks(SSL_CTX* context) {
+    std::vector<uint64_t> marks;
+    const auto* const held = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_OBJECT_num(held); ++i) {
+        X509_CRL* const list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(held, i));
+        if (list == nullptr) continue;
+        const auto* const entries = X509_CRL_get_REVOKED(list);
+        for (int at = 0; at < sk_X509_REVOKED_num(entries); ++at) {
+            const auto* serial = X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(entries, at));
+            marks.push_back(mark_of_serial(X509_CRL_get_issuer(list), serial));
+        }
+    }
+    std::ranges::sort(marks);
+    return marks;
+}
+
 using Identities = std::vector<std::unique_ptr<TlsIdentity>>;
 
 // The certificate for the name that the client asks for; the first one for any other name.
@@ -137,6 +168,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& o
         SSL_CTX_set_tlsext_servername_callback(made->get(), choose);
         SSL_CTX_set_tlsext_servername_arg(made->get(), &made->identities_);
     }
+    made->revoked_ = revoked_marks(made->get());
     return std::shared_ptr<const TlsContext>(std::move(made));
 }
 
@@ -153,6 +185,22 @@ bool TlsContext::revokes(X509* certificate) const {
 
 std::string_view TlsContext::shared_key(std::string_view identity) const {
     return psk_keys_ != nullptr ? psk_keys_->find(identity) : std::string_view();
+}
+
+uint64_t TlsContext::mark_of(const X509& certificate) {
+    return mark_of_serial(X509_get_issuer_name(&certificate), X509_get0_serialNumber(&certificate));
+}
+
+bool TlsContext::revokes_marked(uint64_t mark) const {
+    return std::ranges::binary_search(revoked_, mark);
+}
+
+uint64_t TlsContext::shared_key_mark(std::string_view identity) const {
+    const std::string_view key = shared_key(identity);
+    if (key.empty()) return 0;
+    std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+    SHA256(reinterpret_cast<const unsigned char*>(key.data()), key.size(), digest.data());
+    return mark_of_bytes(digest.data(), digest.size(), hash64(identity));
 }
 
 std::vector<TlsFault> check_tls_files(const TlsOptions& options) {

@@ -224,6 +224,13 @@ void TlsStream::fail() {
     state_ = State::Failed;
 }
 
+uint64_t TlsStream::peer_mark() const {
+    if (peer_ == nullptr) return 0;
+    if (!peer_->psk_identity.empty()) return context_->shared_key_mark(peer_->psk_identity);
+    const X509* const certificate = SSL_get0_peer_certificate(ssl_);
+    return certificate != nullptr ? TlsContext::mark_of(*certificate) : 0;
+}
+
 bool TlsStream::withdrawn(const TlsContext& now) const {
     if (peer_ == nullptr || &now == context_.get()) return false;
     const std::string& identity = peer_->psk_identity;

@@ -30,6 +30,21 @@ def make_leaf(folder, name, authority, subject_alt="DNS:localhost,IP:127.0.0.1",
     return cert, key
 
 
+def revoke(folder, authority, *leaves):
+    """The file of a revocation list of `authority` with just these."""
+    settings, made = os.path.join(folder, "ca.cnf"), authority[0] + ".crl"
+    with open(os.path.join(folder, "index.txt"), "w", encoding="ascii"):
+        pass
+    with open(settings, "w", encoding="ascii") as out:
+        out.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={folder}/index.txt\n"
+                  "default_md=sha256\ndefault_crl_days=2\n")
+    common = ["-config", settings, "-cert", authority[0], "-keyfile", authority[1]]
+    for leaf in leaves:
+        run("ca", *common, "-revoke", leaf[0])
+    run("ca", *common, "-gencrl", "-out", made)
+    return made
+
+
 class Certificates:
     """One authority, a server certificate for localhost and one client certificate."""
 
