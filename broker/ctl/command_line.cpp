@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdlib>
 #include <functional>
 #include <map>
 #include <optional>
@@ -120,11 +121,7 @@ class Commands {
         file("--tls-ca", endpoint.tls_ca, "QUORATECTL_TLS_CA",
              "Authority of the servers, PEM; with it TLS is used");
         file("--token-file", endpoint.token_file, "QUORATECTL_TOKEN_FILE",
-             "With the token to show: see admin.tokens_file");
-        app.add_option("--token", endpoint.token,
-                       "The token itself; other users of the machine can read what is typed here")
-            ->type_name("TOKEN")
-            ->envname("QUORATECTL_TOKEN");
+             "With the token to show, unless QUORATECTL_TOKEN has it: see admin.tokens_file");
         app.add_option("--server-name", endpoint.server_name, "Name in the server's certificate")
             ->type_name("NAME")
             ->envname("QUORATECTL_SERVER_NAME");
@@ -444,6 +441,8 @@ ExitNow misused(const std::string& what) {
 
 // What the command line and the environment leave open.
 std::optional<ExitNow> complete(Endpoint& endpoint, const Typed& typed, const Contexts& contexts) {
+    // No option: other users of the machine can read a command line.
+    if (const char* token = std::getenv("QUORATECTL_TOKEN")) endpoint.token = token;
     const std::string& name = typed.context.empty() ? contexts.current : typed.context;
     const auto context = contexts.by_name.find(name);
     if (context != contexts.by_name.end()) {

@@ -79,7 +79,8 @@ class Administrators(unittest.TestCase):
             return ctl(server, *words, env={"QUORATECTL_TOKEN": role_of[role]})[0]
 
         self.assertEqual(ctl(server, "node", "list")[0], DENIED)
-        self.assertEqual(ctl(server, "--token", "x" * 64, "node", "list")[0], DENIED)
+        self.assertEqual(ctl(server, "node", "list", env={"QUORATECTL_TOKEN": "x" * 64})[0], DENIED)
+        self.assertEqual(ctl(server, "--token", role_of["read"], "node", "list")[0], USAGE)
         self.assertEqual(ask("read", "node", "list"), OK)
         self.assertEqual(ask("read", "node", "drain", "node-1"), DENIED)
         self.assertEqual(ask("operate", "node", "drain", "node-1"), CONFLICT)
@@ -110,8 +111,8 @@ class Administrators(unittest.TestCase):
             below = ("operate" if name in ROLES["admin"] else
                      "read" if name in ROLES["operate"] else "nobody")
             with self.subTest(verb=name):
-                code = ctl(f"127.0.0.1:{broker.admin_port}", "--token", tokens[below], *verb,
-                           *MORE.get(name, ()), given="a:b\n")[0]
+                code = ctl(f"127.0.0.1:{broker.admin_port}", *verb, *MORE.get(name, ()),
+                           given="a:b\n", env={"QUORATECTL_TOKEN": tokens[below]})[0]
                 self.assertIn(code, (2, 3) if verb[0] == "check" else (DENIED,))
 
     def test_a_renewed_certificate_is_shown_without_a_restart_and_strangers_stay_out(self):
@@ -128,7 +129,10 @@ class Administrators(unittest.TestCase):
                                "admin.tls.ca": "" if verify == "none" else certs.authority[0]})
         broker.start()
         stranger = make_leaf(broker.home, "stranger", make_authority(broker.home, "other"))
-        known = (("--token", "t" * 64) if verify == "none" else
+        token_file = os.path.join(broker.home, "token")
+        with open(token_file, "w", encoding="ascii") as out:
+            out.write("t" * 64)
+        known = (("--token-file", token_file) if verify == "none" else
                  ("--tls-cert", certs.client[0], "--tls-key", certs.client[1]))
 
         def ask(*more):

@@ -190,8 +190,8 @@ class Secrets(unittest.TestCase):
             with broker.client() as client:
                 client.connect("c", username="alice", password=password)
         done = subprocess.run(
-            [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "--token", token,
-             "debug", "bundle", "--to", "-"], capture_output=True, timeout=60, check=True)
+            [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "debug", "bundle", "--to", "-"],
+            env={"QUORATECTL_TOKEN": token}, capture_output=True, timeout=60, check=True)
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
             texts = {name.split("/")[-1]: archive.extractfile(name).read().decode()
                      for name in archive.getnames()}

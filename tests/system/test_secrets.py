@@ -68,7 +68,7 @@ class Canaries(UsersCase):
         for token in (TOKEN, PLANTED + "x" * 40):
             for words, given in ((("user", "put"), hashed("carol", PLANTED + "-c")),
                                  (("user", "put"), f"carol:{PLANTED}\n"), (("user", "list"), "")):
-                told += ctl(broker, "--token", token, *words, given=given)[1:]
+                told += ctl(broker, *words, given=given, token=token)[1:]
         for name, text in self.files.items():
             self.write(broker, name, BROKEN)
             told += broker.hang_up("failed")
@@ -80,8 +80,8 @@ class Canaries(UsersCase):
 
     def trace(self, broker):
         tail = self.enterContext(subprocess.Popen(
-            [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "--token", TOKEN, "-o", "json",
-             "--timeout", "120", "trace", "tail"],
+            [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "-o", "json",
+             "--timeout", "120", "trace", "tail"], env={"QUORATECTL_TOKEN": TOKEN},
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
         self.addCleanup(tail.kill)
         self.assertIn("tracing", tail.stderr.readline())
@@ -89,9 +89,9 @@ class Canaries(UsersCase):
 
     def shown(self, broker):
         """The list of options, and every part of a debug bundle."""
-        options = ctl(broker, "--token", TOKEN, "config", "list")[1]
+        options = ctl(broker, "config", "list", token=TOKEN)[1]
         self.assertIn("auth.password_file", options)
-        bundle = ctl(broker, "--token", TOKEN, "debug", "bundle", "--to", broker.home)[1]
+        bundle = ctl(broker, "debug", "bundle", "--to", broker.home, token=TOKEN)[1]
         with tarfile.open(bundle.strip()) as archive:
             texts = [archive.extractfile(part).read().decode() for part in archive]
         self.assertIn("auth.password_file", "".join(texts))

@@ -17,9 +17,10 @@ def hashed(user, password, *more):
     return done.stdout
 
 
-def ctl(broker, *arguments, given=""):
+def ctl(broker, *arguments, given="", token=""):
     """quoratectl, asking this broker: (exit code, what it printed, what it complained of)."""
     done = subprocess.run([CTL, "--server", f"127.0.0.1:{broker.admin_port}", *arguments],
+                          env={**os.environ, "QUORATECTL_TOKEN": token},
                           input=given, capture_output=True, text=True, timeout=60, check=False)
     return done.returncode, done.stdout, done.stderr
 
