@@ -115,7 +115,7 @@ class Broker {
     [[nodiscard]] bool reload_auth(Config& config);
     // Those that `meta` has now; false: they are in use already.
     bool use_cluster_users();
-    // Keys of tokens behind a URL: fetched now, and from now on; blocks for some seconds at most.
+    // Keys of tokens behind a URL: fetched from now on, by another thread.
     void watch_token_keys(const Config& config);
     // Those that came last; false: they are in use already, or there is no such URL.
     bool use_token_keys();
@@ -214,7 +214,7 @@ class Broker {
     std::shared_ptr<const BanList> bans_;  // of both; null: none
     // style-exempt(shared_ptr): what Cluster::users() gave last.
     std::shared_ptr<const cluster::MetaUsers> cluster_users_;
-    std::unique_ptr<KeyUrl> key_url_;  // null: keys of tokens are in a file, or there are none
+    std::unique_ptr<KeyUrl> key_url_;              // null: keys of tokens were never behind a URL
     std::shared_ptr<const TokenKeys> token_keys_;  // of key_url_, in use
     std::string key_url_failure_;                  // as it was last told
     std::unique_ptr<WorkPool> passwords_;          // null: no password was ever to be checked

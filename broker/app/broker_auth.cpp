@@ -29,6 +29,7 @@ std::optional<Broker::Failure> Broker::open_auth() {
     use_cluster_users();
     if (!use_cluster_bans()) join_bans();
     watch_token_keys(config_);
+    if (key_url_ != nullptr) key_url_->await_first();
     use_token_keys();
     return std::nullopt;
 }
@@ -40,17 +41,14 @@ AuthSecrets Broker::auth_secrets() const {
 
 void Broker::watch_token_keys(const Config& config) {
     const std::string& keys = config.auth.jwt.keys;
-    if (!KeyUrl::is_url(keys)) {
-        key_url_ = nullptr;
-    } else if (key_url_ == nullptr || key_url_->url() != keys) {
-        key_url_ = std::make_unique<KeyUrl>(keys);
-    } else {
-        key_url_->fetch();
-    }
+    const bool wanted = KeyUrl::is_url(keys);
+    if (wanted && key_url_ == nullptr)
+        key_url_ = std::make_unique<KeyUrl>([this] { wake_for_rights(); });
+    if (key_url_ != nullptr) key_url_->watch(wanted ? keys : std::string());
 }
 
 bool Broker::use_token_keys() {
-    if (key_url_ == nullptr || auth_.chain == nullptr) return false;
+    if (!KeyUrl::is_url(config_.auth.jwt.keys) || auth_.chain == nullptr) return false;
     const std::string failure = key_url_->failure();
     own_metrics_.set<Metric::SecurityFileStale>(SecurityFile::TokenKeys, failure.empty() ? 0 : 1);
     if (std::exchange(key_url_failure_, failure) != failure && !failure.empty()) {
@@ -164,7 +162,8 @@ bool Broker::reload_auth(Config& config) {
         own_metrics_.set<Metric::SecurityFileStale>(file, stale ? 1 : 0);
     };
     note(SecurityFile::Passwords, "auth.password_file");
-    note(SecurityFile::TokenKeys, "auth.jwt.keys");
+    // Of a URL that is fetched, use_token_keys() says it.
+    if (!KeyUrl::is_safe(config.auth.jwt.keys)) note(SecurityFile::TokenKeys, "auth.jwt.keys");
     note(SecurityFile::Bans, "auth.ban_file");
     for (const ConfigProblem& problem : problems) {
         log_.error("who may connect was not reloaded; what it was stays",
@@ -179,16 +178,17 @@ bool Broker::reload_auth(Config& config) {
             config.listeners[i].auth = config_.listeners[i].auth;
         return false;
     }
+    // Until the URL has answered, the keys of before count.
+    if (KeyUrl::is_url(config.auth.jwt.keys) && auth_.chain != nullptr && fresh.chain != nullptr)
+        fresh.chain = fresh.chain->with_token_keys(auth_.chain->token_keys());
     auth_ = std::move(fresh);
     join_bans();
     if (hook_ != nullptr) hook_->forget();
     cluster_users_ = nullptr;  // to be put into the new chain
-    token_keys_ = nullptr;     // the same
     start_passwords(config);
     use_cluster_users();
     watch_token_keys(config);
-    use_token_keys();
-    return key_url_ == nullptr || key_url_->failure().empty();
+    return true;
 }
 
 }  // namespace quorate::broker

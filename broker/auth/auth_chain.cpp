@@ -89,7 +89,8 @@ std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
     if (KeyUrl::is_url(keys)) {
         made->tokens_ = TokenVerifier(options.tokens);  // refuses all until keys have come
         if (!KeyUrl::is_safe(keys)) {
-            faults.push_back({AuthMethod::Jwt, "expected a file or a URL of https, got " + keys});
+            faults.push_back(
+                {AuthMethod::Jwt, "expected a file or a URL of https without user and password"});
         }
     } else if (!keys.empty()) {
         auto tokens = TokenVerifier::load(options.tokens);

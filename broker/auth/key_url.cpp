@@ -55,48 +55,67 @@ bool KeyUrl::is_url(std::string_view text) {
 bool KeyUrl::is_safe(std::string_view url) {
     constexpr std::array<std::string_view, 3> kOwn = {"http://127.0.0.1", "http://[::1]",
                                                       "http://localhost"};
+    const std::size_t path = url.find('/', url.find("://") + 3);
+    if (url.substr(0, path).find('@') != std::string_view::npos) return false;
     return url.starts_with("https://") || std::ranges::any_of(kOwn, [url](std::string_view own) {
                const std::string_view rest = url.substr(std::min(own.size(), url.size()));
-               return url.starts_with(own) && (rest.starts_with(':') || rest.starts_with('/')) &&
-                      rest.find('@') == std::string_view::npos;
+               return url.starts_with(own) && (rest.starts_with(':') || rest.starts_with('/'));
            });
 }
 
-KeyUrl::KeyUrl(std::string url) : url_(std::move(url)) {
-    fetch();
-    thread_ = std::thread([this] { run(); });
-}
+KeyUrl::KeyUrl(std::function<void()> tried)
+    : tried_(std::move(tried)), thread_([this] { run(); }) {}
 
 KeyUrl::~KeyUrl() {
     {
         const std::lock_guard lock(mutex_);
         stops_ = true;
     }
-    stopped_.notify_all();
+    changed_.notify_all();
     thread_.join();
+}
+
+void KeyUrl::watch(const std::string& url) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(url_, url) != url) {
+        keys_ = nullptr;
+        failure_.clear();
+    }
+    asked_ = true;
+    changed_.notify_all();
+}
+
+void KeyUrl::await_first() {
+    std::unique_lock lock(mutex_);
+    changed_.wait_for(lock, kFetchLimit, [this] { return keys_ != nullptr || !failure_.empty(); });
 }
 
 void KeyUrl::run() {
     ::pthread_setname_np(::pthread_self(), "token-keys");
     for (;;) {
-        {
-            std::unique_lock lock(mutex_);
-            if (stopped_.wait_for(lock, kEvery, [this] { return stops_.load(); })) return;
-        }
-        fetch();
+        std::unique_lock lock(mutex_);
+        changed_.wait_for(lock, failure_.empty() ? kEvery : kAfterFailure,
+                          [this] { return asked_ || stops_; });
+        if (stops_) return;
+        asked_ = false;
+        const std::string url = url_;
+        lock.unlock();
+        if (url.empty()) continue;
+        fetch(url);
+        changed_.notify_all();
+        tried_();
     }
 }
 
-bool KeyUrl::fetch() {
-    const Result<std::string> text = download(url_, stops_);
-    Result<TokenKeys> read = text.ok() ? TokenKeys::parse(*text, url_) : text.error();
+void KeyUrl::fetch(const std::string& url) {
+    const Result<std::string> text = download(url, stops_);
+    Result<TokenKeys> read = text.ok() ? TokenKeys::parse(*text, url) : text.error();
     const std::lock_guard lock(mutex_);
+    if (url != url_) return;
     failure_ = read.ok() ? std::string() : read.error().message;
-    if (!read.ok()) return false;
-    if (keys_ != nullptr && text_ == *text) return true;
+    if (!read.ok() || (keys_ != nullptr && text_ == *text)) return;
     text_ = *text;
     keys_ = std::make_shared<const TokenKeys>(std::move(read).value());
-    return true;
 }
 
 std::shared_ptr<const TokenKeys> KeyUrl::keys() const {

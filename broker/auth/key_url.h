@@ -12,6 +12,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -25,37 +26,42 @@ namespace quorate::broker {
 class KeyUrl {
   public:
     static constexpr std::chrono::seconds kEvery{60};
+    static constexpr std::chrono::seconds kAfterFailure{5};
     static constexpr std::chrono::seconds kFetchLimit{5};
     static constexpr std::size_t kBytesMax = 1U << 20;
 
     // Whether this is a URL at all, rather than a file.
     [[nodiscard]] static bool is_url(std::string_view text);
-    // https, or http of a loopback address.
+    // https, or http of a loopback address; without user and password, since it stands in logs.
     [[nodiscard]] static bool is_safe(std::string_view url);
 
-    // Fetches once before it returns, and then each kEvery.
-    explicit KeyUrl(std::string url);
+    // `tried` is called on its thread after each try.
+    explicit KeyUrl(std::function<void()> tried);
     ~KeyUrl();
     KeyUrl(const KeyUrl&) = delete;
     KeyUrl& operator=(const KeyUrl&) = delete;
 
-    [[nodiscard]] const std::string& url() const { return url_; }
-    // Now; blocks. False: see failure().
-    bool fetch();
-    // Another object after each change; null: none have come yet.
+    // Has it fetched now and from now on, and returns at once. Empty: nothing is fetched any more.
+    void watch(const std::string& url);
+    // Until the URL has been tried once: kFetchLimit at most. Requires: one is watched.
+    void await_first();
+    // Another object after each change; null: none have come from this URL yet.
     [[nodiscard]] std::shared_ptr<const TokenKeys> keys() const;
     // Of the last try; empty: it was good.
     [[nodiscard]] std::string failure() const;
 
   private:
     void run();
+    void fetch(const std::string& url);
 
-    const std::string url_;
+    const std::function<void()> tried_;
     std::atomic<bool> stops_{false};
     mutable std::mutex mutex_;
-    std::condition_variable stopped_;
-    std::shared_ptr<const TokenKeys> keys_;  // these three guarded by mutex_
-    std::string text_;                       // that keys_ were made of
+    std::condition_variable changed_;
+    std::string url_;     // these five guarded by mutex_
+    bool asked_ = false;  // to fetch at once
+    std::shared_ptr<const TokenKeys> keys_;
+    std::string text_;  // that keys_ were made of
     std::string failure_;
     std::thread thread_;
 };

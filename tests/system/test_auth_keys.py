@@ -14,14 +14,18 @@ OLD, NEW = b"o" * 32, b"n" * 32
 
 
 class Issuer:
-    """Publishes `keys`; None: an error."""
+    """Publishes `keys`; None: an error. It answers while `awake` is set."""
 
     def __init__(self, keys):
         self.keys = keys
+        self.awake, self.asked = threading.Event(), threading.Event()
+        self.awake.set()
         issuer = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):  # pylint: disable=invalid-name
+                issuer.asked.set()
+                issuer.awake.wait()
                 body = (issuer.keys or "").encode()
                 self.send_response(200 if issuer.keys else 503)
                 self.send_header("Content-Length", str(len(body)))
@@ -36,6 +40,7 @@ class Issuer:
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     def stop(self):
+        self.awake.set()
         self.server.shutdown()
         self.server.server_close()
 
@@ -58,15 +63,31 @@ class KeysBehindAUrl(UsersCase):
         self.assertEqual(client.connack.code, 0)
         self.assertEqual(self.code(broker, "x", self.token(NEW)), 0x86)
         for answer in (None, "{}", "nonsense"):
-            issuer.keys = answer
-            broker.hang_up("failed")
-            self.assertEqual(broker.metric("quorate_security_file_stale", file="jwt_keys"), 1)
+            for issuer.keys, stale in ((key_set(OLD), 0), (answer, 1)):
+                broker.hang_up()
+                self.wait_for(lambda wanted=stale: broker.metric(
+                    "quorate_security_file_stale", file="jwt_keys") == wanted, "the alarm follows")
             client.ping()
         issuer.keys = key_set(NEW)
         broker.hang_up()
         self.assertEqual(client.wait_closed().code, 0x87)
         self.assertEqual(self.code(broker, "x", self.token(NEW)), 0)
         self.assertEqual(broker.metric("quorate_security_file_stale", file="jwt_keys"), 0)
+
+    def test_a_reload_waits_for_no_issuer_and_the_old_keys_count_meanwhile(self):
+        first, slow = Issuer(key_set(OLD)), Issuer(key_set(NEW))
+        self.addCleanup(first.stop)
+        self.addCleanup(slow.stop)
+        broker = self.start_with({"auth.jwt.keys": first.url})
+        client = self.attempt(broker, "x", self.token(OLD), client_id="old")
+        slow.awake.clear()
+        broker.reload(auth__jwt__keys=slow.url)
+        self.wait_for(slow.asked.is_set, "the issuer is asked")
+        broker.hang_up()
+        self.assertNotIn("could not be fetched", broker.output())
+        client.ping()
+        slow.awake.set()
+        self.assertEqual(client.wait_closed().code, 0x87)
 
     def test_without_an_answer_every_token_is_refused(self):
         issuer = Issuer(None)

@@ -11,9 +11,9 @@ TEST_CASE("Keys come by https, or from this machine alone", "[auth][jwt]") {
         CHECK(KeyUrl::is_url(good));
         CHECK(KeyUrl::is_safe(good));
     }
-    for (const char* bad :
-         {"http://issuer.example/k", "http://127.0.0.1.example/k", "file:///k",
-          "http://localhost:x@issuer.example/k", "http://127.0.0.1", "ftp://h/k"}) {
+    for (const char* bad : {"http://issuer.example/k", "http://127.0.0.1.example/k", "file:///k",
+                            "http://localhost:x@issuer.example/k", "http://127.0.0.1", "ftp://h/k",
+                            "https://me:secret@issuer.example/k"}) {
         INFO(bad);
         CHECK(KeyUrl::is_url(bad));
         CHECK_FALSE(KeyUrl::is_safe(bad));
