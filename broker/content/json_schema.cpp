@@ -1,121 +1,87 @@
-// Long, because reading a schema and asking it are two sides of one list of keywords.
+// Long, because all that knows valijson stands here: its headers are dear to compile.
 #include "broker/content/json_schema.h"
 
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <deque>
 #include <map>
-#include <optional>
+#include <set>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include <re2/re2.h>
+#include <valijson/adapters/nlohmann_json_adapter.hpp>
+#include <valijson/schema_parser.hpp>
+#include <valijson/validator.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 namespace quorate::broker {
+
+// valijson has no bound on its recursion and no place to count it. So it gets each subschema as a
+// schema of its own, with a Link wherever another one stood, and every descent passes fits().
+struct JsonSchema::Compiled {
+    struct Part {
+        valijson::Schema schema;
+        std::size_t steps = 1;  // that asking it costs: more for a long `enum`
+    };
+    std::deque<Part> parts;  // the first is the whole
+    std::map<std::string, re2::RE2, std::less<>> patterns;
+};
+
 namespace {
 
+namespace keywords = valijson::constraints;
 using Json = nlohmann::json;
-using Regex = std::shared_ptr<const re2::RE2>;
+using Value = valijson::adapters::NlohmannJsonAdapter;
 
-constexpr uint32_t kNone = UINT32_MAX;
 constexpr int64_t kPatternBytesMax = 1 << 20;
+constexpr uint32_t kNestedMax = 4 * kJsonDepthMax;
+constexpr std::size_t kBytesAStep = 256;
+constexpr const char* kLink = "x-part";
 
-enum class Keyword : uint8_t {
-    Never,  // the schema `false`
-    Type,
-    Enum,
-    MultipleOf,
-    Maximum,
-    ExclusiveMaximum,
-    Minimum,
-    ExclusiveMinimum,
-    MaxLength,
-    MinLength,
-    MaxItems,
-    MinItems,
-    MaxProperties,
-    MinProperties,
-    Pattern,
-    UniqueItems,
-    Required,
-    DependentRequired,
-    PropertyNames,
-    Items,       // first those of prefixItems, `other` for the rest
-    Contains,    // at least `value`, at most `most`
-    Properties,  // by name, by pattern, `other` for the rest
-    AllOf,       // also of $ref
-    AnyOf,
-    OneOf,
-    Not,
-    If,  // then and else; kNone: nothing is asked
-};
+// Keywords by what their value is: without schemas; one or a list of them; schemas by names;
+// nothing that asks for anything.
+constexpr std::array kPlain = {"type",
+                               "enum",
+                               "const",
+                               "multipleOf",
+                               "maximum",
+                               "minimum",
+                               "exclusiveMaximum",
+                               "exclusiveMinimum",
+                               "maxLength",
+                               "minLength",
+                               "pattern",
+                               "maxItems",
+                               "minItems",
+                               "uniqueItems",
+                               "maxProperties",
+                               "minProperties",
+                               "required"};
+constexpr std::array kNested = {"items",         "additionalItems",
+                                "contains",      "additionalProperties",
+                                "propertyNames", "if",
+                                "then",          "else",
+                                "not",           "allOf",
+                                "anyOf",         "oneOf"};
+constexpr std::array kNamed = {"properties", "patternProperties", "dependencies"};
+constexpr std::array kSilent = {
+    "$schema",  "$id",         "$comment", "$defs",           "definitions",
+    "title",    "description", "default",  "examples",        "deprecated",
+    "readOnly", "writeOnly",   "format",   "contentEncoding", "contentMediaType"};
 
-// One keyword of a schema, with those that only mean something beside it.
-struct Condition {
-    Keyword keyword = Keyword::Never;
-    Json value{};
-    Json most{};
-    Regex pattern{};
-    std::vector<uint32_t> schemas{};
-    std::map<std::string, uint32_t, std::less<>> named{};
-    std::vector<std::pair<Regex, uint32_t>> patterns{};
-    uint32_t other = kNone;
-};
-
-using Conditions = std::vector<Condition>;
-
-// What only explains, or is read beside another keyword.
-constexpr std::array kSilent = {"$schema",
-                                "$id",
-                                "$comment",
-                                "$defs",
-                                "definitions",
-                                "title",
-                                "description",
-                                "default",
-                                "examples",
-                                "deprecated",
-                                "readOnly",
-                                "writeOnly",
-                                "format",
-                                "then",
-                                "else",
-                                "contentEncoding",
-                                "minContains",
-                                "maxContains",
-                                "prefixItems",
-                                "properties",
-                                "contentMediaType",
-                                "contentSchema",
-                                "patternProperties",
-                                "additionalProperties"};
-
-constexpr std::array<std::pair<const char*, Keyword>, 12> kNumbers = {
-    {{"multipleOf", Keyword::MultipleOf},
-     {"maximum", Keyword::Maximum},
-     {"exclusiveMaximum", Keyword::ExclusiveMaximum},
-     {"minimum", Keyword::Minimum},
-     {"exclusiveMinimum", Keyword::ExclusiveMinimum},
-     {"maxLength", Keyword::MaxLength},
-     {"minLength", Keyword::MinLength},
-     {"maxItems", Keyword::MaxItems},
-     {"minItems", Keyword::MinItems},
-     {"maxProperties", Keyword::MaxProperties},
-     {"minProperties", Keyword::MinProperties},
-     {"uniqueItems", Keyword::UniqueItems}}};
-
-constexpr std::array<std::pair<const char*, Keyword>, 3> kLists = {
-    {{"allOf", Keyword::AllOf}, {"anyOf", Keyword::AnyOf}, {"oneOf", Keyword::OneOf}}};
-
-bool within_depth(std::string_view text) {
+// Not too deep, and without NUL, which the parser would take for the end.
+bool may_be_parsed(std::string_view text) {
     uint32_t depth = 0;
     bool quoted = false;
     for (std::size_t i = 0; i < text.size(); ++i) {
         const char c = text[i];
+        if (c == '\0') return false;
         if (quoted) {
             if (c == '\\') ++i;
             quoted = c != '"';
@@ -130,364 +96,312 @@ bool within_depth(std::string_view text) {
     return true;
 }
 
-}  // namespace
+// valijson takes 1.0 for no integer, and 2^63 and more for negative.
+void mend_numbers(Json& value) {
+    if (value.is_structured()) {
+        for (Json& each : value)
+            mend_numbers(each);
+    } else if (value.is_number_unsigned() && value.get<uint64_t>() > uint64_t{INT64_MAX}) {
+        value = value.get<double>();
+    } else if (value.is_number_float()) {
+        const auto number = value.get<double>();
+        if (std::floor(number) == number && std::abs(number) < 0x1p63)
+            value = static_cast<int64_t>(number);
+    }
+}
 
-struct JsonSchema::Compiled {
-    std::vector<Conditions> schemas;  // the first is the whole
+// What one payload may still cost. Throws std::length_error, the only way out of valijson.
+struct Budget {
+    std::size_t steps = 0;
+    uint32_t nested = 0;
+
+    void spend(std::size_t cost) {
+        if (cost > steps || nested > kNestedMax) throw std::length_error("too dear");
+        steps -= cost;
+    }
 };
 
-namespace {
+// valijson hands a Link nothing of its caller's.
+thread_local Budget budget;
+// Its visitor wants one; it stays empty.
+thread_local std::unordered_map<std::string, std::regex> no_patterns;
 
-// Reads a schema into conditions. Errors: the first thing that is wrong, in `wrong`.
-class Reader {
-  public:
-    explicit Reader(const Json& root) : root_(root) {}
-
-    std::string wrong;
-    std::vector<Conditions> schemas;
-
-    uint32_t read(const Json& schema) {
-        const auto known = places_.find(&schema);
-        if (known != places_.end()) return known->second;
-        const auto place = static_cast<uint32_t>(schemas.size());
-        places_[&schema] = place;
-        schemas.emplace_back();
-        Conditions conditions;
-        if (schema.is_object()) {
-            for (const auto& [key, value] : schema.items())
-                take(schema, key, value, conditions);
-            take_properties(schema, conditions);
-            if (schema.contains("prefixItems") && !schema.contains("items"))
-                take_items(schema, conditions);
-        } else if (!schema.is_boolean()) {
-            fail("expected a schema: an object, true or false");
-        } else if (!schema.get<bool>()) {
-            conditions.push_back({Keyword::Never});
+// Appends a text that is the same for equal values alone.
+void spell(const Value& value, std::string& out) {
+    budget.spend(1);
+    if (value.isArray()) {
+        out += '[';
+        for (const Value& each : value.getArray())
+            spell(each, out);
+    } else if (value.isObject()) {
+        out += '{';
+        for (const auto& [name, each] : value.getObject()) {
+            out += fmt::format("{}:{}", name.size(), name);
+            spell(each, out);
         }
-        schemas[place] = std::move(conditions);
-        return place;
+    } else if (value.isString()) {
+        const std::string text = value.getString();
+        out += fmt::format("\"{}:{}", text.size(), text);
+    } else if (value.isNumber()) {
+        out += value.isInteger() ? fmt::to_string(value.getInteger())
+                                 : fmt::to_string(value.getDouble());
+    } else {
+        out += value.isNull() ? "null" : fmt::to_string(value.getBool());
+    }
+    out += ';';
+}
+
+// valijson's visitor, but for the keywords by which a stranger could hold it up or get past it.
+class Guarded final : public valijson::ValidationVisitor<Value> {
+  public:
+    Guarded(const JsonSchema::Compiled& whole, const Value& value)
+        : ValidationVisitor(value, {}, true, nullptr, no_patterns), whole_(whole), value_(value) {}
+
+    using ValidationVisitor::visit;
+
+    // Its std::regex backtracks, and overflows the stack on a long text.
+    bool visit(const keywords::PatternConstraint& asked) override {
+        return !value_.isString() ||
+               finds(asked.getPattern<std::allocator<char>>(), value_.getString());
+    }
+    bool visit(const keywords::PropertiesConstraint& asked) override {
+        if (!value_.isObject()) return true;
+        for (const auto& [name, each] : value_.getObject()) {
+            if (!member_fits(asked, name, each)) return false;
+        }
+        return true;
+    }
+    // It compares each item with each.
+    bool visit(const keywords::UniqueItemsConstraint&) override {
+        if (!value_.isArray()) return true;
+        std::set<std::string> seen;
+        for (const Value& each : value_.getArray()) {
+            std::string text;
+            spell(each, text);
+            budget.spend(text.size() / kBytesAStep);
+            if (!seen.insert(std::move(text)).second) return false;
+        }
+        return true;
+    }
+    // It stops counting at U+0000.
+    bool visit(const keywords::MaxLengthConstraint& asked) override {
+        return !value_.isString() || characters() <= asked.getMaxLength();
+    }
+    bool visit(const keywords::MinLengthConstraint& asked) override {
+        return !value_.isString() || characters() >= asked.getMinLength();
+    }
+    // It takes 9.5 for a multiple of 3, and 7 for none of 0.1.
+    bool visit(const keywords::MultipleOfIntConstraint& asked) override {
+        if (value_.isInteger()) return ValidationVisitor::visit(asked);
+        return !value_.isNumber() || std::fmod(value_.getNumber(), asked.getDivisor()) == 0;
+    }
+    bool visit(const keywords::MultipleOfDoubleConstraint& asked) override {
+        if (!value_.isNumber()) return true;
+        const double times = value_.getNumber() / asked.getDivisor();
+        return std::abs(times - std::round(times)) <= std::abs(times) * 0x1p-51;
     }
 
   private:
-    void fail(std::string what) {
-        if (wrong.empty()) wrong = std::move(what);
+    [[nodiscard]] bool finds(std::string_view pattern, const std::string& text) const {
+        budget.spend(1 + text.size() / kBytesAStep);
+        return re2::RE2::PartialMatch(text, whole_.patterns.find(pattern)->second);
     }
 
-    Regex pattern_of(const std::string& text) {
-        re2::RE2::Options options;
-        options.set_log_errors(false);
-        options.set_max_mem(kPatternBytesMax);
-        auto pattern = std::make_shared<const re2::RE2>(text, options);
-        if (!pattern->ok()) fail(fmt::format("pattern \"{:.80}\": {}", text, pattern->error()));
-        return pattern;
+    [[nodiscard]] uint64_t characters() const {
+        return static_cast<uint64_t>(
+            std::ranges::count_if(value_.getString(), valijson::utils::isutf));
     }
 
-    std::vector<uint32_t> read_all(const std::string& key, const Json& list) {
-        std::vector<uint32_t> out;
-        if (!list.is_array() || list.empty()) fail(key + ": expected a list of schemas");
-        for (const Json& each : list)
-            out.push_back(read(each));
+    [[nodiscard]] bool member_fits(const keywords::PropertiesConstraint& asked,
+                                   const std::string& name, const Value& value) const {
+        bool named = false;
+        bool good = true;
+        const auto ask = [&](const valijson::Subschema* schema) {
+            named = true;
+            good = good && schema != nullptr && Guarded(whole_, value).validateSchema(*schema);
+        };
+        std::size_t compared = name.size();
+        asked.applyToProperties([&](std::string_view known, const valijson::Subschema* schema) {
+            compared += known.size();
+            if (known == name) ask(schema);
+            return !named;
+        });
+        budget.spend(1 + compared / kBytesAStep);
+        asked.applyToPatternProperties([&](std::string_view pattern, const auto* schema) {
+            if (finds(pattern, name)) ask(schema);
+            return good;
+        });
+        if (!named) ask(asked.getAdditionalPropertiesSubschema());
+        return good;
+    }
+
+    const JsonSchema::Compiled& whole_;
+    const Value& value_;
+};
+
+bool fits(const JsonSchema::Compiled& whole, std::size_t place, const Value& value) {
+    const auto& part = whole.parts[place];
+    ++budget.nested;
+    budget.spend(part.steps *
+                 (1 + (value.isString() ? value.getString().size() : 0) / kBytesAStep));
+    const bool good = Guarded(whole, value).validateSchema(part.schema);
+    --budget.nested;
+    return good;
+}
+
+// The keyword kLink: the value has to fit another part.
+class Link final : public keywords::PolyConstraint {
+  public:
+    Link(const JsonSchema::Compiled& whole, std::size_t place) : whole_(whole), place_(place) {}
+
+    bool validate(const valijson::adapters::Adapter& target, const std::vector<std::string>&,
+                  valijson::ValidationResults*) const override {
+        if (const auto* value = dynamic_cast<const Value*>(&target))
+            return fits(whole_, place_, *value);
+        const Json name = target.asString();  // of propertyNames
+        return fits(whole_, place_, Value(name));
+    }
+
+  private:
+    Constraint* cloneInto(void* room) const override {
+        return std::construct_at(static_cast<Link*>(room), *this);
+    }
+    [[nodiscard]] std::size_t sizeOf() const override { return sizeof(Link); }
+
+    const JsonSchema::Compiled& whole_;
+    std::size_t place_;
+};
+
+class LinkBuilder final : public valijson::ConstraintBuilder {
+  public:
+    explicit LinkBuilder(const JsonSchema::Compiled& whole) : whole_(whole) {}
+
+    [[nodiscard]] keywords::Constraint* make(
+        const valijson::adapters::Adapter& place) const override {
+        return std::make_unique<Link>(whole_, static_cast<std::size_t>(place.getInteger()))
+            .release();
+    }
+
+  private:
+    const JsonSchema::Compiled& whole_;
+};
+
+// Cuts a schema into parts, and refuses what valijson would pass over. Throws, as that does.
+class Cutter {
+  public:
+    Cutter(const Json& root, JsonSchema::Compiled& whole) : root_(root), whole_(whole) {}
+
+    void run() {
+        valijson::SchemaParser parser(valijson::SchemaParser::kDraft7);
+        parser.addConstraintBuilder(kLink, std::make_unique<LinkBuilder>(whole_).release());
+        place_of(root_);
+        while (whole_.parts.size() < found_.size()) {
+            const Json alone = cut_out(*found_[whole_.parts.size()]);
+            auto& part = whole_.parts.emplace_back();
+            part.steps += alone.dump().size() / kBytesAStep;
+            parser.populateSchema(Value(alone), part.schema);
+        }
+    }
+
+  private:
+    static void expect(bool good, const char* what, const Json& got) {
+        if (!good)
+            throw std::invalid_argument(fmt::format("expected {}, got {:.80}", what, got.dump()));
+    }
+
+    std::size_t place_of(const Json& schema) {
+        const auto [known, fresh] = places_.emplace(&schema, found_.size());
+        if (fresh) found_.push_back(&schema);
+        return known->second;
+    }
+
+    void link(Json& out, const Json& schema) { out[kLink] = place_of(schema); }
+
+    Json cut_out(const Json& schema) {
+        if (schema.is_boolean()) return schema;
+        expect(schema.is_object(), "a schema: an object, true or false", schema);
+        Json out = Json::object();
+        for (const auto& [key, value] : schema.items())
+            take(key, value, out);
         return out;
     }
 
-    void take(const Json& schema, const std::string& key, const Json& value, Conditions& out) {
-        if (!wrong.empty()) return;
-        const auto named = [&key](const auto& pair) { return key == pair.first; };
-        if (const auto* const at = std::ranges::find_if(kNumbers, named); at != kNumbers.end()) {
-            const bool flag = at->second == Keyword::UniqueItems;
-            if (flag ? !value.is_boolean() : !value.is_number()) fail(key + ": not as expected");
-            if (!wrong.empty()) return;
-            if (key == "multipleOf" && value <= Json(0)) fail("multipleOf: expected more than 0");
-            if (!flag || value.get<bool>()) out.push_back({at->second, value});
-            return;
-        }
-        if (const auto* const at = std::ranges::find_if(kLists, named); at != kLists.end()) {
-            out.push_back({at->second, {}, {}, {}, read_all(key, value)});
-            return;
-        }
-        if (key == "type") {
-            out.push_back({Keyword::Type, value.is_array() ? value : Json::array({value})});
-        } else if (key == "enum" || key == "const") {
-            if (key == "enum" && !value.is_array()) fail("enum: expected a list");
-            out.push_back({Keyword::Enum, key == "enum" ? value : Json::array({value})});
-        } else if (key == "pattern") {
-            if (!value.is_string()) return fail("pattern: expected a text");
-            out.push_back({Keyword::Pattern, {}, {}, pattern_of(value.get<std::string>())});
-        } else if (key == "required") {
-            if (!value.is_array()) fail("required: expected a list");
-            out.push_back({Keyword::Required, value});
-        } else if (key == "dependentRequired") {
-            if (!value.is_object()) fail("dependentRequired: expected an object");
-            out.push_back({Keyword::DependentRequired, value});
-        } else if (key == "propertyNames") {
-            out.push_back({Keyword::PropertyNames, {}, {}, {}, {read(value)}});
-        } else if (key == "not") {
-            out.push_back({Keyword::Not, {}, {}, {}, {read(value)}});
-        } else if (key == "$ref") {
-            out.push_back({Keyword::AllOf, {}, {}, {}, {read(target(value))}});
+    void take(const std::string& key, const Json& value, Json& out) {
+        const auto among = [&](const auto& keys) { return std::ranges::count(keys, key) > 0; };
+        if (key == "$ref") {
+            const auto text = value.get<std::string>();
+            expect(text.starts_with('#'), "a $ref to a place in this schema", value);
+            link(out, root_.at(Json::json_pointer(text.substr(1))));
+        } else if (among(kPlain)) {
+            if (key == "pattern") add_pattern(value.get<std::string>());
+            if (key == "multipleOf") expect(value.get<double>() > 0, "more than 0", value);
+            out[key] = value;
+        } else if (among(kNested)) {
+            if (!value.is_array()) return link(out[key], value);
+            expect(!value.empty(), "some schemas", value);
+            for (const Json& each : value)
+                link(out[key].emplace_back(), each);
+        } else if (among(kNamed)) {
+            expect(value.is_object(), "schemas by names", value);
+            for (const auto& [name, each] : value.items()) {
+                if (key == "patternProperties") add_pattern(name);
+                if (key == "dependencies" && each.is_array()) {
+                    out[key][name] = each;
+                } else {
+                    link(out[key][name], each);
+                }
+            }
         } else {
-            take_coupled(schema, key, value, out);
+            expect(among(kSilent) || key.starts_with("x-"), "a keyword of draft 7", key);
         }
     }
 
-    void take_coupled(const Json& schema, const std::string& key, const Json& value,
-                      Conditions& out) {
-        const auto part = [&](const char* name) {
-            return schema.contains(name) ? read(schema.at(name)) : kNone;
-        };
-        if (key == "if") {
-            out.push_back({Keyword::If, {}, {}, {}, {read(value), part("then"), part("else")}});
-        } else if (key == "items") {
-            take_items(schema, out);
-        } else if (key == "contains") {
-            const auto bound = [&](const char* name, uint32_t usual) {
-                return schema.contains(name) ? schema.at(name) : Json(usual);
-            };
-            out.push_back({Keyword::Contains,
-                           bound("minContains", 1),
-                           bound("maxContains", UINT32_MAX),
-                           {},
-                           {read(value)}});
-        } else if (std::ranges::find(kSilent, key) == kSilent.end() && !key.starts_with("x-")) {
-            fail(fmt::format("unknown keyword \"{:.80}\"", key));
-        }
-    }
-
-    void take_items(const Json& schema, Conditions& out) {
-        Condition items{Keyword::Items};
-        if (schema.contains("prefixItems"))
-            items.schemas = read_all("prefixItems", schema.at("prefixItems"));
-        if (schema.contains("items")) items.other = read(schema.at("items"));
-        out.push_back(std::move(items));
-    }
-
-    void take_properties(const Json& schema, Conditions& out) {
-        Condition all{Keyword::Properties};
-        const auto each = [&](const char* key, const auto& use) {
-            if (!schema.contains(key)) return;
-            const Json& of = schema.at(key);
-            if (!of.is_object()) return fail(std::string(key) + ": expected an object");
-            for (const auto& [name, value] : of.items())
-                use(name, read(value));
-        };
-        each("properties", [&](const std::string& name, uint32_t at) { all.named[name] = at; });
-        each("patternProperties", [&](const std::string& name, uint32_t at) {
-            all.patterns.emplace_back(pattern_of(name), at);
-        });
-        if (schema.contains("additionalProperties"))
-            all.other = read(schema.at("additionalProperties"));
-        const bool asks = !all.named.empty() || !all.patterns.empty() || all.other != kNone;
-        if (asks) out.push_back(std::move(all));
-    }
-
-    const Json& target(const Json& reference) {
-        const std::string text = reference.is_string() ? reference.get<std::string>() : "";
-        const bool here = text == "#" || text.starts_with("#/");
-        if (here && text.find('%') == std::string::npos) {
-            const Json::json_pointer place(text.substr(1));
-            if (root_.contains(place)) return root_.at(place);
-        }
-        fail(fmt::format("$ref: expected a place in this schema, got \"{:.80}\"", text));
-        return root_;
+    void add_pattern(const std::string& text) {
+        re2::RE2::Options options;
+        options.set_log_errors(false);
+        options.set_max_mem(kPatternBytesMax);
+        const re2::RE2& pattern = whole_.patterns.try_emplace(text, text, options).first->second;
+        expect(pattern.ok() && text.find('\0') == std::string::npos, "a pattern of RE2", text);
     }
 
     const Json& root_;
-    std::map<const Json*, uint32_t> places_;
-};
-
-bool is_type(const Json& value, const std::string& type) {
-    if (type == "integer") {
-        return value.is_number_integer() ||
-               (value.is_number_float() && std::floor(value.get<double>()) == value.get<double>());
-    }
-    return type == (value.is_number() ? "number" : value.type_name());
-}
-
-bool is_multiple(const Json& value, const Json& of) {
-    if (value.is_number_integer() && of.is_number_unsigned()) {
-        // A negative number is the only one that was not read as an unsigned one.
-        const uint64_t size = value.is_number_unsigned()
-                                  ? value.get<uint64_t>()
-                                  : uint64_t{0} - static_cast<uint64_t>(value.get<int64_t>());
-        return size % of.get<uint64_t>() == 0;
-    }
-    const double times = value.get<double>() / of.get<double>();
-    return std::isfinite(times) && std::round(times) == times;
-}
-
-std::size_t characters(const std::string& text) {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0U) != 0x80U; }));
-}
-
-bool all_differ(const Json& list) {
-    std::vector<const Json*> sorted;
-    for (const Json& each : list)
-        sorted.push_back(&each);
-    std::ranges::sort(sorted, [](const Json* one, const Json* other) { return *one < *other; });
-    const auto same = [](const Json* one, const Json* other) { return *one == *other; };
-    return std::ranges::adjacent_find(sorted, same) == sorted.end();
-}
-
-// One payload against a schema. Once the steps are used up nothing fits.
-class Judge {
-  public:
-    explicit Judge(const std::vector<Conditions>& schemas) : schemas_(schemas) {}
-
-    [[nodiscard]] bool holds(uint32_t schema, const Json& value) {
-        constexpr uint32_t kNestedMax = 4 * kJsonDepthMax;
-        if (steps_ >= JsonSchema::kStepsMax || nested_ >= kNestedMax) exceeded_ = true;
-        if (exceeded_) return false;
-        ++steps_;
-        ++nested_;
-        const bool good = std::ranges::all_of(
-            schemas_[schema], [&](const Condition& each) { return fits(each, value); });
-        --nested_;
-        return good;
-    }
-    [[nodiscard]] bool exceeded() const { return exceeded_; }
-
-  private:
-    [[nodiscard]] bool fits(const Condition& on, const Json& value) {
-        const auto fits_here = [&](uint32_t schema) { return holds(schema, value); };
-        switch (on.keyword) {
-            case Keyword::Never:
-                return false;
-            case Keyword::Type:
-                return std::any_of(on.value.begin(), on.value.end(), [&](const Json& type) {
-                    return type.is_string() && is_type(value, type.get<std::string>());
-                });
-            case Keyword::Enum:
-                return std::find(on.value.begin(), on.value.end(), value) != on.value.end();
-            case Keyword::AllOf:
-                return std::ranges::all_of(on.schemas, fits_here);
-            case Keyword::AnyOf:
-                return std::ranges::any_of(on.schemas, fits_here);
-            case Keyword::OneOf:
-                return std::ranges::count_if(on.schemas, fits_here) == 1;
-            case Keyword::Not:
-                return !fits_here(on.schemas[0]);
-            case Keyword::If: {
-                const uint32_t then = on.schemas[fits_here(on.schemas[0]) ? 1 : 2];
-                return then == kNone || fits_here(then);
-            }
-            default:
-                break;
-        }
-        if (value.is_number()) return fits_number(on, value);
-        if (value.is_string()) return fits_text(on, value.get_ref<const std::string&>());
-        if (value.is_array()) return fits_list(on, value);
-        return !value.is_object() || fits_object(on, value);
-    }
-
-    [[nodiscard]] static bool fits_number(const Condition& on, const Json& value) {
-        if (on.keyword == Keyword::MultipleOf) return is_multiple(value, on.value);
-        if (on.keyword == Keyword::Maximum) return value <= on.value;
-        if (on.keyword == Keyword::ExclusiveMaximum) return value < on.value;
-        if (on.keyword == Keyword::Minimum) return value >= on.value;
-        return on.keyword != Keyword::ExclusiveMinimum || value > on.value;
-    }
-
-    [[nodiscard]] static bool fits_text(const Condition& on, const std::string& text) {
-        if (on.keyword == Keyword::MaxLength) return Json(characters(text)) <= on.value;
-        if (on.keyword == Keyword::MinLength) return Json(characters(text)) >= on.value;
-        return on.keyword != Keyword::Pattern || re2::RE2::PartialMatch(text, *on.pattern);
-    }
-
-    [[nodiscard]] bool fits_list(const Condition& on, const Json& list) {
-        if (on.keyword == Keyword::MaxItems) return Json(list.size()) <= on.value;
-        if (on.keyword == Keyword::MinItems) return Json(list.size()) >= on.value;
-        if (on.keyword == Keyword::UniqueItems) return all_differ(list);
-        if (on.keyword == Keyword::Contains) {
-            const Json found(std::count_if(list.begin(), list.end(), [&](const Json& each) {
-                return holds(on.schemas[0], each);
-            }));
-            return found >= on.value && found <= on.most;
-        }
-        if (on.keyword != Keyword::Items) return true;
-        for (std::size_t i = 0; i < list.size(); ++i) {
-            const uint32_t schema = i < on.schemas.size() ? on.schemas[i] : on.other;
-            if (schema != kNone && !holds(schema, list[i])) return false;
-        }
-        return true;
-    }
-
-    [[nodiscard]] bool fits_object(const Condition& on, const Json& object) {
-        if (on.keyword == Keyword::MaxProperties) return Json(object.size()) <= on.value;
-        if (on.keyword == Keyword::MinProperties) return Json(object.size()) >= on.value;
-        if (on.keyword == Keyword::Required) return has_all(object, on.value);
-        if (on.keyword == Keyword::DependentRequired) {
-            for (const auto& [name, needed] : on.value.items()) {
-                if (object.contains(name) && !has_all(object, needed)) return false;
-            }
-            return true;
-        }
-        const bool names = on.keyword == Keyword::PropertyNames;
-        if (!names && on.keyword != Keyword::Properties) return true;
-        for (const auto& [name, value] : object.items()) {
-            if (names ? !holds(on.schemas[0], Json(name)) : !fits_property(on, name, value))
-                return false;
-        }
-        return true;
-    }
-
-    [[nodiscard]] static bool has_all(const Json& object, const Json& names) {
-        return std::all_of(names.begin(), names.end(), [&](const Json& name) {
-            return name.is_string() && object.contains(name.get_ref<const std::string&>());
-        });
-    }
-
-    [[nodiscard]] bool fits_property(const Condition& on, const std::string& name,
-                                     const Json& value) {
-        bool spoken_of = false;
-        if (const auto found = on.named.find(name); found != on.named.end()) {
-            spoken_of = true;
-            if (!holds(found->second, value)) return false;
-        }
-        for (const auto& [pattern, schema] : on.patterns) {
-            if (!re2::RE2::PartialMatch(name, *pattern)) continue;
-            spoken_of = true;
-            if (!holds(schema, value)) return false;
-        }
-        return spoken_of || on.other == kNone || holds(on.other, value);
-    }
-
-    const std::vector<Conditions>& schemas_;
-    uint32_t steps_ = 0;
-    uint32_t nested_ = 0;
-    bool exceeded_ = false;
+    JsonSchema::Compiled& whole_;
+    std::vector<const Json*> found_;  // by place
+    std::map<const Json*, std::size_t> places_;
 };
 
 }  // namespace
 
 bool is_json(std::string_view text) {
-    return within_depth(text) && Json::accept(text);
+    return may_be_parsed(text) && Json::accept(text);
 }
 
 Result<JsonSchema> JsonSchema::parse(std::string_view text) {
-    const auto wrong = [](const std::string& what) {
-        return Error{ErrorCode::InvalidArgument, "JSON Schema: " + what};
-    };
-    if (!is_json(text)) return wrong("expected JSON");
-    const Json root = Json::parse(text);
-    Reader reader(root);
+    if (!is_json(text)) return Error{ErrorCode::InvalidArgument, "JSON Schema: expected JSON"};
+    Json root = Json::parse(text);
+    mend_numbers(root);
+    auto whole = std::make_shared<Compiled>();
     try {
-        reader.read(root);
-    } catch (const Json::exception& failure) {
-        return wrong(failure.what());
+        Cutter(root, *whole).run();
+    } catch (const std::exception& failure) {
+        return Error{ErrorCode::InvalidArgument, fmt::format("JSON Schema: {}", failure.what())};
     }
-    if (!reader.wrong.empty()) return wrong(reader.wrong);
-    return JsonSchema(std::make_shared<const Compiled>(Compiled{std::move(reader.schemas)}));
+    return JsonSchema(std::move(whole));
 }
 
 const char* JsonSchema::fault(std::string_view payload) const {
-    if (!within_depth(payload)) return "its JSON is nested too deep";
-    const Json value = Json::parse(payload, nullptr, false);
+    if (!may_be_parsed(payload)) return "it is no JSON, or nested too deep";
+    Json value = Json::parse(payload, nullptr, false);
     if (value.is_discarded()) return "it is no JSON";
-    Judge judge(compiled_->schemas);
-    const bool good = judge.holds(0, value);
-    if (judge.exceeded()) return "its JSON takes too long to check";
-    return good ? nullptr : "its JSON does not fit the schema";
+    mend_numbers(value);
+    budget = {std::min(kStepsMin + kStepsAByte * payload.size(), kStepsMax), 0};
+    try {
+        return fits(*compiled_, 0, Value(value)) ? nullptr : "its JSON does not fit the schema";
+    } catch (const std::length_error&) {
+        return "its JSON takes too long to check";
+    } catch (const std::runtime_error&) {
+        return "its JSON cannot be checked";
+    }
 }
 
 }  // namespace quorate::broker

@@ -1,15 +1,15 @@
-// JSON Schema, draft 2020-12, for payloads of strangers.
+// JSON Schema, draft 7, by the library valijson, made fit for payloads of strangers.
 //
 // Patterns are RE2's, which take time in proportion to the text whatever it is; every value has its
 // place in a count of steps, and a document its greatest depth: so no payload can hold up a loop or
-// overflow its stack. `format` and what else only annotates asks for nothing. Left out, and refused
-// when a schema has them: references to other documents, `unevaluated...`, `dependentSchemas`,
-// `$dynamicRef`.
+// overflow its stack. `format` and what else only annotates asks for nothing; what stands beside
+// a `$ref` counts. Refused when a schema has them: references to other documents, unknown keywords.
 //
 // Thread: any; immutable. Owner: the rule that asks it. Errors: parse() says what of the schema is
-// not understood. Bounded: kStepsMax for a payload. Spec: JSON Schema 2020-12, Core and Validation.
+// not understood. Bounded: kStepsMax for a payload. Spec: JSON Schema draft 7, Core and Validation.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -25,7 +25,10 @@ inline constexpr uint32_t kJsonDepthMax = 64;
 
 class JsonSchema {
   public:
-    static constexpr uint32_t kStepsMax = 1'000'000;
+    // What a payload may cost; a step is about one value held against one subschema.
+    static constexpr std::size_t kStepsMin = 10'000;
+    static constexpr std::size_t kStepsAByte = 32;
+    static constexpr std::size_t kStepsMax = 500'000;
 
     [[nodiscard]] static Result<JsonSchema> parse(std::string_view text);
     // Null when the payload is JSON that fits; else what is wrong, a literal.

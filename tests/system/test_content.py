@@ -81,7 +81,7 @@ class ContentRules(UsersCase):
         client = self.client(broker, "c")
         self.write(broker, "schema.json", '{"requierd": []}')
         lines = "\n".join(broker.hang_up("failed"))
-        self.assertRegex(lines, r"rules\.yaml:2: json_schema: .*unknown keyword .*requierd")
+        self.assertRegex(lines, r"rules\.yaml:2: json_schema: .*a keyword of draft 7.*requierd")
         stale = "quorate_security_file_stale"
         self.assertEqual(broker.metric(stale, file="content_rules"), 1)
         self.assertEqual(client.publish("state/1", b"off", qos=1).code, 0x83)

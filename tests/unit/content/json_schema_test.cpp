@@ -31,21 +31,23 @@ TEST_CASE("each keyword asks for what the specification says", "[content]") {
         {R"({"type":["string","null"]})", {"\"\"", "null"}, {"0", "{}"}},
         {R"({"enum":[1,"a",{"b":[2]}]})", {"1", "\"a\"", "{\"b\":[2]}"}, {"2", "{\"b\":[3]}"}},
         {R"({"const":0})", {"0"}, {"1", "false"}},
-        {R"({"multipleOf":3})", {"9", "-9", "0", "\"x\""}, {"10", "-10"}},
-        {R"({"multipleOf":0.1})", {"0.2", "7"}, {"0.25"}},
-        {R"({"minimum":-1,"exclusiveMaximum":2})", {"-1", "1.9"}, {"-1.1", "2"}},
+        {R"({"multipleOf":3})", {"9", "-9", "0", "\"x\""}, {"10", "-10", "9.5", "1e20"}},
+        {R"({"multipleOf":0.1})", {"0.2", "0.3", "7"}, {"0.25"}},
+        {R"({"minimum":-1,"exclusiveMaximum":2})",
+         {"-1", "1.9"},
+         {"-1.1", "2", "18446744073709551615"}},
         {R"({"minLength":2,"maxLength":3})",
          {"\"\u00e4\u00f6\"", "\"abc\"", "1"},
-         {"\"a\"", "\"abcd\""}},
+         {"\"a\"", "\"abcd\"", R"("ab\u0000cd")"}},
         {R"({"pattern":"^d-[0-9]+$"})", {"\"d-12\"", "12"}, {"\"x-12\""}},
         {R"({"minItems":1,"maxItems":2,"uniqueItems":true})",
          {"[1]", "[1,2]", "{}"},
          {"[]", "[1,2,3]", "[1,1]", "[{\"a\":1},{\"a\":1}]"}},
-        {R"({"prefixItems":[{"type":"string"}],"items":{"type":"number"}})",
+        {R"({"items":[{"type":"string"}],"additionalItems":{"type":"number"}})",
          {"[]", "[\"a\"]", "[\"a\",1,2]"},
          {"[1]", "[\"a\",\"b\"]"}},
-        {R"({"prefixItems":[{"type":"string"}]})", {"[\"a\",true]"}, {"[true]"}},
-        {R"({"contains":{"const":1},"maxContains":2})", {"[0,1]", "[1,1]"}, {"[0]", "[1,1,1]"}},
+        {R"({"items":[{"type":"string"}]})", {"[\"a\",true]"}, {"[true]"}},
+        {R"({"contains":{"const":1}})", {"[0,1]", "[1,1]"}, {"[0]", "[]"}},
         {R"({"required":["a"],"minProperties":2,"maxProperties":3})",
          {"{\"a\":1,\"b\":1}", "[]"},
          {"{\"a\":1}", "{\"b\":1,\"c\":1}"}},
@@ -54,7 +56,15 @@ TEST_CASE("each keyword asks for what the specification says", "[content]") {
          {"{}", "{\"a\":null,\"x1\":1}"},
          {"{\"a\":1}", "{\"x1\":null}", "{\"b\":1}"}},
         {R"({"propertyNames":{"maxLength":1}})", {"{\"a\":1}"}, {"{\"ab\":1}"}},
-        {R"({"dependentRequired":{"a":["b"]}})", {"{}", "{\"a\":1,\"b\":1}"}, {"{\"a\":1}"}},
+        {R"({"dependencies":{"a":["b"]}})", {"{}", "{\"a\":1,\"b\":1}"}, {"{\"a\":1}"}},
+        {R"({"dependencies":{"a":{"required":["b"]}}})", {"{}"}, {R"({"a":1})"}},
+        {R"({"uniqueItems":true})",
+         {R"([1,"1",[1],[[1]],{"1":1},true,null,1.5])"},
+         {"[1,1.0]", R"([{"a":1,"b":2},{"b":2,"a":1}])"}},
+        {R"({"properties":{"$ref":{"const":1},"x-part":false}})",
+         {R"({"$ref":1,"b":1})"},
+         {R"({"$ref":2})", R"({"x-part":0})"}},
+        {R"({"$defs":{"a":{"minimum":1}},"$ref":"#/$defs/a","maximum":2})", {"1"}, {"0", "3"}},
         {R"({"allOf":[{"minimum":1},{"maximum":2}]})", {"1"}, {"0", "3"}},
         {R"({"anyOf":[{"minimum":5},{"maximum":2}]})", {"1", "6"}, {"3"}},
         {R"({"oneOf":[{"minimum":1},{"maximum":2}]})", {"0", "3"}, {"1"}},
@@ -82,11 +92,26 @@ TEST_CASE("each keyword asks for what the specification says", "[content]") {
 }
 
 TEST_CASE("a schema that is not understood as a whole is refused", "[content]") {
-    for (const char* text :
-         {"", "[]", "1", "{\"type\":1", R"({"unevaluatedProperties":false})", R"({"items":[{}]})",
-          R"x({"pattern":"(?=a)"})x", R"({"$ref":"other.json"})", R"({"$ref":"#/$defs/none"})",
-          R"({"properties":{"a":{"minLenght":1}}})", R"({"multipleOf":0})", R"({"required":"a"})",
-          R"({"allOf":[]})", R"({"additionalProperties":3})"}) {
+    for (const char* text : {"",
+                             "[]",
+                             "1",
+                             "{\"type\":1",
+                             R"({"unevaluatedProperties":false})",
+                             R"({"prefixItems":[{}]})",
+                             R"x({"pattern":"(?=a)"})x",
+                             R"({"$ref":"other.json"})",
+                             R"({"$ref":"#/$defs/none"})",
+                             R"({"properties":{"a":{"minLenght":1}}})",
+                             R"({"multipleOf":0})",
+                             R"({"required":"a"})",
+                             R"({"allOf":[]})",
+                             R"({"$ref":"http://127.0.0.1/s#"})",
+                             R"({"type":"text"})",
+                             R"({"type":{"pattern":"a"}})",
+                             R"({"not":[{}]})",
+                             R"({"allOf":{}})",
+                             R"({"enum":1})",
+                             R"({"additionalProperties":3})"}) {
         INFO(text);
         CHECK_FALSE(JsonSchema::parse(text).ok());
     }
@@ -107,6 +132,26 @@ TEST_CASE("no payload overflows the stack or holds up the loop", "[content]") {
     for (int depth = 0; depth < 60; ++depth)
         nested = "[" + nested + "]";
     CHECK(twice.fault(nested) != nullptr);  // 2^60 ways
+}
+
+TEST_CASE("names, formats and lists of strangers take time in proportion", "[content]") {
+    const std::string text = '"' + std::string(200'000, '1') + '"';
+    const std::string object = "{" + text + ":1}";
+    CHECK(schema(R"({"patternProperties":{"^(1+)+x":false}})").fault(object) == nullptr);
+    CHECK(schema(R"({"propertyNames":{"not":{"pattern":"^(1+)+x"}}})").fault(object) == nullptr);
+    CHECK(schema(R"({"format":"date"})").fault(text) == nullptr);
+    std::string list = "[";
+    for (int item = 0; item < 100'000; ++item)
+        list += std::to_string(item) + ",";
+    const JsonSchema unique = schema(R"({"uniqueItems":true,"items":{"type":"integer"}})");
+    CHECK(unique.fault(list + "-1]") == nullptr);
+    CHECK(unique.fault(list + "7]") != nullptr);
+}
+
+TEST_CASE("nothing hides behind a NUL after the JSON", "[content]") {
+    const std::string text("{}\0anything", 11);
+    CHECK_FALSE(is_json(text));
+    CHECK(schema("true").fault(text) != nullptr);
 }
 
 }  // namespace quorate::broker
