@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import pathlib
 import ssl
 import time
 import unittest
@@ -82,6 +83,27 @@ class Certificates(UsersCase):
         stays.ping()
         self.assertIsNone(self.connect(broker, lost))
         self.assertEqual(self.connect(broker, kept), 0)
+
+    def test_a_revoked_authority_takes_the_certificates_that_it_signed_along(self):
+        broker = self.start_with(verify_client="require", crl="lists")
+        folder, root = broker.certificates.folder, broker.certificates.authority
+
+        def joined(name, *files):
+            path = pathlib.Path(broker.home, name)
+            path.write_bytes(b"".join(pathlib.Path(each).read_bytes() for each in files))
+            return path
+        plant = make_leaf(folder, "plant", root, "DNS:plant\nbasicConstraints=CA:true")
+        cert, key = make_leaf(folder, "device", plant)
+        device = (joined("chain", cert, plant[0]), key)
+        joined("lists", revoke(folder, plant))
+        client = self.open(broker.start(), device)
+        self.assertEqual(client.connack.code, 0)
+        self.assertIsNone(self.connect(broker, broker.certificates.client), "no list speaks of it")
+        joined("lists", revoke(folder, plant), revoke(folder, root, plant))
+        broker.hang_up()
+        self.assertEqual(client.wait_closed().code, 0x87)
+        self.assertIsNone(self.connect(broker, device))
+        self.assertEqual(self.connect(broker, broker.certificates.client), 0)
 
 
 @quorate_only

@@ -43,6 +43,16 @@ X509* read_certificate(const std::string& file) {
     return in ? PEM_read_bio_X509(in.get(), nullptr, nullptr, no_password()) : nullptr;
 }
 
+// A list has to speak of the client's certificate; of the authorities above it one may.
+int list_is_optional_above(int good, X509_STORE_CTX* chain) noexcept {
+    if (good == 1 || X509_STORE_CTX_get_error(chain) != X509_V_ERR_UNABLE_TO_GET_CRL ||
+        X509_STORE_CTX_get_error_depth(chain) == 0) {
+        return good;
+    }
+    X509_STORE_CTX_set_error(chain, X509_V_OK);
+    return 1;
+}
+
 Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
     if (options.verify_client == ClientCertificate::None) return {};
     if (options.ca_file.empty()) {
@@ -60,12 +70,12 @@ Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
         if (lookup == nullptr ||
             X509_load_crl_file(lookup, options.crl_file.c_str(), X509_FILETYPE_PEM) < 1)
             return unusable_file("crl", options.crl_file);
-        X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK);
+        X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     }
     int mode = SSL_VERIFY_PEER;
     if (options.verify_client == ClientCertificate::Require)
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-    SSL_CTX_set_verify(context, mode, nullptr);
+    SSL_CTX_set_verify(context, mode, list_is_optional_above);
     return {};
 }
 

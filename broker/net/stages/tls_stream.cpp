@@ -235,6 +235,10 @@ bool TlsStream::withdrawn(const TlsContext& now) const {
     if (peer_ == nullptr || &now == context_.get()) return false;
     const std::string& identity = peer_->psk_identity;
     if (!identity.empty()) return now.shared_key(identity) != context_->shared_key(identity);
+    const auto* const chain = SSL_get0_verified_chain(ssl_);  // a resumed session has none
+    for (int above = 1; above < sk_X509_num(chain); ++above) {
+        if (now.revokes(sk_X509_value(chain, above))) return true;
+    }
     return now.revokes(SSL_get0_peer_certificate(ssl_));
 }
 
