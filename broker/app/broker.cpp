@@ -10,6 +10,7 @@
 #include "broker/admin/status_page.h"
 #include "broker/app/access/access_file.h"
 #include "broker/app/settings.h"
+#include "cluster/link/transport.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -66,6 +67,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     started_ = clock_.now();
     tickets_rotated_ = started_;
     log_starting();
+    link::silence_grpc();  // also without links: strangers may reach the administration
     if (among_others_) watched_certificates_.emplace_back("cluster", config_.cluster.tls.cert);
     watched_certificates_.emplace_back("admin", config_.admin.tls.cert);
     const uint16_t loops = loop_count(config_);

@@ -4,6 +4,7 @@
 
 #include "broker/app/broker.h"
 #include "broker/app/front_end_metrics.h"
+#include "cluster/link/transport.h"
 
 namespace quorate::broker {
 
@@ -65,6 +66,7 @@ void Broker::refresh_metrics(MetricsShard& shard) {
     shard.add<Metric::Throttled>(LimitLabel::Disk, more(counts.disk_refusals, disk_refusals_));
     shard.add<Metric::LinkFull>(TrafficClass::Publishes,
                                 more(counts.link_dropped, reported_link_dropped_));
+    shard.add<Metric::TlsHandshakeFailures>(TlsFailure::Protocol, link::take_failed_handshakes());
     shard.add<Metric::LinkStrange>(more(counts.link_strange, reported_link_strange_));
     if (const auto shown = certificates(); !shown.empty()) {
         // "For ever" is the year 9999 (RFC 5280 §4.1.2.5), which nanoseconds do not reach.

@@ -58,6 +58,12 @@ DisconnectReason disconnect_reason(const CloseCause& cause) {
             if (cause.reason == mqtt::ReasonCode::ServerShuttingDown) {
                 return DisconnectReason::ServerShutdown;
             }
+            if (cause.reason == mqtt::ReasonCode::NotAuthorized ||
+                cause.reason == mqtt::ReasonCode::MaximumConnectTime) {
+                return DisconnectReason::NotAuthorized;
+            }
+            if (cause.reason == mqtt::ReasonCode::MessageRateTooHigh)
+                return DisconnectReason::Quota;
             return cause.reason == mqtt::ReasonCode::QuotaExceeded
                        ? DisconnectReason::Memory
                        : DisconnectReason::Administrative;

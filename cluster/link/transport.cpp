@@ -1,5 +1,6 @@
 #include "cluster/link/transport.h"
 
+#include <atomic>
 #include <charconv>
 #include <utility>
 
@@ -49,9 +50,13 @@ grpc::ChannelArguments channel_arguments() {
     return out;
 }
 
-// gRPC writes lines of its own to standard error, with a stranger's bytes in them and no limit.
-// What of them matters comes back as a status, and is logged by us.
-void drop_line(gpr_log_func_args* /*line*/) {}
+std::atomic<uint64_t> failed_handshakes{0};
+
+// What matters comes back as a status, and is logged by us; of a stranger's handshake there is no
+// other sign than this line.
+void drop_line(gpr_log_func_args* line) {
+    if (std::string_view(line->message).starts_with("Handshake failed")) ++failed_handshakes;
+}
 
 std::string target_of(const HostAndPort& address) {
     const bool six = address.host.find(':') != std::string::npos;
@@ -74,6 +79,14 @@ struct Transport::Impl {
     std::unique_ptr<grpc::Server> running{};
 };
 
+void silence_grpc() {
+    gpr_set_log_function(&drop_line);
+}
+
+uint64_t take_failed_handshakes() {
+    return failed_handshakes.exchange(0);
+}
+
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Transport::~Transport() = default;
 
@@ -83,7 +96,7 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
         return Error{ErrorCode::InvalidArgument,
                      "links: expected a numeric address and a port, got " + options.listen};
     }
-    gpr_set_log_function(&drop_line);
+    silence_grpc();
     // Some distributions build Abseil so that each lock of gRPC's looks for cycles among locks.
     absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
     auto impl = std::make_unique<Impl>();

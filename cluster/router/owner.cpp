@@ -96,6 +96,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         return false;
     }
     const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
+    if (!room) ++not_retained_;
     if (!room && !item.from_outbox) {
         operation.awaited = 1;
         arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
@@ -111,7 +112,6 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     if (!room) {
         // The shard remembers that it had this one: handed over again when there is room, it would
         // replace a newer value.
-        ++not_retained_;
         mqtt::MessageView without = message;
         without.payload = {};
         nothing = flatten(without);
@@ -219,6 +219,8 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         if (operation->abandoned) return close(token);  // what it held was dropped with it
         if (const auto* result = std::get_if<RetainResult>(&answer.result)) {
             operation->code = result->code;
+            if (!operation->from_outbox && result->code == mqtt::ReasonCode::QuotaExceeded)
+                ++not_retained_;
         } else if (answer.code != AnswerCode::Applied && answer.code != AnswerCode::Duplicate) {
             operation->code = mqtt::ReasonCode::QuotaExceeded;
         }

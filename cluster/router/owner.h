@@ -114,7 +114,7 @@ class Owner {
     [[nodiscard]] std::size_t held() const { return held_count_; }
     // Publishes whose match ended at its step limit: refused, or of QoS 0 not sent to everybody.
     [[nodiscard]] uint64_t cut_off() const { return cut_off_; }
-    // Outbox entries that were to be retained and found no room.
+    // Messages that were to be retained and found no room.
     [[nodiscard]] uint64_t not_retained() const { return not_retained_; }
 
     // Messages with a stamp are told to the debug log, and their match is timed. Both outlive it.

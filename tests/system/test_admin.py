@@ -146,6 +146,7 @@ class Administrators(unittest.TestCase):
         self.assertEqual(ask()[0], UNAVAILABLE if verify == "require" else DENIED)
         self.assertIn(ask("--tls-cert", stranger[0], "--tls-key", stranger[1])[0],
                       (UNAVAILABLE, DENIED))
+        self.assertNotIn("Handshake failed", broker.output(), "a line of gRPC, which has no limit")
 
     def test_whoever_can_open_the_socket_needs_no_token(self):
         path = "admin.sock"

@@ -6,7 +6,7 @@ import time
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.attack import SMALL_STORES, AttackCase
+from lib.attack import SMALL_STORES, AttackCase, counted
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.client import Client, Closed
@@ -29,6 +29,7 @@ class BeforeConnect(AttackCase):
         self.addCleanup(client.close)
         return client
 
+    @counted("protocol_errors", reason="first_packet_not_connect")
     def test_garbage_and_other_first_packets(self):
         rng = random.Random(7)
 
@@ -41,6 +42,7 @@ class BeforeConnect(AttackCase):
             client.close()
         self.attack(step)
 
+    @counted("protocol_errors", reason="packet_too_large")
     def test_a_huge_declared_length_costs_nothing(self):
         clients = []
 
@@ -58,7 +60,11 @@ class BeforeConnect(AttackCase):
         client = self.throw(wire.connect("x", props={"user_property": [("k", "v" * 65000)] * 2}))
         self.assertTrue(self.swallow(client))
 
+    @counted("connects", result="timeout")
     def test_connections_that_drip_or_say_nothing_are_closed_in_time(self):
+        self.attack(self.drip)
+
+    def drip(self, _):
         hello = b"\x16\x03\x01\x02\x00\x01"  # of TLS
         firsts = {"tcp": wire.connect("y" * 40), "tls": hello, "ws": b"GET /mqtt", "wss": hello}
         silent = [self.open(transport) for transport in firsts for _ in range(25)]
@@ -70,6 +76,7 @@ class BeforeConnect(AttackCase):
             self.let_pass(0.3)
         for client in silent + [client for client, _ in drip]:
             self.assertTrue(self.swallow(client), "not closed")
+            client.close()
 
     def test_tls_and_http_take_their_time_from_that_for_connect(self):
         clients = {transport: self.open(transport) for transport in self.transports}
@@ -140,6 +147,7 @@ class Flood(AttackCase):
 class Takeovers(AttackCase):
     options = {"limits.takeover_rate": "10/min"}
 
+    @counted("throttled", limit="takeover_rate")
     def test_client_id_ping_pong_is_obeyed_then_slowed(self):
         client_id, held = self.new_id(), []
 
@@ -167,6 +175,7 @@ class Takeovers(AttackCase):
 class Sessions(AttackCase):
     options = {**SMALL_STORES, "limits.max_sessions": 40}
 
+    @counted("throttled", limit="max_sessions")
     def test_a_flood_of_durable_sessions_is_refused_with_0x97(self):
         codes, prefix = [], self.new_id()
         for n in range(60):
@@ -197,6 +206,7 @@ class Sessions(AttackCase):
 class Wills(AttackCase):
     options = SMALL_STORES
 
+    @counted("connects", result="not_authorized")
     def test_bad_will_properties_and_topics_are_refused_at_connect(self):
         for will, code in (({"topic": "$SYS/x", "payload": b""}, (0x87, 0x90)),
                            ({"topic": "a/#", "payload": b""}, (0x81, 0x82, 0x90)),
@@ -207,6 +217,7 @@ class Wills(AttackCase):
             with self.subTest(will=str(will)[:40]):
                 self.assert_connect_refused(wire.connect(self.new_id(), will=will), code)
 
+    @counted("wills_published")
     def test_a_bomb_of_delayed_wills_goes_off_without_harm(self):
         topic = self.topic()
         reader = self.client()
@@ -309,6 +320,7 @@ class Logs(AttackCase):
         return ([line for line, count in zip(lines, counts) if not count],
                 sum(int(count[1]) for count in counts if count))
 
+    @counted("log_suppressed")
     def test_client_text_is_escaped_and_repeated_lines_are_limited(self):
         def step(_):
             crowd = [self.throw(wire.connect(f"{n}evil\n2026-01-01 forged line\x1b[31m", version=4)

@@ -6,7 +6,7 @@ import time
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.attack import AttackCase
+from lib.attack import AttackCase, counted
 
 
 class SlowReaders(AttackCase):
@@ -107,6 +107,7 @@ class JudgedFilters(AttackCase):
         cls.options = {"auth.acl": many_rules()}
         super().setUpClass()
 
+    @counted("acl", action="subscribe", result="denied")
     def test_filters_that_many_rules_deny_hold_up_nobody(self):
         client = self.client()
         packets = b"".join(wire.subscribe(n + 1, [("#", 0)] * 50) for n in range(20))
@@ -122,6 +123,7 @@ class JudgedFilters(AttackCase):
 class Subscriptions(AttackCase):
     options = {"mqtt.max_subscriptions": 1000, "mqtt.max_shared_groups": 20}
 
+    @counted("throttled", limit="max_subscriptions")
     def test_more_subscriptions_than_allowed_get_0x97(self):
         for version, code in ((5, 0x97), (4, 0x80)):
             client, base = self.client(version), self.topic(str(version))
@@ -181,6 +183,7 @@ class Subscriptions(AttackCase):
         self.attack(step, 5)
         client.disconnect()
 
+    @counted("throttled", limit="max_shared_groups")
     def test_a_shared_group_bomb_gets_0x97(self):
         client, base = self.client(), self.topic()
         codes = client.subscribe(*[f"$share/g{n}/{base}" for n in range(30)]).codes
@@ -195,6 +198,7 @@ class Retained(AttackCase):
     options = {"mqtt.retained_max": 500, "mqtt.retained_max_bytes": "10KiB",
                "mqtt.retained_scans": 2, "mqtt.max_queued_messages": 1000}
 
+    @counted("throttled", limit="retained_max")
     def test_a_retained_flood_is_refused_beyond_the_limit(self):
         writer, base = self.client(), self.topic()
         codes = [writer.publish(f"{base}/{n}", b"r" * 100, qos=1, retain=True).code
@@ -220,6 +224,7 @@ class Retained(AttackCase):
         self.assertIsNone(self.retained_payload(topic))
         self.assertLess(writer.publish(topic, b"x" * 11000, qos=1).code, 0x80)
 
+    @counted("throttled", limit="retained_scans")
     def test_scans_by_wildcard_over_and_over(self):
         self.memory_slack = 6 * 64 * 1024 * 1024  # a queue of each client, full
         writer, base = self.client(), self.topic()
@@ -296,6 +301,7 @@ class DropNewest(AttackCase):
 class Reject(AttackCase):
     options = {"mqtt.max_queued_messages": 20, "mqtt.queue_full": "reject"}
 
+    @counted("publish_dropped", reason="queue_messages")
     def test_the_publisher_is_told_0x97_until_the_queue_has_room(self):
         topic, reader, writer = self.topic(), self.durable(), self.client()
         reader.subscribe(topic, qos=1)
@@ -312,6 +318,7 @@ class Reject(AttackCase):
 class Rate(AttackCase):
     options = {"limits.publish_rate": "400/s"}
 
+    @counted("throttled", limit="publish_rate")
     def test_a_publisher_above_its_rate_is_slowed_not_lost(self):
         topic = self.topic()
         reader, writer = self.client(), self.client()
@@ -349,6 +356,7 @@ class RateThatEnds(AttackCase):
     # The good pair exchanges less than 200 a second.
     options = {"limits.publish_rate": "400/s", "limits.publish_rate_exceeded": "disconnect"}
 
+    @counted("disconnects", reason="quota_exceeded")
     def test_a_publisher_above_its_rate_is_told_0x96(self):
         for version, code in ((5, 0x96), (4, None)):
             calm, writer = self.client(), self.client(version)

@@ -6,7 +6,7 @@ import select
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.attack import AttackCase
+from lib.attack import AttackCase, counted
 from lib.properties import encode_one
 from lib.transport import Timeout
 
@@ -33,6 +33,7 @@ class Malformed(AttackCase):
         "truncated user property": b"\x30\x08\x00\x01a\x04\x26\x00\x09k",
     }
 
+    @counted("protocol_errors", reason="malformed_packet")
     def test_known_malformed_packets_get_0x81_or_0x82_and_a_line_in_the_log(self):
         for what, data in self.KNOWN.items():
             with self.subTest(what=what):
@@ -74,6 +75,7 @@ class Malformed(AttackCase):
 class Oversized(AttackCase):
     options = Malformed.options  # for the same reason
 
+    @counted("protocol_errors", reason="packet_too_large")
     def test_packets_above_the_maximum_get_0x95_before_they_are_read(self):
         def step(_):
             client = self.client()
@@ -89,6 +91,7 @@ class Oversized(AttackCase):
             client.send(b"\x30\xf0\xff\x3f\0\1a\0x")
         self.let_pair_go_on(60)
 
+    @counted("protocol_errors", reason="topic_name_invalid")
     def test_long_client_ids_topics_and_filters(self):
         self.assert_connect_refused(wire.connect("c" * 257), 0x85)
         client = self.client()
@@ -99,6 +102,7 @@ class Oversized(AttackCase):
         packet = client.read_packet()
         self.assertIn(0x8F, [packet.code] + packet.codes)
 
+    @counted("disconnects", reason="quota_exceeded")
     def test_too_many_user_properties_get_0x97(self):
         many = [("k", "v")] * 65
         large = [("k" * 5000, "v" * 5000)] * 2
@@ -133,6 +137,7 @@ class Identifiers(AttackCase):
         self.attack(step)
         self.assertEqual(client.release(7).code, 0)
 
+    @counted("protocol_errors", reason="receive_maximum_exceeded")
     def test_a_flood_of_qos_2_identifiers_gets_0x93(self):
         def step(_):
             client = self.client()
@@ -177,6 +182,7 @@ class Identifiers(AttackCase):
         self.attack(step)
         client.ping()
 
+    @counted("protocol_errors", reason="topic_alias_invalid")
     def test_topic_alias_bloat_is_bounded_by_the_maximum(self):
         self.memory_slack = 20 * 32 * 4096 + 48 * 1024 * 1024
         clients = [self.client() for _ in range(20)]

@@ -1,6 +1,7 @@
 """Attacks by who guesses, keeps silent, or knocks where only others may, beside an honest pair."""
 
 import os
+import ssl
 import struct
 import tempfile
 import time
@@ -8,12 +9,13 @@ import unittest
 
 from lib import mqtt_wire as wire
 from lib import transport
-from lib.attack import AttackCase
+from lib.attack import AttackCase, counted
 from lib.case import quorate_only
 from lib.certs import make_authority, make_leaf
 from lib.client import Closed
 from lib.ports import free_port
 from lib.users import hashed
+from lib.wait import DEADLINE
 
 
 class Guessing(AttackCase):
@@ -27,6 +29,7 @@ class Guessing(AttackCase):
         cls.options = {"auth.password_file": users, "auth.allow_anonymous": True}
         super().setUpClass()
 
+    @counted("throttled", limit="auth_failure_rate")
     def test_ten_guesses_a_minute_are_the_most(self):
         codes, began = [], time.monotonic()
 
@@ -45,6 +48,7 @@ class Guessing(AttackCase):
 class Silence(AttackCase):
     options = {"mqtt.max_keep_alive": "2s"}
 
+    @counted("keepalive_timeouts")
     def test_who_asks_for_the_longest_keep_alive_or_none_is_closed_when_silent(self):
         self.attack(self.fall_silent)
 
@@ -87,6 +91,7 @@ class Members(AttackCase):
 class Frames(AttackCase):
     transports = ("tcp", "ws")
 
+    @counted("protocol_errors", reason="websocket")
     def test_frames_that_are_compressed_text_or_unmasked_end_their_connection(self):
         bomb = b"\xff" * 60_000
 
@@ -109,6 +114,24 @@ class Handshakes(AttackCase):
     transports = ("tcp", "tls")
     options = {"limits.max_tls_handshakes": 16, "limits.connect_timeout": "2s"}
 
+    @counted("tls_handshake_failures")
+    def test_a_flood_of_hellos_that_each_cost_a_signature_holds_up_nobody(self):
+        out = ssl.MemoryBIO()
+        with self.assertRaises(ssl.SSLWantReadError):
+            self.broker.certificates.client_context().wrap_bio(
+                ssl.MemoryBIO(), out, server_hostname="localhost").do_handshake()
+        hello = out.read()
+
+        def step(_):
+            crowd = [transport.open_tcp("127.0.0.1", self.broker.ports["tls"]) for _ in range(8)]
+            for stream in crowd:
+                stream.send(hello)
+            for stream in crowd:
+                self.assertEqual(stream.recv(time.monotonic() + DEADLINE)[:1], b"\x16")
+                stream.close()
+        self.attack(step, 0.5)
+
+    @counted("throttled", limit="max_tls_handshakes")
     def test_handshakes_that_nobody_ends_keep_others_out_for_their_time_alone(self):
         held = []
 
@@ -141,6 +164,7 @@ class LinkPort(AttackCase):
                        "cluster.tls.ca": authority[0]}
         super().setUpClass()
 
+    @counted("tls_handshake_failures", reason="protocol")
     def test_streams_that_are_opened_and_reset_and_nonsense_harm_nobody(self):
         def frame(kind, flags, stream, payload):
             return (struct.pack(">I", len(payload))[1:] + bytes((kind, flags))

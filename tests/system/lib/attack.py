@@ -5,6 +5,7 @@ is bounded in every test. The bounds of latency, and memory that comes back, are
 a machine of one's own; short runs among others only show that the pair goes on and loses nothing.
 """
 
+import functools
 import os
 import threading
 import time
@@ -61,6 +62,19 @@ class GoodPair(threading.Thread):
         self.writer.close()
         self.reader.close()
         return self.failure
+
+
+def counted(name, **labels):
+    """Of a test: an operator sees its attack, since quorate_NAME_total with these labels rises."""
+    def decorate(test):
+        @functools.wraps(test)
+        def run(self):
+            read = functools.partial(self.broker.metric, f"quorate_{name}_total", **labels)
+            before = read()
+            test(self)
+            self.wait_for(lambda: read() > before, f"{name} {labels} counts the attack")
+        return run
+    return decorate
 
 
 @quorate_only
@@ -140,4 +154,4 @@ class AttackCase(BrokerCase):
             return type(error).__name__ != "Timeout"
 
 
-__all__ = ["ATTACK_SECONDS", "FULL", "SMALL_STORES", "AttackCase", "GoodPair", "wire"]
+__all__ = ["ATTACK_SECONDS", "FULL", "SMALL_STORES", "AttackCase", "GoodPair", "counted", "wire"]

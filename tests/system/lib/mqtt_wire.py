@@ -91,8 +91,7 @@ def acknowledge(kind, packet_id, code=0, props=None, version=5, flags=None):
 def subscribe(packet_id, filters, *, props=None, version=5, flags=None):
     """`filters`: list of (filter, options byte)."""
     body = u16(packet_id) + (encode_properties(props) if version == 5 else b"")
-    for topic_filter, options in filters:
-        body += encode_string(topic_filter) + bytes([options])
+    body += b"".join(encode_string(each) + bytes([options]) for each, options in filters)
     return frame(SUBSCRIBE, body, flags)
 
 
