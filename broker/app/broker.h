@@ -155,6 +155,8 @@ class Broker {
     [[nodiscard]] std::optional<Failure> open_spans();
     // What this node itself does; nothing without an audit log. Thread: any.
     void note_act(const char* act, std::string on, std::string result) const;
+    // A line for each option that config_ has otherwise, with both values.
+    void note_options(const Config& before) const;
     // Thread: one of the administration service.
     void note_admin(const AdminAct& act) const;
     // On all loops; false when some do not have them yet.

@@ -4,6 +4,7 @@
 
 #include "broker/app/broker.h"
 #include "broker/app/settings.h"
+#include "broker/config/option_list.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -36,6 +37,20 @@ void Broker::note_act(const char* act, std::string on, std::string result) const
     entry.on = std::move(on);
     entry.result = std::move(result);
     audit_->note(std::move(entry));
+}
+
+void Broker::note_options(const Config& before) const {
+    if (audit_ == nullptr) return;
+    for (const OptionRow& row : option_rows()) {
+        if (same_option(row, before, config_)) continue;
+        AuditEntry entry;
+        entry.act = "option";
+        entry.on = row.path;
+        entry.result = "changed";
+        entry.before = value_text(row, before);
+        entry.after = value_text(row, config_);
+        audit_->note(std::move(entry));
+    }
 }
 
 void Broker::note_admin(const AdminAct& act) const {

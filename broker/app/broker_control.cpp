@@ -264,7 +264,7 @@ ReloadOutcome Broker::reload() {
     }
     for (const ReloadChange& change : merged.applied)
         log_.info("option changed", {{"option", change.option}, {"at", change.place}});
-    config_ = std::move(merged.config);
+    const Config before = std::exchange(config_, std::move(merged.config));
     apply_limits();
     const bool complete = outcome.problems.empty();
     own_metrics_.add<Metric::ConfigReload>(complete ? ResultLabel::Ok : ResultLabel::Failed);
@@ -273,6 +273,7 @@ ReloadOutcome Broker::reload() {
         changed += (changed.empty() ? "" : ", ") + change.option;
         outcome.changed.push_back(change.option);
     }
+    note_options(before);
     note_act("reload", changed, complete ? "done" : "done in part; see the log");
     log_.info("configuration reloaded", {{"complete", complete},
                                          {"changed", merged.applied.size()},

@@ -55,6 +55,7 @@ class AuditLog(UsersCase):
         self.assertEqual((line["client"], line["result"]), ("c", "refused: wrong password"))
         broker.reload(mqtt__max_topic_levels=7)
         self.await_line(broker, act="reload", on="mqtt.max_topic_levels", result="done")
+        self.await_line(broker, act="option", on="mqtt.max_topic_levels", before="64", after="7")
         self.assertFalse([each for each in self.lines(broker) if each["act"] == "connect"])
         text = "".join(json.dumps(self.lines(broker, name))
                        for name in ("audit.log", "audit-clients.log"))
