@@ -67,7 +67,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     started_ = clock_.now();
     tickets_rotated_ = started_;
     log_starting();
-    link::silence_grpc();  // also without links: strangers may reach the administration
+    link::silence_grpc();  // also without links: for administration and content rules
     if (among_others_) watched_certificates_.emplace_back("cluster", config_.cluster.tls.cert);
     watched_certificates_.emplace_back("admin", config_.admin.tls.cert);
     const uint16_t loops = loop_count(config_);

@@ -6,6 +6,7 @@
 
 #include <absl/synchronization/mutex.h>
 #include <arpa/inet.h>
+#include <google/protobuf/stubs/logging.h>
 #include <grpc/grpc_security_constants.h>
 #include <grpc/support/log.h>
 #include <grpcpp/grpcpp.h>
@@ -81,6 +82,7 @@ struct Transport::Impl {
 
 void silence_grpc() {
     gpr_set_log_function(&drop_line);
+    google::protobuf::SetLogHandler(nullptr);
 }
 
 uint64_t take_failed_handshakes() {

@@ -86,8 +86,8 @@ struct HostAndPort {
 [[nodiscard]] bool is_loopback(const std::string& host);
 [[nodiscard]] bool is_numeric(const std::string& host);
 
-// gRPC writes lines of its own to standard error, with a stranger's bytes in them and no limit:
-// this ends that, for the whole process. Thread: any.
+// gRPC and protobuf write lines of their own to standard error, with a stranger's bytes in them and
+// no limit: this ends that, for the whole process. Thread: any.
 void silence_grpc();
 // TLS handshakes of gRPC, at whatever port, that have failed since the last call. Thread: any.
 [[nodiscard]] uint64_t take_failed_handshakes();

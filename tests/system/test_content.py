@@ -2,6 +2,7 @@
 """What messages have to be: refused, dropped, sent elsewhere, on every way in."""
 
 import os
+import subprocess
 import unittest
 
 from lib.case import quorate_only
@@ -63,6 +64,19 @@ class ContentRules(UsersCase):
         late = self.client(broker, "late")
         late.subscribe("aside/#")
         late.silence()
+
+    def test_a_protobuf_string_that_is_no_text_is_refused_without_a_line_of_the_library(self):
+        broker = FileBroker({"mqtt.content_rules": "rules.yaml"})
+        self.addCleanup(broker.stop)
+        self.write(broker, "m.proto", 'syntax = "proto3"; message M { string name = 1; }')
+        subprocess.run(["protoc", "-om.pb", "m.proto"], cwd=broker.home, check=True)
+        self.write(broker, "rules.yaml",
+                   "rules: [{topic: m, protobuf: {descriptors: m.pb, message: M}}]")
+        writer = self.attempt(broker.start())
+        self.assertLess(writer.publish("m", b"\x0a\x01a", qos=1).code, 0x80)
+        self.assertEqual(writer.publish("m", b"\x0a\x01\xff", qos=1).code, 0x83)
+        broker.lines_since(0, "not what content rules ask for")
+        self.assertNotIn("libprotobuf", broker.output())
 
     def test_a_will_is_judged_when_it_is_left(self):
         broker = self.start_with_rules()
