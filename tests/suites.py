@@ -29,7 +29,7 @@ SIM_SEEDS = int(os.environ.get("QUORATE_SIM_SEEDS", "2000"))
 # Of a shard on several replicas, 60 virtual seconds each and the time to settle: more than 5 days.
 SIM_REPLICATED_SEEDS = int(os.environ.get("QUORATE_SIM_REPLICATED_SEEDS", "6000"))
 # Of a whole cluster with its clients, 20 virtual seconds each and the time to settle.
-SIM_WHOLE_SEEDS = int(os.environ.get("QUORATE_SIM_WHOLE_SEEDS", "120"))
+SIM_WHOLE_SEEDS = int(os.environ.get("QUORATE_SIM_WHOLE_SEEDS", "80"))
 SIM_SEEDS_COUNTED = 500
 FUZZ_SECONDS = int(os.environ.get("FUZZ_SECONDS", "10"))
 SUITE_SECONDS_MAX = 3600

@@ -1,11 +1,12 @@
 # A whole cluster with its clients in one thread and virtual time. edge/event_loop.cpp stands in for
 # that of broker/net: this library comes before quorate_net on the line of the linker.
 quorate_library(quorate_whole_sim
-    SOURCES checkers/conservation.cpp checkers/expiry.cpp checkers/ledger.cpp
+    SOURCES checkers/access.cpp checkers/conservation.cpp checkers/expiry.cpp checkers/ledger.cpp
+            checkers/wrap.cpp
             clients/guest.cpp clients/lines.cpp clients/sim_client.cpp clients/sim_client_packets.cpp
             counters.cpp edge/disk.cpp edge/event_loop.cpp edge/links.cpp faults.cpp node/loops.cpp
-            node/process.cpp node/process_wires.cpp node/questions.cpp node/site.cpp node/worker_thread.cpp plan.cpp
-            runs/campaign.cpp simulation.cpp stage.cpp
+            node/process.cpp node/process_wires.cpp node/questions.cpp node/rights.cpp node/site.cpp
+            node/worker_thread.cpp plan.cpp runs/campaign.cpp simulation.cpp stage.cpp
     DEPS quorate_app quorate_router quorate_sim_kernel
     PRIVATE_DEPS quorate_sim_commit fmt::fmt)
 quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp

@@ -45,6 +45,29 @@ void draw_faults(Plan& plan, Random& random) {
     if (random.chance(1, 2)) plan.break_every_us = one_of(random, {200'000U, 2'000'000U});
 }
 
+// Each by a generator of its own, so that a seed keeps the rest of its plan.
+void draw_features(Plan& plan) {
+    Random nodes = named_random(plan.seed, "nodes");
+    if (nodes.chance(1, 4)) plan.nodes = one_of(nodes, {4U, 6U, kNodesMax});
+    Random takeovers = named_random(plan.seed, "takeovers");
+    plan.takeovers = one_of(takeovers, {0U, 1U, 3U});
+    plan.expiry = named_random(plan.seed, "expiry").chance(1, 4);
+    plan.rules = named_random(plan.seed, "rules").chance(1, 3);
+    Random members = named_random(plan.seed, "members");
+    if (members.chance(1, 2))
+        plan.members = one_of(members, {Members::Durable, Members::InMemory, Members::Both});
+    // It is dear, so it is rare, and not left to chance.
+    plan.wrap = plan.seed % 200 == 20;
+}
+
+// A mistake gets what it needs to show, and no epilogue that could not notice it.
+void make_room_for_mistake(Plan& plan) {
+    plan.expiry = plan.wrap = false;
+    plan.rules = plan.mistake >= Mistake::QueueUnchecked;
+    const bool shared = plan.mistake == Mistake::SharedTwice || plan.mistake == Mistake::SharedLost;
+    plan.members = shared ? Members::Durable : Members::None;
+}
+
 }  // namespace
 
 const char* to_string(Mistake mistake) {
@@ -60,6 +83,15 @@ const char* to_string(Mistake mistake) {
         "a connection that goes on after it was taken over",
         "a will although its session was resumed within the delay",
         "success without a quorum",
+        "QoS 2 delivered twice to a group",
+        "a message of a group lost",
+        "a queue replayed without asking the rules",
+        "a retained message read without asking the rules",
+        "a live message delivered without asking the rules",
+        "a member of a group served without asking the rules",
+        "a publish taken without asking the rules",
+        "a will published without asking the rules",
+        "rules answered before they are obeyed",
     };
     return kNames[static_cast<std::size_t>(mistake)];
 }
@@ -72,24 +104,25 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     Random random = named_random(seed, "plan");
     draw_sizes(plan, random);
     draw_faults(plan, random);
-    Random takeovers = named_random(seed, "takeovers");
-    plan.takeovers = one_of(takeovers, {0U, 1U, 3U});
-    plan.expiry = named_random(seed, "expiry").chance(1, 4);
+    draw_features(plan);
+    if (mistake != Mistake::None) make_room_for_mistake(plan);
     return plan;
 }
 
 std::string describe(const Plan& plan) {
+    static constexpr const char* kMembers[] = {"none", "durable", "in memory", "both"};
     return fmt::format(
         "seed {}: {} nodes, {} workers, {} loops, {} shards, {} clients, {} topics, {} retained, "
-        "wills {}, takeovers {}, window {}, "
+        "members {}, rules {}, wills {}, takeovers {}, window {}, "
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
         "{} up to {}, break every {} us",
         plan.seed, plan.nodes, plan.workers, plan.loops, plan.shards, plan.clients, plan.topics,
-        plan.retained, plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us,
-        plan.delay_us, plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us,
-        plan.flush_every_us, plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us,
-        plan.pause_max_us, plan.partition_every_us, plan.partition_max_us, plan.break_every_us);
+        plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules, plan.wills,
+        plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
+        plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
+        plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
+        plan.partition_every_us, plan.partition_max_us, plan.break_every_us);
 }
 
 }  // namespace quorate::sim::whole

@@ -27,9 +27,22 @@ enum class Mistake : uint8_t {
     NotLetGo,  // a connection goes on although a later one of its client has its CONNACK (16)
     WillThoughResumed,  // the delay of a will is ignored (17)
     Pretended,          // success for what reached nobody
+    SharedTwice,        // a message of QoS 2 comes to a group twice
+    SharedLost,         // acknowledged, and given to no member
+    // From here on of access rules. They are not asked
+    QueueUnchecked,     // for what was queued (18),
+    RetainedUnchecked,  // for what is retained (18),
+    LiveUnchecked,      // and on the other paths.
+    SharedUnchecked,
+    PublishUnchecked,
+    WillUnchecked,
+    RulesAnsweredEarly,  // a node says that it obeys before its loops do
 };
-constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::Pretended) + 1;
+constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::RulesAnsweredEarly) + 1;
 [[nodiscard]] const char* to_string(Mistake mistake);
+
+// Which clients are members of the shared group.
+enum class Members : uint8_t { None, Durable, InMemory, Both };
 
 struct Plan {
     uint64_t seed = 1;
@@ -63,6 +76,9 @@ struct Plan {
     uint32_t leaves = 1;            // DISCONNECT or a lost connection of them,
     uint32_t takeovers = 0;         // another connection of the same client, which leaves the first
     bool expiry = false;            // see checkers/expiry.h: takes half a minute
+    bool wrap = false;              // see checkers/wrap.h: takes 65,535 messages
+    bool rules = false;             // see checkers/access.h
+    Members members = Members::None;
 
     // Faults; 0: none of that kind.
     Micros crash_every_us = 0;

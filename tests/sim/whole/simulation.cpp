@@ -9,9 +9,12 @@
 
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
+#include "tests/sim/whole/checkers/access.h"
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
 #include "tests/sim/whole/checkers/ledger.h"
+#include "tests/sim/whole/checkers/wrap.h"
 #include "tests/sim/whole/clients/lines.h"
 #include "tests/sim/whole/clients/sim_client.h"
 #include "tests/sim/whole/edge/links.h"
@@ -52,7 +55,10 @@ class Simulation {
     // What the cluster holds and its clients do not know of, or the other way round (M11).
     [[nodiscard]] std::string left_over() const;
     void conserve();
-    void expire();
+    void play_epilogues();
+    // Null: nobody who serves leads it.
+    [[nodiscard]] Site* leader_of(GroupId group) const;
+    [[nodiscard]] Term group_term() const;
     void live();
 
     Stage stage_;
@@ -62,6 +68,7 @@ class Simulation {
     Lines lines_;
     Ledger ledger_;
     std::vector<std::unique_ptr<SimClient>> clients_;
+    AccessCheck access_;
     Faults faults_;
 };
 
@@ -74,7 +81,12 @@ Simulation::Simulation(const Plan& plan, const Trace& trace)
                  Process* process = sites_[node]->process();
                  return process == nullptr ? nullptr : process->loops();
              }),
-      ledger_(stage_, plan.clients),
+      ledger_(stage_, plan.clients, [this] { return group_term(); }),
+      access_(stage_, lines_,
+              [this](const std::string& name, const std::string& text, const Work& answered) {
+                  if (Site* site = leader_of(cluster::kMetaGroup))
+                      site->process()->put_rules(name, text, answered);
+              }),
       faults_(stage_, links_, sites_) {
     for (uint32_t node = 0; node < plan.nodes; ++node) {
         sites_.push_back(std::make_unique<Site>(
@@ -88,6 +100,7 @@ Simulation::Simulation(const Plan& plan, const Trace& trace)
         clients_.push_back(std::make_unique<SimClient>(stage_, lines_, ledger_, client));
         clients_.back()->begin();
     }
+    if (plan.rules) access_.begin();
     faults_.begin();
 }
 
@@ -99,7 +112,8 @@ void Simulation::run_until(Micros time) {
 }
 
 bool Simulation::clients_settled() const {
-    return std::ranges::all_of(clients_, [](const auto& each) { return each->settled(); });
+    return access_.over() &&
+           std::ranges::all_of(clients_, [](const auto& each) { return each->settled(); });
 }
 
 bool Simulation::all_settled() const {
@@ -107,7 +121,7 @@ bool Simulation::all_settled() const {
 }
 
 std::string Simulation::unfinished() const {
-    std::string what;
+    std::string what = access_.over() ? "" : "a change of the rules is not answered; ";
     for (const auto& client : clients_) {
         if (!client->settled()) what += client->describe() + "; ";
     }
@@ -146,7 +160,7 @@ void Simulation::live() {
     run_until(stage_.now() + 2 * kSecond_us);
     ledger_.judge();
     if (!stage_.broken()) conserve();
-    if (stage_.plan.expiry && !stage_.broken()) expire();
+    play_epilogues();
 }
 
 std::string Simulation::left_over() const {
@@ -177,7 +191,26 @@ void Simulation::conserve() {
     if (!what.empty()) stage_.violate("M11: " + what);
 }
 
-void Simulation::expire() {
+Site* Simulation::leader_of(GroupId group) const {
+    for (uint32_t node = 0; node < sites_.size(); ++node) {
+        Site& site = *sites_[node];
+        if (site.serves() && !stage_.asleep(node) && site.process()->leads(group)) return &site;
+    }
+    return nullptr;
+}
+
+Term Simulation::group_term() const {
+    const GroupId group = cluster::group_of(shard_of(kSharedGroup, stage_.plan.shards));
+    Term term;
+    for (const auto& site : sites_) {
+        if (site->process() == nullptr || !site->process()->leads(group)) continue;
+        if (term != Term()) return {};
+        term = site->process()->group(group)->term();
+    }
+    return term;
+}
+
+void Simulation::play_epilogues() {
     const auto until = [this](const std::function<bool()>& goal) {
         const Micros by = stage_.now() + kLiveness_us;
         while (!goal()) {
@@ -188,12 +221,13 @@ void Simulation::expire() {
         return true;
     };
     const auto disturb = [this](ShardId shard) {
-        const auto leads = std::ranges::find_if(sites_, [shard](const auto& site) {
-            return site->serves() && site->process()->leads(cluster::group_of(shard));
-        });
-        if (leads != sites_.end()) (*leads)->crash(kTick_us, false);
+        Site* leader = leader_of(cluster::group_of(shard));
+        if (leader != nullptr) leader->crash(kTick_us, false);
+        return leader != nullptr;
     };
-    check_expiry({stage_, lines_, ledger_, until, disturb});
+    const Epilogue world{stage_, lines_, ledger_, until, disturb};
+    if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
+    if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);
 }
 
 Outcome Simulation::run() {

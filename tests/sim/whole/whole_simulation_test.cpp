@@ -1,3 +1,4 @@
+#include <array>
 #include <string>
 
 #include <fmt/format.h>
@@ -9,9 +10,10 @@
 using namespace quorate;
 using namespace quorate::sim::whole;
 
-TEST_CASE("a whole cluster keeps its promises through its faults", "[M1][M2][M3][M4][M5][M6]") {
+TEST_CASE("a whole cluster keeps its promises through its faults",
+          "[M1][M2][M3][M4][M5][M6][M7][M8][M9][M10][M11]") {
     Campaign campaign;
-    campaign.seeds = test::rounds(40);
+    campaign.seeds = test::rounds(30);
     campaign.seconds = 20;
     const CampaignResult result = run_campaign(campaign);
     CHECK(result.failed == 0);
@@ -21,6 +23,14 @@ TEST_CASE("a whole cluster keeps its promises through its faults", "[M1][M2][M3]
     CHECK(result.counts[Count::SessionsResumed] > 20);
     CHECK(result.counts[Count::FromOtherNode] > 1'000);
     CHECK(result.counts[Count::Crashes] > 2);
+    for (uint32_t i = 0; i < kCounts; ++i) {
+        const auto count = static_cast<Count>(i);
+        // Too rare for so few seeds; the mistakes Pretended and NotLetGo cannot show without them.
+        if (count == Count::Refused || count == Count::MinorityRefused || count == Count::Haunted)
+            continue;
+        INFO(to_string(count));
+        CHECK(result.counts[count] > 0);
+    }
 }
 
 TEST_CASE("a run of a whole cluster is the same each time") {
@@ -30,16 +40,23 @@ TEST_CASE("a run of a whole cluster is the same each time") {
     }
 }
 
-TEST_CASE("each known mistake of a server is noticed by its clients", "[mutants]") {
+TEST_CASE("each known mistake of a server is noticed by the checker that is there for it",
+          "[mutants]") {
     constexpr uint64_t kSeedsMax = 30;
+    // In the order of Mistake.
+    constexpr std::array<const char*, kMistakes> kCheckers = {
+        "",           "M2:",          "M1:",           "M3:",         "M5:",
+        "M6:",        "M4:",          "M1:",           "M7:",         "M6:",
+        "M10:",       "M2:",          "M1:",           "M9: a queue", "M9: a retained",
+        "M9: a live", "M9: a member", "M9: a publish", "M9: a will",  "M9:"};
     for (uint32_t i = 1; i < kMistakes; ++i) {
         const auto mistake = static_cast<Mistake>(i);
         std::string violation;
         uint64_t seed = 0;
-        while (violation.empty() && ++seed <= kSeedsMax)
+        while (!violation.starts_with(kCheckers[i]) && ++seed <= kSeedsMax)
             violation = simulate(draw_plan(seed, 20, mistake)).violation;
         INFO(to_string(mistake));
-        CHECK(!violation.empty());
+        CHECK(violation.starts_with(kCheckers[i]));
         fmt::print("{}: after {} seeds: {}\n", to_string(mistake), seed, violation);
     }
 }

@@ -6,6 +6,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "proto/base/hash.h"
+#include "tests/sim/whole/checkers/ledger.h"
 
 namespace quorate::sim::whole {
 namespace {
@@ -15,6 +16,7 @@ using cluster::ShardCounts;
 ShardCounts expected_in(ShardId shard, const std::vector<KnownSession>& known, uint32_t shards) {
     ShardCounts out;
     for (const KnownSession& session : known) {
+        if (session.member && shard_of(kSharedGroup, shards) == shard) out.groups = 1;
         if (shard_of(session.id, shards) != shard) continue;
         ++out.sessions;
         ++out.attached;

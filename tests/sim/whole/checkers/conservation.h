@@ -18,6 +18,7 @@ struct KnownSession {
     bool durable = false;
     uint32_t subscriptions = 0;
     uint16_t last_packet_id = 0;  // none above was in use
+    bool member = false;          // of the shared group
 };
 
 // Empty when all is as it should be. Requires: every node runs.

@@ -21,6 +21,7 @@ MessageNo Ledger::publish(uint32_t client, uint32_t node, std::string_view topic
     message.topic = topic;
     message.qos = qos;
     message.sent = stage_.now();
+    if (topic == kSharedTopic) message.group_term = group_term_();
     messages_.push_back(std::move(message));
     return messages_.size();
 }
@@ -169,12 +170,18 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     ++stage_.counts[Count::Delivered];
     if (!session.durable) ++stage_.counts[Count::MemoryDelivered];
     if (message.node != node) ++stage_.counts[Count::FromOtherNode];
+    // No other filter of a member matches it.
+    if (topic == kSharedTopic && newest(client, std::string(kSharedFilter)) != nullptr)
+        return read_shared(client, number);
     bool wanted = false;
     bool steady = false;  // subscribed since before it was sent
     bool twice = qos != mqtt::QoS::ExactlyOnce;
     for (Subscription& each : session.subscriptions) {
         if (!mqtt::filter_matches(each.filter, topic)) continue;
         if (each.ended == 0 && is_retained(topic)) {
+            if (each.made != 0 && each.known.contains(message.topic) &&
+                !each.newest.contains(message.topic))
+                ++stage_.counts[Count::ScanOvertaken];
             MessageNo& newest_here = each.newest[message.topic];
             if (message.qos == mqtt::QoS::AtLeastOnce) newest_here = std::max(newest_here, number);
         }
@@ -199,6 +206,25 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     const bool lossy = qos == mqtt::QoS::AtMostOnce && message.qos != mqtt::QoS::AtMostOnce;
     if (times == 1 && steady && !lossy && !message.will && !message.given_up)
         check_order(client, session, number, message);
+}
+
+void Ledger::read_shared(uint32_t client, MessageNo number) {
+    Message& message = messages_[number - 1];
+    ++stage_.counts[Count::SharedDelivered];
+    const Micros ended = newest(client, std::string(kSharedFilter))->ended;
+    if (ended != 0 && message.sent >= ended) {
+        stage_.violate(fmt::format("M4: client {} gets {}, sent after it had left the group",
+                                   client, text_of(number)));
+    }
+    const std::optional<uint32_t> earlier = std::exchange(message.member, client);
+    const bool committed = std::exchange(message.member_durable, sessions_[client].durable);
+    if (!earlier) return;
+    if (*earlier != client) ++stage_.counts[Count::SharedHandedOn];
+    if (message.qos != mqtt::QoS::ExactlyOnce) return;
+    const bool same_leader = message.group_term != Term() && message.group_term == group_term_();
+    if (!committed && !same_leader) return;
+    stage_.violate(
+        fmt::format("M2: members {} and {} both get {}", *earlier, client, text_of(number)));
 }
 
 void Ledger::check_order(uint32_t client, Session& session, MessageNo number,
@@ -273,6 +299,15 @@ std::string Ledger::unread() const {
     return "";
 }
 
+bool Ledger::lacks(const Session& session, const Subscription& by, MessageNo number) const {
+    const Message& message = messages_[number - 1];
+    if (by.filter != kSharedFilter)
+        return !session.had.contains(number) && mqtt::filter_matches(by.filter, message.topic);
+    const bool kept =
+        message.qos == mqtt::QoS::AtLeastOnce || stage_.plan.members == Members::Durable;
+    return session.durable && kept && message.topic == kSharedTopic && !message.member;
+}
+
 // Of what was acknowledged; 0: nothing.
 MessageNo Ledger::missing(const Session& session) const {
     for (const Subscription& each : session.subscriptions) {
@@ -281,9 +316,7 @@ MessageNo Ledger::missing(const Session& session) const {
         for (auto at = first; at != messages_.end(); ++at) {
             const auto number = static_cast<MessageNo>(at - messages_.begin()) + 1;
             if (at->qos == mqtt::QoS::AtMostOnce || at->acknowledged == 0) continue;
-            if (!session.had.contains(number) && mqtt::filter_matches(each.filter, at->topic)) {
-                return number;
-            }
+            if (lacks(session, each, number)) return number;
         }
     }
     return 0;

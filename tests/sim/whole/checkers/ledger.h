@@ -16,11 +16,17 @@
 //   M7 what a client sends on a connection after the CONNACK of a later one reaches nobody
 //   M10 a node that reaches no other acknowledges nothing that was sent since
 //
+// The shared group counts as one session for M1 and M2, and has no order. It is owed what was sent
+// while a durable member stayed; QoS 2 only if all are durable, since it ends with its member.
+// What a leader passes on to a member in memory it knows alone: the next may pass it on again.
+//
 // *Thread*: one. *Owner*: the simulation. *Errors*: Stage::violate.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,9 +42,18 @@ using MessageNo = uint64_t;  // from 1
 // Messages of these topics are retained.
 [[nodiscard]] bool is_retained(std::string_view topic);
 
+// The one shared group, and the one topic that it matches.
+inline constexpr std::string_view kSharedFilter = "$share/g/s/+";
+inline constexpr std::string_view kSharedGroup = "g/s/+";  // what chooses its shard
+inline constexpr std::string_view kSharedTopic = "s/0";
+
 class Ledger {
   public:
-    Ledger(Stage& stage, uint32_t clients) : stage_(stage), sessions_(clients) {}
+    // The term in which the shard of the shared group is led; 0: by nobody, or by several.
+    using GroupTerm = std::function<Term()>;
+
+    Ledger(Stage& stage, uint32_t clients, GroupTerm group_term)
+        : stage_(stage), group_term_(std::move(group_term)), sessions_(clients) {}
 
     // A client sends a message: its number.
     [[nodiscard]] MessageNo publish(uint32_t client, uint32_t node, std::string_view topic,
@@ -49,7 +64,8 @@ class Ledger {
     // By a publisher that had no answer, on a later connection.
     void sent_again(MessageNo number);
     // Its session ended with the connection, before it was answered: it is never sent again, and
-    // what was on its way may arrive at any time (G7).
+    // what was on its way may arrive at any time (G7). Or it was refused. Either way it has no
+    // place in the order.
     void given_up(MessageNo message) { messages_[message - 1].given_up = true; }
     // The will of a connection that is about to be made.
     [[nodiscard]] MessageNo will(uint32_t client, std::string_view topic, mqtt::QoS qos);
@@ -92,8 +108,11 @@ class Ledger {
         Micros acknowledged = 0;  // 0: not
         bool will = false;
         bool given_up = false;
-        bool forbidden = false;  // it must not come
-        bool came = false;       // to anybody
+        bool forbidden = false;            // it must not come
+        bool came = false;                 // to anybody
+        std::optional<uint32_t> member{};  // of the shared group, the last that got it
+        bool member_durable = false;
+        Term group_term{};  // when it was sent
     };
     struct Subscription {
         std::string filter;
@@ -114,6 +133,9 @@ class Ledger {
     };
     [[nodiscard]] Subscription* newest(uint32_t client, const std::string& filter);
     void read_retained(uint32_t client, Session& session, MessageNo number);
+    void read_shared(uint32_t client, MessageNo number);
+    [[nodiscard]] bool lacks(const Session& session, const Subscription& by,
+                             MessageNo number) const;
     void note_known(MessageNo number);
     [[nodiscard]] bool may_follow(MessageNo number, MessageNo newer) const;
     // Its topic may hold a later one of QoS 0.
@@ -125,6 +147,7 @@ class Ledger {
     void forbidden_came(MessageNo number);
 
     Stage& stage_;
+    const GroupTerm group_term_;
     std::vector<Message> messages_;             // the first is number 1
     std::vector<Session> sessions_;             // by client
     std::map<uint32_t, uint32_t> connections_;  // made so far, by client

@@ -1,12 +1,17 @@
-// A client that does one thing at a time, as it is told, and comes back when its connection is
-// lost.
+// A client that does what it is told, in that order and at QoS 1, and comes back when its
+// connection is lost.
 //
-// *Thread*: one. *Owner*: whoever tells it. *Errors*: an answer that refuses is asked for again.
+// *Thread*: one. *Owner*: whoever tells it; it may be destroyed while time goes on.
+// *Errors*: what is refused is asked for again, unless access rules have denied it.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "proto/mqtt/decoder.h"
@@ -17,32 +22,58 @@ namespace quorate::sim::whole {
 
 class Guest final : private LineEnd {
   public:
+    // A PUBLISH that came.
+    struct Heard {
+        std::string payload;
+        PacketId id;
+        Micros at = 0;
+    };
+    struct Will {
+        std::string topic;
+        std::string payload;
+        uint32_t delay_s = 0;
+    };
+
     Guest(Stage& stage, Lines& lines, std::string id)
         : stage_(stage), lines_(lines), id_(std::move(id)) {
         limits_.sender = mqtt::Sender::Server;
     }
     ~Guest() override;
 
-    // What it does until idle() says that it is done.
-    void connect(uint32_t node, uint32_t session_expiry_s);
+    // What it does until idle() says that it is done. connect() requires that it is away.
+    void connect(uint32_t node, uint32_t session_expiry_s, std::optional<Will> will = {});
     void subscribe(const std::string& filter);
     void publish(const std::string& topic, const std::string& payload, uint32_t expiry_s);
+    void retain(const std::string& topic, const std::string& payload);
     void leave();
-    [[nodiscard]] bool idle() const { return !busy_; }
+    [[nodiscard]] bool idle() const;
+    // Away at once, without DISCONNECT; what was not answered is forgotten.
+    void vanish();
+    // Whether it answers what comes from now on.
+    void set_acknowledging(bool acknowledging) { acknowledging_ = acknowledging; }
 
     // As of the last CONNACK.
     [[nodiscard]] bool session_present() const { return session_present_; }
-    // Payloads since the last call.
-    [[nodiscard]] std::vector<std::string> heard() { return std::exchange(heard_, {}); }
+    [[nodiscard]] const std::vector<Heard>& heard() const { return heard_; }
+    // The first with that payload; null: none came.
+    [[nodiscard]] const Heard* heard(std::string_view payload) const;
+    // How many SUBSCRIBE and PUBLISH were answered with success, and how many with 0x87.
+    [[nodiscard]] uint32_t granted() const { return granted_; }
+    [[nodiscard]] uint32_t denied() const { return denied_; }
 
   private:
+    struct Request {
+        PacketId id;
+        std::string bytes;
+    };
     void on_bytes(uint64_t line, std::string_view bytes) override;
     void on_lost(uint64_t line, bool orderly) override;
     void open();
-    void send(std::string bytes);
+    [[nodiscard]] Request& add_request();
+    void flush();
     void take(const mqtt::Frame& frame);
+    void on_answer(PacketId id, mqtt::ReasonCode reason);
     void on_publish(const mqtt::Frame& frame);
-    void done();
     void note(std::string_view what) const;
 
     Stage& stage_;
@@ -51,13 +82,21 @@ class Guest final : private LineEnd {
     mqtt::DecodeLimits limits_;
     uint32_t node_ = 0;
     uint32_t expiry_s_ = 0;
-    uint64_t line_ = 0;    // 0: none
-    bool wanted_ = false;  // a connection is
-    bool busy_ = false;
+    std::optional<Will> will_;
+    uint64_t line_ = 0;       // 0: none
+    bool wanted_ = false;     // a connection is
+    bool connected_ = false;  // CONNACK was read
+    bool acknowledging_ = true;
     bool session_present_ = false;
-    std::string request_;  // to be answered; sent again on each connection
+    std::deque<Request> requests_;  // to be answered; sent again on each connection
+    std::size_t sent_ = 0;          // the first of them, on this connection
+    uint32_t asked_ = 0;
+    uint32_t granted_ = 0;
+    uint32_t denied_ = 0;
     std::string input_;
-    std::vector<std::string> heard_;
+    std::string output_;
+    std::vector<Heard> heard_;
+    std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for what it has put off
 };
 
 }  // namespace quorate::sim::whole

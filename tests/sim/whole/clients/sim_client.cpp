@@ -57,6 +57,12 @@ SimClient::SimClient(Stage& stage, Lines& lines, Ledger& ledger, uint32_t index)
     if (style > 1 && stage.plan.wills) {
         wishes_.push_back({"w/+", mqtt::QoS::ExactlyOnce, true, false, false, {}});
     }
+    const Members own = durable_ ? Members::Durable : Members::InMemory;
+    member_ = style > 0 && (stage.plan.members == own || stage.plan.members == Members::Both);
+    if (member_) {
+        wishes_.push_back(
+            {std::string(kSharedFilter), mqtt::QoS::ExactlyOnce, true, false, false, {}});
+    }
 }
 
 SimClient::~SimClient() = default;
@@ -95,6 +101,8 @@ void SimClient::act_connected() {
     if (what < plan.publishes) {
         const mqtt::QoS qos = any_qos(random_);
         if (qos != mqtt::QoS::AtMostOnce && outgoing_.size() >= plan.window) return;
+        if (plan.members != Members::None && random_.chance(1, 3))
+            return publish(std::string(kSharedTopic), qos);
         const bool retained = index_ < plan.retained && random_.chance(1, 3);
         publish(retained ? retained_name(index_)
                          : topic_name(static_cast<uint32_t>(random_.below(plan.topics))),
@@ -139,6 +147,7 @@ void SimClient::add_will(mqtt::Connect& packet, std::string& properties) {
     will_topic_ = fmt::format("w/{}", index_);
     will_.message = ledger_.will(index_, will_topic_, qos);
     will_.delay_s = durable_ && random_.chance(1, 2) ? kWillDelay_s : 0;
+    will_.since = stage_.now();
     will_payload_ = Ledger::payload_of(will_.message);
     mqtt::Will will;
     will.topic = will_topic_;
@@ -218,6 +227,8 @@ void SimClient::leave() {
 void SimClient::take_over() {
     if (former_ != 0) return;
     ++stage_.counts[Count::TakenOver];
+    if (durable_ && !(outgoing_.empty() && incoming_.empty()))
+        ++stage_.counts[Count::TakenOverInFlight];
     if (stage_.tracing()) stage_.note(fmt::format("client {} connects once more", index_));
     former_ = line_;
     judge_will(false);
@@ -353,10 +364,12 @@ bool SimClient::settled() const {
 
 KnownSession SimClient::known() const {
     const auto granted = std::ranges::count_if(wishes_, &Wish::granted);
-    return {id_, durable_, static_cast<uint32_t>(granted), last_id_};
+    return {id_, durable_, static_cast<uint32_t>(granted), last_id_,
+            member_ && wishes_.back().granted};
 }
 
 void SimClient::probe() {
+    if (member_) publish(std::string(kSharedTopic), mqtt::QoS::AtLeastOnce);
     for (uint32_t topic = 0; topic < stage_.plan.topics; ++topic) {
         publish(topic_name(topic), mqtt::QoS::AtLeastOnce);
     }

@@ -47,8 +47,8 @@ class SimClient final : private LineEnd {
     struct Will {
         MessageNo message = 0;  // 0: none
         uint32_t delay_s = 0;
-        bool in_force = false;  // CONNACK was read,
-        Micros since = 0;       // then
+        bool in_force = false;  // CONNACK was read
+        Micros since = 0;       // CONNECT was sent
         Micros lost = 0;        // when that was noticed; 0: the connection is there
     };
     // A message of QoS 1 or 2 that is not settled.
@@ -107,6 +107,7 @@ class SimClient final : private LineEnd {
     };
     void hear(const Heard& message);
     void tell(const Heard& message);
+    void on_late_puback(const mqtt::Frame& frame);
     void on_ack(const mqtt::Frame& frame);
     void on_suback(const mqtt::Frame& frame);
     void on_unsuback(const mqtt::Frame& frame);
@@ -144,6 +145,7 @@ class SimClient final : private LineEnd {
     std::deque<Outgoing> outgoing_;  // in the order in which they were first sent
     std::set<uint16_t> incoming_;    // of QoS 2, not released
     std::vector<Wish> wishes_;
+    bool member_ = false;      // the last of them is the shared group
     std::vector<Heard> held_;  // by a mistake
 };
 

@@ -34,6 +34,8 @@ void SimClient::broken(const char* what) {
 }
 
 void SimClient::take(const mqtt::Frame& frame) {
+    if (state_ == State::Leaving && frame.type == mqtt::PacketType::Puback)
+        return on_late_puback(frame);
     // After its DISCONNECT it sends nothing, so it takes nothing that asks for an answer.
     if (state_ == State::Leaving && frame.type != mqtt::PacketType::Disconnect) return;
     switch (frame.type) {
@@ -85,7 +87,6 @@ void SimClient::on_connack(const mqtt::Frame& frame) {
     state_ = State::Connected;
     since_ = answered_ = stage_.now();
     will_.in_force = true;
-    will_.since = stage_.now();
     if (packet.session_present) {
         will_resumed();
         // The CONNACK that made it may have been lost.
@@ -132,7 +133,14 @@ void SimClient::tell(const Heard& message) {
 
 void SimClient::hear(const Heard& message) {
     const bool answered = message.qos != mqtt::QoS::AtMostOnce && !message.retained;
+    const bool shared = member_ && message.topic == kSharedTopic;
     switch (stage_.plan.mistake) {
+        case Mistake::SharedTwice:
+            if (shared && random_.chance(1, 5)) tell(message);
+            break;
+        case Mistake::SharedLost:
+            if (shared && random_.chance(1, 5)) return;
+            break;
         case Mistake::Twice:
             if (message.qos == mqtt::QoS::ExactlyOnce && random_.chance(1, 20)) tell(message);
             break;
@@ -152,11 +160,24 @@ void SimClient::hear(const Heard& message) {
         case Mistake::NotLetGo:
         case Mistake::WillThoughResumed:
         case Mistake::Pretended:
+        case Mistake::QueueUnchecked:
+        case Mistake::RetainedUnchecked:
+        case Mistake::LiveUnchecked:
+        case Mistake::SharedUnchecked:
+        case Mistake::PublishUnchecked:
+        case Mistake::WillUnchecked:
+        case Mistake::RulesAnsweredEarly:
             break;
     }
     tell(message);
-    for (const Heard& late : std::exchange(held_, {}))
-        tell(late);
+    // Behind one that it must not follow.
+    const auto overtaken = [&](const Heard& late) {
+        return late.topic == message.topic && late.qos == message.qos;
+    };
+    for (const Heard& late : held_) {
+        if (overtaken(late)) tell(late);
+    }
+    std::erase_if(held_, overtaken);
 }
 
 void SimClient::answer(mqtt::PacketType type, PacketId id, mqtt::ReasonCode reason) {
@@ -167,6 +188,14 @@ void SimClient::answer(mqtt::PacketType type, PacketId id, mqtt::ReasonCode reas
     std::string bytes;
     (void)mqtt::append_ack(bytes, kVersion, ack);
     out(std::move(bytes));
+}
+
+// It will send the message again, as one that has not read this. But later ones may have passed it.
+void SimClient::on_late_puback(const mqtt::Frame& frame) {
+    mqtt::Ack ack;
+    if (!mqtt::decode_ack(kVersion, frame, limits_, ack).ok()) return broken("a malformed PUBACK");
+    const auto found = std::ranges::find(outgoing_, ack.packet_id, &Outgoing::id);
+    if (found != outgoing_.end() && mqtt::is_failure(ack.reason)) ledger_.given_up(found->message);
 }
 
 void SimClient::on_ack(const mqtt::Frame& frame) {

@@ -36,6 +36,7 @@ Process::Process(World world)
       leaders_(cluster::kFirstShardGroup + world_.stage.plan.shards),
       group_post_(cluster::node_of),
       meta_(log_.as("meta")),
+      rights_(world_.stage, world_.node, meta_, log_.as("mqtt")),
       office_({leaders_, peers_, group_post_,
                [this](NodeId from, const std::string& item) { lease_arrived(from, item); },
                [](const link::QuestionView&, link::AnswerDoor) {}}),
@@ -67,11 +68,13 @@ Process::Process(World world)
     meta_.set_answered([this](const cluster::MetaAnswer& answer) { questions_.answered(answer); });
     meta_.watch([this](const cluster::MetaView& view) {
         meta_lease_.committed(view.applied);
-        meta_lease_.shown(view.applied);
         if (std::exchange(look_due_, true)) return;
         world_.stage.after(1 + random_.below(world_.stage.plan.lazy_us), world_.node,
                            [this] { look(); });
     });
+    meta_.answer_when_made([this](LogIndex index) { meta_lease_.shown(index); },
+                           [this] { rights_.wake(); });
+    meta_lease_.on_made = [this](LogIndex index) { meta_.made(index); };
     make_threads();
     make_machines();
     form();
@@ -108,6 +111,7 @@ void Process::make_threads() {
         context.retained = &retained_;
         context.retained_in = retained_in_;
         context.sessions = &sessions_;
+        context.wills = &rights_.will_judge();
         context.others = &others_;
         routers_.push_back(std::make_unique<cluster::WorkerRouter>(context));
         cluster::Worker& worker = workers_[w]->worker();
@@ -176,6 +180,8 @@ void Process::open_groups() {
         std::ranges::sort(configuration.voters);
         std::ranges::sort(configuration.learners);
         if (!configuration.contains(first)) continue;
+        if (each.group == kMetaGroup && !configuration.votes(first))
+            ++world_.stage.counts[Count::Learners];
         cluster::GroupOptions options;
         options.set_group(each.group);
         options.self = first;
@@ -239,6 +245,7 @@ void Process::started(Incarnation incarnation) {
                                                cluster::LoopCredit{}, retained_in_, &others_},
                 sink);
         });
+    rights_.begin(*loops_, worker_of(kMetaGroup));
     if (world_.stage.tracing()) {
         world_.stage.note(fmt::format("node {} serves as incarnation {:#x}", world_.node + 1,
                                       incarnation.value()));
@@ -255,9 +262,31 @@ void Process::tick(uint32_t worker) {
         steward->tick(*meta.state, meta.applied);
     }
     if (kMetaGroup.value() % workers_.size() == worker) meta_lease_.tick();
+    if (worker == 0) count_routes();
     const auto timer =
         workers_[worker]->worker().call_later(kTick, [this, worker] { tick(worker); });
     ASSERT(timer.ok(), "there is room for a timer");
+}
+
+void Process::count_routes() {
+    const LogIndex made = wildcards_lease_.last_made();
+    if (std::exchange(routes_counted_, made) == made || !leads(kWildcardsGroup)) return;
+    if (made <= group(kWildcardsGroup)->term_start()) return;
+    for (uint32_t node = 0; node < world_.stage.plan.nodes; ++node) {
+        const Process* other = world_.process_of(node);
+        if (other == nullptr) continue;
+        const cluster::TableLease& lease = other->wildcards_lease_;
+        if (lease.until().count() == 0 || lease.valid(other->world_.clock.now())) continue;
+        ++world_.stage.counts[Count::RouteWhileFenced];
+        return;
+    }
+}
+
+void Process::put_rules(const std::string& name, const std::string& text, const Work& answered) {
+    questions_.ask(cluster::PutRules{name, text}, kSecond_us,
+                   [answered](const cluster::MetaAnswer& answer) {
+                       if (answer.code == cluster::MetaCode::Applied) answered();
+                   });
 }
 
 // As ClusterNodes::condition.

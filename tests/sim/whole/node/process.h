@@ -38,6 +38,7 @@
 #include "tests/sim/whole/edge/node_clock.h"
 #include "tests/sim/whole/node/loops.h"
 #include "tests/sim/whole/node/questions.h"
+#include "tests/sim/whole/node/rights.h"
 #include "tests/sim/whole/node/worker_thread.h"
 #include "tests/sim/whole/stage.h"
 
@@ -80,6 +81,9 @@ class Process final : public LinkEnds,
     void lease_arrived(NodeId from, const std::string& item);
     void propose_to_meta(const std::string& command);
 
+    // As an operator does. `answered` is called if this node leads `meta` and gets it done in time.
+    void put_rules(const std::string& name, const std::string& text, const Work& answered);
+
     // Null until it has its incarnation.
     [[nodiscard]] Loops* loops() { return loops_.get(); }
     // For who looks from outside.
@@ -105,6 +109,7 @@ class Process final : public LinkEnds,
     void form();
     void started(Incarnation incarnation);
     void tick(uint32_t worker);
+    void count_routes();
     void look();
     void learn_peers(const cluster::MetaState& meta);
     void fence();
@@ -137,6 +142,7 @@ class Process final : public LinkEnds,
     cluster::Peers peers_;
     cluster::GroupPost group_post_;  // never connected: Raft's messages go by the Links
     cluster::MetaRunner meta_;
+    Rights rights_;
     cluster::PostOffice office_;
     cluster::TableLease meta_lease_;
     cluster::TableLease wildcards_lease_;
@@ -156,6 +162,7 @@ class Process final : public LinkEnds,
     std::map<GroupId, LogIndex> synced_;  // read before the last flush of the state
     std::unique_ptr<cluster::Ingress> ingress_;
     Incarnation incarnation_;
+    LogIndex routes_counted_;  // of `wildcards`
     bool look_due_ = false;
     bool fence_told_ = false;
     std::unique_ptr<Loops> loops_;

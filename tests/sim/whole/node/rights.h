@@ -1,0 +1,46 @@
+// The access rules of the cluster on one node, followed as Broker::follow_rights does it: some time
+// after `meta` has them the loops are given them, and when all are through `meta` is told.
+//
+// *Thread*: one. *Owner*: Process.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "broker/app/access/will_rights.h"
+#include "cluster/node/meta_runner.h"
+#include "cluster/router/leader/will_judge.h"
+#include "tests/sim/whole/node/loops.h"
+#include "tests/sim/whole/stage.h"
+
+namespace quorate::sim::whole {
+
+class Rights {
+  public:
+    Rights(Stage& stage, uint32_t node, cluster::MetaRunner& meta, const Log& log);
+
+    // Before the first client. `worker` is that of `meta`.
+    void begin(Loops& loops, cluster::Worker& worker);
+    // `meta` has other rules than those that are obeyed.
+    void wake();
+    // For the routers.
+    [[nodiscard]] const cluster::WillJudge& will_judge() const { return judge_; }
+
+  private:
+    void follow();
+    void obey(const cluster::MetaView& view);
+
+    Stage& stage_;
+    const uint32_t node_;
+    cluster::MetaRunner& meta_;
+    Random random_;
+    broker::WillRights wills_;
+    const cluster::WillJudge judge_;
+    Loops* loops_ = nullptr;
+    cluster::Worker* worker_ = nullptr;
+    uint64_t version_ = 0;
+    uint32_t loops_behind_ = 0;
+    bool following_ = false;
+};
+
+}  // namespace quorate::sim::whole
