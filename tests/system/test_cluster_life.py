@@ -144,11 +144,13 @@ class Replacing(ClusterCase):
 
 
 class GrowingAndShrinking(unittest.TestCase):
-    def test_nothing_acknowledged_is_lost_from_three_nodes_to_five_and_back(self):
+    def test_nothing_acknowledged_is_lost_from_one_node_to_three_to_five_and_back_to_three(self):
         rng = random.Random(4)
-        nodes = Nodes(3, {"mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB"})
+        nodes = Nodes(1, {"mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB"})
         self.addCleanup(nodes.stop)
+        nodes[0].seeds = []
         nodes.start()
+        nodes.options["cluster.bootstrap_expect"] = 3  # who comes later founds nothing
         place = lambda: Anywhere(nodes, rng.random())
         publishers = [Publisher(place(), f"p{n}", f"load/{n}", qos=1 + n % 2, window=4)
                       for n in range(4)]
@@ -160,6 +162,14 @@ class GrowingAndShrinking(unittest.TestCase):
             self.assertTrue(subscriber.subscribed.wait(30), "no SUBACK")
         for publisher in publishers:
             publisher.start()
+        self.go_on(publishers)
+        for _ in range(2):
+            nodes.add()
+        nodes.await_ready()
+        groups = lambda: json.loads(nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+        wait_until(lambda: all(len(each["voters"]) == 3 for each in groups()),
+                   lambda: f"every group has three voters: {groups()}", MOVES)
+        self.go_on(publishers)
         for _ in range(2):
             nodes.add()
             nodes.await_ready()

@@ -1,0 +1,63 @@
+#!/usr/bin/python3
+"""Expiry and will delay go on when the leader of their shard is killed (G6, G8)."""
+
+import time
+import unittest
+
+from lib.ctl_case import CtlCase
+from lib.wait import let_pass
+
+DELAY = 7  # seconds, of the will, the short session and the short message
+KILL_AFTER = 4
+# Less than KILL_AFTER, so that a timer which began anew is late.
+LATE_MAX = 3
+LONG = 600
+
+
+class Timers(CtlCase):
+    own = True
+    options = {"cluster.shards": 1}
+
+    def test_timers_neither_end_early_nor_begin_anew_with_the_next_leader(self):
+        leads = next(each["leader"] for each in self.asked("raft", "groups")["groups"]
+                     if each["name"] == "shard-0")
+        leader = self.nodes[leads - 1]
+        node, other = self.nodes.others(leader)
+        witness, writer = self.durable(other), self.client(other)
+        witness.subscribe(self.topic("will"), qos=2)
+        short, long = self.durable(node, expiry=DELAY), self.durable(node, expiry=LONG)
+        long.subscribe(self.topic(), qos=1)
+        long.disconnect()
+        testator = self.durable(node, will={"topic": self.topic("will"), "payload": b"lost",
+                                            "qos": 2, "props": {"will_delay": DELAY}})
+        # The will's timer is the last of the three to begin, so it tells when all have ended.
+        short.disconnect()
+        written = time.monotonic()
+        for payload, expiry in (("short", DELAY - 1), ("long", LONG)):
+            answer = writer.publish(self.topic(), payload, 1, props={"message_expiry": expiry})
+            self.assertEqual(answer.code, 0)
+        lost = time.monotonic()
+        testator.abort()
+        let_pass(KILL_AFTER)
+
+        killed = time.monotonic()
+        leader.kill()
+        self.connect_when_possible(other, self.new_id())
+        leaderless = time.monotonic() - killed
+        self.assertEqual(witness.message().payload, b"lost")
+        took = time.monotonic() - lost
+        self.assertGreaterEqual(took, DELAY)
+        self.assertLess(took, DELAY + leaderless + LATE_MAX)
+
+        self.assertFalse(self.durable(other, short.client_id).connack.session_present)
+        kept = self.durable(other, long.client_id).message()
+        self.assertEqual(kept.payload, b"long")
+        self.assertLessEqual(kept.props["message_expiry"], LONG - DELAY + 1)
+        self.assertGreaterEqual(kept.props["message_expiry"],
+                                LONG - (time.monotonic() - written) - 1)
+        writer.publish(self.topic("will"), "end", 2)
+        self.assertEqual(witness.until("end"), [], "the will comes once")
+
+
+if __name__ == "__main__":
+    unittest.main()
