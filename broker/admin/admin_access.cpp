@@ -9,9 +9,11 @@
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
+#include <openssl/rand.h>
 #include <openssl/sha.h>
 
 #include "broker/auth/secret.h"
+#include "proto/base/environment.h"
 
 namespace quorate::broker {
 namespace {
@@ -36,6 +38,13 @@ bool is_name(std::string_view text) {
 std::array<unsigned char, 32> hash_of(std::string_view token) {
     std::array<unsigned char, 32> out{};
     ::SHA256(reinterpret_cast<const unsigned char*>(token.data()), token.size(), out.data());
+    return out;
+}
+
+std::string in_hex(const std::array<unsigned char, 32>& bytes) {
+    std::string out;
+    for (const unsigned char byte : bytes)
+        out += fmt::format("{:02x}", byte);
     return out;
 }
 
@@ -69,6 +78,24 @@ std::optional<std::string> certificate_of(const grpc::ServerContext& context) {
 }
 
 }  // namespace
+
+std::string_view to_string(AdminRole role) {
+    return kRoles[static_cast<std::size_t>(role)];
+}
+
+Result<std::string> make_token(IssuedToken& record) {
+    if (!is_name(record.name) || !role_of(record.role)) {
+        return Error{
+            ErrorCode::InvalidArgument,
+            "expected a name without colons and blanks, and the role read, operate or admin"};
+    }
+    std::array<unsigned char, 32> random{};
+    if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
+        return Error{ErrorCode::Io, "the system has no random bytes"};
+    std::string token = in_hex(random);
+    record.hash = in_hex(hash_of(token));
+    return token;
+}
 
 Result<AdminTokens> AdminTokens::parse(std::string_view text, const std::string& file) {
     AdminTokens out;
@@ -126,9 +153,7 @@ int hash_token(const std::string& name, const std::string& role) {
                    AdminTokens::kTokenBytesMin, kTokenBytesMax);
         return 2;
     }
-    std::string hash;
-    for (const unsigned char byte : hash_of(token))
-        hash += fmt::format("{:02x}", byte);
+    const std::string hash = in_hex(hash_of(token));
     OPENSSL_cleanse(token.data(), token.size());
     fmt::print("{}:{}:{}\n", name, role, hash);
     return 0;
@@ -139,6 +164,20 @@ void AdminAccess::use(AdminTokens tokens) {
     tokens_ = std::move(tokens);
 }
 
+std::optional<AdminTokens::Holder> AdminAccess::holder_of(std::string_view token) const {
+    const std::string hash = in_hex(hash_of(token));
+    for (const IssuedToken& each : issued_ ? issued_() : std::vector<IssuedToken>()) {
+        const bool same = each.hash.size() == hash.size() &&
+                          CRYPTO_memcmp(each.hash.data(), hash.data(), hash.size()) == 0;
+        const auto role = role_of(each.role);
+        if (same && role && SystemClock().wall() < each.until)
+            return AdminTokens::Holder{each.name, *role};
+    }
+    const std::lock_guard lock(mutex_);
+    const AdminTokens::Holder* found = tokens_ ? tokens_->find(token) : nullptr;
+    return found != nullptr ? std::optional(*found) : std::nullopt;
+}
+
 grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole needed,
                                 std::string& who) const {
     const auto& metadata = context.client_metadata();
@@ -146,16 +185,13 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
     if (given != metadata.end()) {
         const std::string_view text(given->second.data(), given->second.size());
         if (!text.starts_with(kBearer)) return unknown("expected a token: authorization: Bearer");
-        const std::lock_guard lock(mutex_);
-        const AdminTokens::Holder* holder =
-            tokens_ ? tokens_->find(text.substr(kBearer.size())) : nullptr;
-        if (holder == nullptr) return unknown("nobody has this token: see admin.tokens_file");
+        const auto holder = holder_of(text.substr(kBearer.size()));
+        if (!holder) return unknown("nobody has this token: see admin.tokens_file, token list");
         who = "token " + holder->name;
         if (holder->role >= needed) return grpc::Status::OK;
         return {grpc::StatusCode::PERMISSION_DENIED,
                 fmt::format("{} has the role {}; this takes {}", holder->name,
-                            kRoles[static_cast<std::size_t>(holder->role)],
-                            kRoles[static_cast<std::size_t>(needed)])};
+                            to_string(holder->role), to_string(needed))};
     }
     if (context.peer().starts_with("unix:")) {
         who = "socket";

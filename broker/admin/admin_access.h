@@ -6,14 +6,17 @@
 //     loopback, else        everything while there is no admin.tokens_file, then nothing
 //
 // A file of tokens has lines such as name:role:HASH, as `quorate --hash-token` makes them. A token
-// is random and long, so a fast hash will do.
+// is random and long, so a fast hash will do. Those that `quoratectl token issue` has made count
+// beside them.
 //
 // Thread: any. Owner: the service. Errors: of the file: its name and line, never what is in it.
 // Spec: reliability §6 (Admin).
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -35,6 +38,19 @@ enum class AdminRole : uint8_t {
     Operate,  // what can be taken back: drain a node, disconnect a client
     Admin,    // everything, also what shows or changes secrets
 };
+
+[[nodiscard]] std::string_view to_string(AdminRole role);
+
+// A token that the cluster keeps.
+struct IssuedToken {
+    std::string name;
+    std::string role;
+    std::string hash;  // SHA-256, in hexadecimal digits
+    std::chrono::milliseconds until = std::chrono::milliseconds::max();  // since the Unix epoch
+};
+using IssuedTokens = std::function<std::vector<IssuedToken>()>;
+// A random token, whose hash is put into `record`. InvalidArgument for its name or role.
+[[nodiscard]] Result<std::string> make_token(IssuedToken& record);
 
 class AdminTokens {
   public:
@@ -67,8 +83,9 @@ class AdminTokens {
 
 class AdminAccess {
   public:
-    // Nothing: no file of tokens is configured.
-    explicit AdminAccess(std::optional<AdminTokens> tokens) : tokens_(std::move(tokens)) {}
+    // Nothing: no file of tokens is configured. `issued` may be null.
+    AdminAccess(std::optional<AdminTokens> tokens, IssuedTokens issued)
+        : issued_(std::move(issued)), tokens_(std::move(tokens)) {}
 
     // Those of before count no longer.
     void use(AdminTokens tokens);
@@ -77,6 +94,9 @@ class AdminAccess {
                                      std::string& who) const;
 
   private:
+    [[nodiscard]] std::optional<AdminTokens::Holder> holder_of(std::string_view token) const;
+
+    const IssuedTokens issued_;
     mutable std::mutex mutex_;
     std::optional<AdminTokens> tokens_;  // guarded by mutex_
 };

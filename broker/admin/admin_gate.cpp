@@ -9,13 +9,21 @@ constexpr std::size_t kLoggedBytesMax = 512;
 
 }  // namespace
 
-grpc::Status AdminGate::may_look(const grpc::ServerContext& context) const {
+grpc::Status AdminGate::may_look(const grpc::ServerContext& context, AdminRole needed) const {
     std::string who;
-    grpc::Status status = access_.admit(context, AdminRole::Read, who);
+    grpc::Status status = access_.admit(context, needed, who);
     if (!status.ok() && audit_) {
         audit_({who, context.peer(), "look", "", status.error_message(), "", "", false});
     }
     return status;
+}
+
+AdminTokens::Holder AdminGate::caller(const grpc::ServerContext& context) const {
+    AdminTokens::Holder out;
+    for (const AdminRole role : {AdminRole::Operate, AdminRole::Admin}) {
+        if (access_.admit(context, role, out.name).ok()) out.role = role;
+    }
+    return out;
 }
 
 grpc::Status AdminGate::perform(const grpc::ServerContext& context, AdminRole needed,

@@ -25,7 +25,10 @@ class AdminGate {
     AdminGate(const AdminAccess& access, std::function<void(const AdminAct&)> audit, const Log& log)
         : access_(access), audit_(std::move(audit)), log_(log) {}
 
-    [[nodiscard]] grpc::Status may_look(const grpc::ServerContext& context) const;
+    [[nodiscard]] grpc::Status may_look(const grpc::ServerContext& context,
+                                        AdminRole needed = AdminRole::Read) const;
+    // Requires: he may look.
+    [[nodiscard]] AdminTokens::Holder caller(const grpc::ServerContext& context) const;
     // What changes something, or shows secrets: done by those who may, and the log says by whom.
     // `change` is looked at when it is done.
     [[nodiscard]] grpc::Status perform(const grpc::ServerContext& context, AdminRole needed,

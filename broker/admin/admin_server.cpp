@@ -17,8 +17,10 @@
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
+#include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
+#include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
 
 namespace quorate::broker {
@@ -110,7 +112,7 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions&
 class AdminServer::Impl final : public v1::Admin::Service {
   public:
     Impl(AdminTarget target, std::optional<AdminTokens> tokens, const Log& log)
-        : access(std::move(tokens)),
+        : access(std::move(tokens), target.tokens),
           target_(std::move(target)),
           nodes_(target_.nodes),
           gate_(access, target_.audit, log) {}
@@ -196,18 +198,20 @@ class AdminServer::Impl final : public v1::Admin::Service {
             }
             const std::string text = line.substr(name.size() + 1);
             told = {user_now(name), without_hash(text)};
-            return change({name, text});
+            return change({name, text, request->dry_run()});
         };
-        return gate_.perform(*context, AdminRole::Admin, "user put", name, put, told);
+        return gate_.perform(*context, AdminRole::Admin, act_name("user put", request->dry_run()),
+                             name, put, told);
     }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
                             v1::UserReply*) override {
         AdminChange told;
         const auto remove = [&] {
             told = {user_now(request->name()), "none"};
-            return change({request->name(), std::nullopt});
+            return change({request->name(), std::nullopt, request->dry_run()});
         };
-        return gate_.perform(*context, AdminRole::Admin, "user remove", request->name(), remove,
+        return gate_.perform(*context, AdminRole::Admin,
+                             act_name("user remove", request->dry_run()), request->name(), remove,
                              told);
     }
 
@@ -237,10 +241,12 @@ class AdminServer::Impl final : public v1::Admin::Service {
         AdminChange change;
         const auto put = [&] {
             change = {rules_now(request->name()), request->text()};
-            return told("access rules " + request->name(),
-                        target_.change_rules({request->name(), request->text()}));
+            return told(
+                "access rules " + request->name(),
+                target_.change_rules({request->name(), request->text(), request->dry_run()}));
         };
-        return gate_.perform(*context, AdminRole::Admin, "acl put", request->name(), put, change);
+        return gate_.perform(*context, AdminRole::Admin, act_name("acl put", request->dry_run()),
+                             request->name(), put, change);
     }
     grpc::Status AclRemove(grpc::ServerContext* context, const v1::AclRemoveRequest* request,
                            v1::AclReply*) override {
@@ -248,10 +254,10 @@ class AdminServer::Impl final : public v1::Admin::Service {
         const auto remove = [&] {
             change = {rules_now(request->name()), "none"};
             return told("access rules " + request->name(),
-                        target_.change_rules({request->name(), std::nullopt}));
+                        target_.change_rules({request->name(), std::nullopt, request->dry_run()}));
         };
-        return gate_.perform(*context, AdminRole::Admin, "acl remove", request->name(), remove,
-                             change);
+        return gate_.perform(*context, AdminRole::Admin, act_name("acl remove", request->dry_run()),
+                             request->name(), remove, change);
     }
     grpc::Status AclTest(grpc::ServerContext* context, const v1::AclTestRequest* request,
                          v1::AclTestReply* reply) override {
@@ -289,8 +295,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
                                   const v1::ClientDisconnectRequest* request,
                                   v1::ClientDisconnectReply* reply) override {
         return gate_.perform(
-            *context, AdminRole::Operate, "client disconnect", request->client_id(),
-            [&] { return ClientViews(nodes_).disconnect(request->client_id(), *reply); });
+            *context, AdminRole::Operate, act_name("client disconnect", request->dry_run()),
+            request->client_id(), [&] { return ClientViews(nodes_).disconnect(*request, *reply); });
     }
 
     grpc::Status TopicExplain(grpc::ServerContext* context, const v1::TopicExplainRequest* request,
@@ -359,6 +365,9 @@ class AdminServer::Impl final : public v1::Admin::Service {
         builder.RegisterService(this);
         builder.RegisterService(shard_service_.get());
         builder.RegisterService(node_service_.get());
+        builder.RegisterService(upkeep_service_.get());
+        builder.RegisterService(health_service_.get());
+        if (target_.metrics != nullptr) meter_calls(builder, target_.metrics->make_shard());
     }
 
     AdminAccess access;
@@ -396,8 +405,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
                            const v1::NodeOrderRequest& request, v1::NodeOrderReply& reply) {
         AdminChange change;
         const auto order = [&] { return give(verb, request, reply, change); };
-        return gate_.perform(context, role_for(verb), to_string(verb), request.node(), order,
-                             change);
+        return gate_.perform(context, role_for(verb), act_name(to_string(verb), request.dry_run()),
+                             request.node(), order, change);
     }
 
     grpc::Status give(NodeOrder::Verb verb, const v1::NodeOrderRequest& request,
@@ -412,7 +421,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         if (node == nullptr) {
             return failed(grpc::StatusCode::NOT_FOUND, "no node is called " + request.node());
         }
-        const NodeOrder order{verb, node->node, request.note(), request.force()};
+        const NodeOrder order{verb, node->node, request.note(), request.force(), request.dry_run()};
         change = {told_state(node->state, node->note), told_state(state_after(verb), order.note)};
         const auto code = target_.order(order);
         if (!code.ok()) return status_of(code.error());
@@ -432,6 +441,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const AdminGate gate_;
     const std::unique_ptr<grpc::Service> shard_service_ = make_shard_service(target_, gate_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> health_service_ = make_health_service(target_.health);
 };
 
 AdminServer::AdminServer(Passkey, std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -21,7 +21,9 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/admin/admin_access.h"
 #include "broker/admin/node_asker.h"
+#include "broker/admin/services/health_service.h"
 #include "cluster/router/cluster.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
@@ -47,12 +49,14 @@ struct AdminOptions {
 struct UserOrder {
     std::string name;
     std::optional<std::string> text;  // "HASH" or "HASH:group,group"
+    bool dry_run = false;
 };
 
 // The same for a list of access rules.
 struct RulesOrder {
     std::string name;
     std::optional<std::string> text;  // YAML
+    bool dry_run = false;
 };
 struct RulesVerdict {
     bool allowed = false;
@@ -95,6 +99,11 @@ struct AdminTarget {
     // publish TOPIC or subscribe FILTER, then NAME=VALUE.
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
     std::function<Status(const Sink&)> backup;
+    IssuedTokens tokens;
+    // Without a hash it is revoked.
+    std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;
+    HealthProbes health;
+    Metrics* metrics = nullptr;  // null: calls are not counted
     NodeDoor nodes;
     cluster::ShardLayout layout{};
     std::function<void(const AdminAct&)> audit;  // null: nobody wants to know

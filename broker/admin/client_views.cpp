@@ -178,10 +178,16 @@ grpc::Status ClientViews::show(const std::string& client_id, v1::ClientShowReply
     return unknown(client_id, " is not connected and has no session", reply.missing());
 }
 
-grpc::Status ClientViews::disconnect(const std::string& client_id,
+grpc::Status ClientViews::disconnect(const v1::ClientDisconnectRequest& request,
                                      v1::ClientDisconnectReply& reply) const {
     v1::NodeQuestion question;
-    question.set_disconnect(client_id);
+    const std::string& client_id = request.client_id();
+    // A question for clients without a name would be one for all.
+    if (request.dry_run() && !client_id.empty()) {
+        question.mutable_clients()->set_client_id(client_id);
+    } else {
+        question.set_disconnect(client_id);
+    }
     google::protobuf::RepeatedPtrField<v1::MissingNode> missing;
     for (const v1::ClientPage& page : pages(nodes_.ask_all(question), missing)) {
         if (page.clients_size() > 0) reply.set_node(page.clients(0).node());

@@ -19,6 +19,7 @@ class Status;
 namespace quorate::v1 {
 class Client;
 class ClientDisconnectReply;
+class ClientDisconnectRequest;
 class ClientListReply;
 class ClientListRequest;
 class ClientPage;
@@ -39,7 +40,7 @@ class ClientViews {
     [[nodiscard]] grpc::Status list(const v1::ClientListRequest& request, NodeId node,
                                     const Sink& sink) const;
     [[nodiscard]] grpc::Status show(const std::string& client_id, v1::ClientShowReply& reply) const;
-    [[nodiscard]] grpc::Status disconnect(const std::string& client_id,
+    [[nodiscard]] grpc::Status disconnect(const v1::ClientDisconnectRequest& request,
                                           v1::ClientDisconnectReply& reply) const;
 
   private:

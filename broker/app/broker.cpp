@@ -232,6 +232,7 @@ std::optional<Broker::Failure> Broker::open_http() {
     metrics_text_ =
         std::make_unique<MetricsText>(metrics_, logger_, build_, config_.node.data_dir,
                                       [this](MetricsShard& shard) { refresh_metrics(shard); });
+    if (Status opened = open_health(); !opened.ok()) return Failure{1, opened.error().message};
     if (config_.metrics.listen.empty()) return std::nullopt;
     ListenerOptions options;
     options.address.kind = TransportKind::Http;
@@ -301,6 +302,7 @@ void Broker::stop() {
     stopped_ = true;
     serving_.store(false);
     if (http_ != nullptr) http_->stop();
+    health_.reset();
     if (admin_ != nullptr) admin_->stop();
     if (inspector_ != nullptr) inspector_->stop();
     if (passwords_ != nullptr) passwords_->stop();

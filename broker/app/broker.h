@@ -177,9 +177,13 @@ class Broker {
     [[nodiscard]] OwnFacts own_facts();
     // Those that it shows now. Thread: any, once the listeners are open.
     [[nodiscard]] std::vector<CertificateFacts> certificates() const;
-    // Waits for the main thread, which does it in follow_reloads(). Thread: the inspector's.
-    [[nodiscard]] Result<ReloadOutcome> ask_reload(ReloadScope scope);
-    void follow_reloads();
+    // Waits for the main thread, which does it in follow_orders(). Thread: the inspector's.
+    template <typename T>
+    [[nodiscard]] Result<T> on_main(std::function<Result<T>()> work);
+    void follow_orders();
+    [[nodiscard]] Result<std::vector<OptionChange>> set_options(const OptionOrder& order);
+    [[nodiscard]] HealthProbes health_probes() const;
+    [[nodiscard]] Status open_health();
     [[nodiscard]] ReloadOutcome reload_certificates_alone();
     // Those that `meta` has now; false: they are in use already.
     bool use_cluster_bans();
@@ -238,8 +242,10 @@ class Broker {
     std::unique_ptr<HttpServer> http_;
     // Use and file of those that gRPC reads again by itself.
     std::vector<std::pair<std::string, std::string>> watched_certificates_;
-    std::mutex reloads_mutex_;
-    std::vector<std::pair<ReloadScope, std::promise<ReloadOutcome>>> reloads_;  // guarded by it
+    std::mutex orders_mutex_;
+    std::vector<Task> orders_;  // guarded by it
+    HeldOptions held_{config_};
+    std::unique_ptr<HealthServer> health_;  // null: it has no port of its own
     std::unique_ptr<Inspector> inspector_;
     std::unique_ptr<AdminServer> admin_;
     std::vector<ListenerCounts> reported_listeners_;  // as reported_

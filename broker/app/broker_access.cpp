@@ -136,6 +136,11 @@ bool Broker::loops_are_through() {
 }
 
 Result<cluster::MetaCode> Broker::change_rules(const RulesOrder& order) {
+    if (!order.text && order.dry_run) {
+        const auto rules = cluster_->rules();
+        return rules != nullptr && rules->contains(order.name) ? cluster::MetaCode::Applied
+                                                               : cluster::MetaCode::NotFound;
+    }
     if (!order.text) return cluster_->change_rules(order.name, order.text);
     if (!is_list_name(order.name)) {
         return Error{ErrorCode::InvalidArgument,
@@ -143,6 +148,7 @@ Result<cluster::MetaCode> Broker::change_rules(const RulesOrder& order) {
     }
     const auto read = parse_yaml_rules({*order.text, order.name, listener_urls_});
     if (!read.ok()) return read.error();
+    if (order.dry_run) return cluster::MetaCode::Applied;
     return cluster_->change_rules(order.name, order.text);
 }
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/app/access/cluster_bans.h"
+#include "broker/app/access/cluster_tokens.h"
 #include "broker/app/broker.h"
 #include "broker/app/settings.h"
 #include "proto/base/hash.h"
@@ -71,7 +71,7 @@ bool Broker::use_cluster_users() {
     if (users == cluster_users_) return false;
     std::string lines;
     for (const auto& [name, text] : *users) {
-        if (!is_ban(name)) lines += name + ":" + text + "\n";
+        if (is_user(name)) lines += name + ":" + text + "\n";
     }
     std::shared_ptr<const PasswordFile> table;
     if (!lines.empty()) {
@@ -89,13 +89,17 @@ bool Broker::use_cluster_users() {
 }
 
 Result<cluster::MetaCode> Broker::change_user(const UserOrder& order) {
-    if (is_ban(order.name)) return Error{ErrorCode::InvalidArgument, "expected a user's name"};
+    if (!is_user(order.name)) return Error{ErrorCode::InvalidArgument, "expected a user's name"};
     if (order.text) {
         const auto read = PasswordFile::parse(order.name + ":" + *order.text, "user", auth_seed_);
         if (!read) return read.error();
         if (read->size() != 1 || read->find(order.name) == nullptr) {
             return Error{ErrorCode::InvalidArgument, "expected one line for one user"};
         }
+    }
+    if (order.dry_run) {
+        return order.text || cluster_->users()->contains(order.name) ? cluster::MetaCode::Applied
+                                                                     : cluster::MetaCode::NotFound;
     }
     return cluster_->change_user(order.name, order.text);
 }

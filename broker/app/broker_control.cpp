@@ -132,7 +132,7 @@ void Broker::open_inspector() {
         [this] { return metrics_page(); },
         fmt::format("quorate {} {} {}\n", build_.version, build_.revision, build_.compiler),
         own_facts()});
-    inspector_->note(config_);
+    inspector_->note(config_, held_);
     cluster_->answer_brokers([this](std::string question, cluster::BrokerReply reply) {
         inspector_->ask(std::move(question), std::move(reply));
     });
@@ -158,7 +158,7 @@ void Broker::supervise() {
     rotate_ticket_keys();
     follow_wish();
     follow_rights();
-    follow_reloads();
+    follow_orders();
     logger_.report_suppressed();
 }
 
@@ -240,6 +240,7 @@ ReloadOutcome Broker::reload() {
     logger_.reopen();
     ConfigPlaces places;
     auto loaded = load_config(sources_, &places);
+    if (loaded.ok()) loaded = held_.over(*loaded, config_);
     if (!loaded.ok()) {
         own_metrics_.add<Metric::ConfigReload>(ResultLabel::Failed);
         log_.error("the configuration was not reloaded; the old one stays",
@@ -310,7 +311,7 @@ bool Broker::reload_admin() {
 
 void Broker::apply_limits() {
     note_limits();
-    inspector_->note(config_);
+    inspector_->note(config_, held_);
     cluster_->host().set_disk_marks(disk_marks(config_));
     logger_.set_level(log_options(config_.log).level);
     for (std::size_t i = 0; i < listener_groups_.size(); ++i)

@@ -1,19 +1,36 @@
-// What administrators ask of the broker itself: facts, reloads, bans.
+// What administrators ask of the broker itself: facts, reloads, options, bans, tokens.
 #include <csignal>
 #include <utility>
 
 #include <unistd.h>
 
 #include "broker/app/access/cluster_bans.h"
+#include "broker/app/access/cluster_tokens.h"
 #include "broker/app/broker.h"
 
 namespace quorate::broker {
 namespace {
 
-constexpr std::chrono::seconds kReloadWithin{4};  // less than other nodes wait for an answer
-constexpr std::size_t kReloadsMax = 8;            // that wait for the main thread
+constexpr std::chrono::seconds kOrderWithin{4};  // less than other nodes wait for an answer
+constexpr std::size_t kOrdersMax = 8;            // that wait for the main thread
 
 }  // namespace
+
+template <typename T>
+Result<T> Broker::on_main(std::function<Result<T>()> work) {
+    auto task = std::make_unique<std::packaged_task<Result<T>()>>(std::move(work));
+    std::future<Result<T>> done = task->get_future();
+    {
+        const std::lock_guard lock(orders_mutex_);
+        if (orders_.size() == kOrdersMax || status_.draining.load()) {
+            return Error{ErrorCode::Unavailable, "it is busy with other changes, or stops"};
+        }
+        orders_.emplace_back([task = std::move(task)] { (*task)(); });
+    }
+    ::kill(::getpid(), SIGUSR1);
+    if (done.wait_for(kOrderWithin) == std::future_status::ready) return done.get();
+    return Error{ErrorCode::Unavailable, "it is not done yet; see its log"};
+}
 
 AdminTarget Broker::admin_target() {
     AdminTarget target;
@@ -23,7 +40,7 @@ AdminTarget Broker::admin_target() {
     target.place = [this](const cluster::PlaceGroup& group) { return cluster_->place(group); };
     target.users = [this] {
         cluster::MetaUsers users = *cluster_->users();
-        std::erase_if(users, [](const auto& each) { return is_ban(each.first); });
+        std::erase_if(users, [](const auto& each) { return !is_user(each.first); });
         return users;
     };
     target.bans = [this] { return bans_among(*cluster_->users()); };
@@ -31,6 +48,13 @@ AdminTarget Broker::admin_target() {
         const UserOrder order = ban_order(client_id, until);
         return cluster_->change_user(order.name, order.text);
     };
+    target.tokens = [this] { return tokens_among(*cluster_->users()); };
+    target.change_token = [this](const IssuedToken& token) {
+        const UserOrder order = token_order(token);
+        return cluster_->change_user(order.name, order.text);
+    };
+    target.health = health_probes();
+    target.metrics = &metrics_;
     if (config_.auth.cluster_users) {
         target.change_user = [this](const UserOrder& order) { return change_user(order); };
     }
@@ -63,7 +87,21 @@ OwnFacts Broker::own_facts() {
     out.disk_full = [this] { return cluster_->host().disk_state() != storage::DiskState::Ample; };
     out.clients = [this] { return clients(); };
     out.certificates = [this] { return certificates(); };
-    out.reload = [this](ReloadScope scope) { return ask_reload(scope); };
+    out.reload = [this](ReloadScope scope) {
+        return on_main<ReloadOutcome>([this, scope] {
+            return scope == ReloadScope::Everything ? reload() : reload_certificates_alone();
+        });
+    };
+    out.set_options = [this](const OptionOrder& order) {
+        return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
+    };
+    out.snapshot = [this] { return cluster_->host().flush_now(); };
+    out.logger = &logger_;
+    if (audit_ != nullptr) {
+        const AuditOptions audit = audit_options(config_);
+        out.audit_file = audit.files.file;
+        out.clients_audit_file = audit.client_files.file;
+    }
     return out;
 }
 
@@ -77,28 +115,39 @@ std::vector<CertificateFacts> Broker::certificates() const {
     return out;
 }
 
-Result<ReloadOutcome> Broker::ask_reload(ReloadScope scope) {
-    std::future<ReloadOutcome> done;
-    {
-        const std::lock_guard lock(reloads_mutex_);
-        if (reloads_.size() == kReloadsMax || status_.draining.load()) {
-            return Error{ErrorCode::Unavailable, "it is busy with other reloads, or stops"};
-        }
-        done = reloads_.emplace_back(scope, std::promise<ReloadOutcome>()).second.get_future();
-    }
-    ::kill(::getpid(), SIGUSR1);
-    if (done.wait_for(kReloadWithin) == std::future_status::ready) return done.get();
-    return Error{ErrorCode::Unavailable, "the reload is not over yet; see its log"};
+HealthProbes Broker::health_probes() const {
+    return {[this] { return serving_.load(); }, [this] { return alive(); },
+            [this] { return readiness().ready; }};
 }
 
-void Broker::follow_reloads() {
-    decltype(reloads_) asked;
+Status Broker::open_health() {
+    HostPort listen = config_.metrics.grpc_health;
+    if (listen.empty()) return {};
+    if (listen.host == "localhost") listen.host = "127.0.0.1";
+    health_ = std::make_unique<HealthServer>(health_probes());
+    return health_->open(listen.text());
+}
+
+void Broker::follow_orders() {
+    std::vector<Task> asked;
     {
-        const std::lock_guard lock(reloads_mutex_);
-        asked.swap(reloads_);
+        const std::lock_guard lock(orders_mutex_);
+        asked.swap(orders_);
     }
-    for (auto& [scope, done] : asked)
-        done.set_value(scope == ReloadScope::Everything ? reload() : reload_certificates_alone());
+    for (Task& each : asked)
+        each();
+}
+
+Result<std::vector<OptionChange>> Broker::set_options(const OptionOrder& order) {
+    auto changes = held_.carry_out(order, config_);
+    if (!changes.ok() || order.dry_run) return changes;
+    for (const OptionChange& each : *changes) {
+        log_.info("option changed", {{"option", each.option}, {"at", "quoratectl"}});
+        note_act("set", each.option + "=" + each.after, "done");
+    }
+    apply_limits();
+    if (loops_are_through()) return changes;
+    return Error{ErrorCode::Unavailable, "a loop that stands still has not taken it yet"};
 }
 
 ReloadOutcome Broker::reload_certificates_alone() {

@@ -431,6 +431,16 @@ Result<Config> parse_config(std::string_view yaml, std::string_view file_name) {
     return finish(std::move(loading));
 }
 
+Result<Config> changed_config(Config config, std::string_view yaml,
+                              const std::vector<std::string>& sets, ConfigPlaces& places) {
+    Loading loading{std::move(config), {}, {}};
+    read_text(yaml, "", "document", true, loading);
+    for (const std::string& each : sets)
+        read_set(each, loading);
+    places = loading.places;
+    return finish(std::move(loading));
+}
+
 Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places) {
     Loading loading;
     if (!sources.file.empty()) {

@@ -46,4 +46,9 @@ using ConfigPlaces = std::map<std::string, std::string, std::less<>>;
 // The same for the text of a file that is already at hand; `file_name` is for messages.
 [[nodiscard]] Result<Config> parse_config(std::string_view yaml, std::string_view file_name);
 
+// `config` with what a document and then `sets` say. `places` gets the options that they name.
+[[nodiscard]] Result<Config> changed_config(Config config, std::string_view yaml,
+                                            const std::vector<std::string>& sets,
+                                            ConfigPlaces& places);
+
 }  // namespace quorate::broker

@@ -2,6 +2,8 @@
 quorate_library(quorate_ctl
     SOURCES acl.cpp admin_client.cpp audit/verify.cpp backup.cpp checks.cpp command_line.cpp contexts.cpp manual.cpp
             operate/broker_stream.cpp operate/messages.cpp operate/nodes.cpp operate/shards.cpp operate/verbs.cpp
+            operate/verbs_upkeep.cpp upkeep/about.cpp upkeep/changes.cpp upkeep/json_path.cpp upkeep/looks.cpp
+            upkeep/programs.cpp upkeep/replies.cpp
             output.cpp run.cpp users.cpp waiting.cpp watch/bundle.cpp watch/clients.cpp
             watch/settings.cpp watch/top.cpp watch/topics.cpp watch/tracing.cpp
     DEPS quorate_base quorate_audit_chain quorate_backup_file quorate_mqtt

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/ctl/output.h"
+
 namespace quorate::ctl {
 namespace {
 
@@ -29,7 +31,7 @@ ExitCode put(AdminClient& client, const Request& request) {
     if (text.size() > kBytesMax) {
         return told(Refusal{ExitCode::Usage, "expected at most 256 KiB on standard input"});
     }
-    return told(client.change_rules(request.name, text, request.timeout));
+    return told(client.change_rules(request, text));
 }
 
 ExitCode get(AdminClient& client, const Request& request) {
@@ -43,7 +45,7 @@ ExitCode test(AdminClient& client, const Request& request) {
     const auto answer = client.test_rules(request.words, request.timeout);
     if (const auto* refusal = std::get_if<Refusal>(&answer)) return told(*refusal);
     const auto& verdict = std::get<AclVerdict>(answer);
-    fmt::print("{}\n", verdict.reason);
+    fmt::print("{}", shown(verdict, request.output));
     return verdict.allowed ? ExitCode::Ok : ExitCode::Failure;
 }
 
@@ -58,7 +60,7 @@ ExitCode answer_acl(AdminClient& client, const Request& request) {
         case Verb::AclTest:
             return test(client, request);
         default:
-            return told(client.change_rules(request.name, std::nullopt, request.timeout));
+            return told(client.change_rules(request, std::nullopt));
     }
 }
 

@@ -6,11 +6,14 @@
 #include <utility>
 
 #include <grpc/support/log.h>
+#include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/admin.grpc.pb.h>
 
 namespace quorate::ctl {
 namespace {
+
+constexpr int kAnswerBytesMax = 64 << 20;  // logs or metrics of many nodes
 
 std::string file_text(const std::string& path) {
     if (path.empty()) return {};
@@ -103,6 +106,7 @@ class AdminClient::Impl {
         if (server == connected_) return *stub_;
         grpc::ChannelArguments arguments;
         arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+        arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
         if (!endpoint_.server_name.empty()) {
             arguments.SetSslTargetNameOverride(endpoint_.server_name);
         }
@@ -132,6 +136,41 @@ std::optional<Refusal> AdminClient::ask(std::chrono::milliseconds limit, const A
         });
     if (status.ok()) return std::nullopt;
     return Refusal{exit_code_of(status.error_code()), status.error_message()};
+}
+
+std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
+                                         google::protobuf::Message& reply) {
+    using google::protobuf::Message;
+    std::string path =
+        (what.method.starts_with("Health.") ? "/grpc.health.v1." : "/quorate.v1.") + what.method;
+    path[path.rfind('.')] = '/';
+    return ask(what.limit, [&](const auto& channel, grpc::ClientContext& context) {
+        grpc::CompletionQueue queue;
+        const auto done = [&queue] {
+            void* tag = nullptr;
+            bool ok = false;
+            return queue.Next(&tag, &ok) && ok;
+        };
+        const auto stream = grpc::TemplatedGenericStub<Message, Message>(channel).PrepareCall(
+            &context, path, &queue);
+        stream->StartCall(nullptr);
+        bool answered = false;
+        if (done()) {
+            stream->WriteLast(request, {}, nullptr);
+            done();  // what has gone wrong is told by Finish()
+            for (stream->Read(&reply, nullptr); done(); stream->Read(&reply, nullptr)) {
+                answered = true;
+                if (what.each && !what.each()) context.TryCancel();
+            }
+        }
+        grpc::Status status;
+        stream->Finish(&status, nullptr);
+        done();
+        // Another server would tell the same again.
+        const bool broken = answered && status.error_code() == grpc::StatusCode::UNAVAILABLE;
+        return broken ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, status.error_message())
+                      : status;
+    });
 }
 
 Answer<ClusterView> AdminClient::cluster_status(std::chrono::milliseconds limit) {
@@ -179,6 +218,7 @@ Answer<NodeView> AdminClient::order(const Request& request, std::chrono::millise
     order.set_node(request.name);
     order.set_note(request.note);
     order.set_force(request.force);
+    order.set_dry_run(request.dry_run);
     v1::NodeOrderReply reply;
     const grpc::Status status =
         impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
@@ -213,30 +253,20 @@ Answer<std::vector<UserView>> AdminClient::users(std::chrono::milliseconds limit
     return out;
 }
 
-std::optional<Refusal> AdminClient::put_user(const std::string& line,
-                                             std::chrono::milliseconds limit) {
+std::optional<Refusal> AdminClient::put_user(const Request& asked, const std::string& line) {
     v1::UserPutRequest request;
     request.set_line(line);
+    request.set_dry_run(asked.dry_run);
     v1::UserReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.UserPut(&context, request, &reply);
-        });
-    if (status.ok()) return std::nullopt;
-    return Refusal{exit_code_of(status.error_code()), status.error_message()};
+    return call({"Admin.UserPut", asked.timeout}, request, reply);
 }
 
-std::optional<Refusal> AdminClient::remove_user(const std::string& name,
-                                                std::chrono::milliseconds limit) {
+std::optional<Refusal> AdminClient::remove_user(const Request& asked) {
     v1::UserRemoveRequest request;
-    request.set_name(name);
+    request.set_name(asked.name);
+    request.set_dry_run(asked.dry_run);
     v1::UserReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.UserRemove(&context, request, &reply);
-        });
-    if (status.ok()) return std::nullopt;
-    return Refusal{exit_code_of(status.error_code()), status.error_message()};
+    return call({"Admin.UserRemove", asked.timeout}, request, reply);
 }
 
 Answer<std::vector<RuleListView>> AdminClient::rule_lists(std::chrono::milliseconds limit) {
@@ -264,22 +294,18 @@ Answer<std::string> AdminClient::rules(const std::string& name, std::chrono::mil
     return reply.text();
 }
 
-std::optional<Refusal> AdminClient::change_rules(const std::string& name,
-                                                 const std::optional<std::string>& text,
-                                                 std::chrono::milliseconds limit) {
+std::optional<Refusal> AdminClient::change_rules(const Request& asked,
+                                                 const std::optional<std::string>& text) {
+    const auto send = [&](const char* method, auto request) {
+        request.set_name(asked.name);
+        request.set_dry_run(asked.dry_run);
+        v1::AclReply reply;
+        return call({method, asked.timeout}, request, reply);
+    };
+    if (!text) return send("Admin.AclRemove", v1::AclRemoveRequest());
     v1::AclPutRequest put;
-    put.set_name(name);
-    if (text) put.set_text(*text);
-    v1::AclRemoveRequest remove;
-    remove.set_name(name);
-    v1::AclReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return text ? stub.AclPut(&context, put, &reply)
-                        : stub.AclRemove(&context, remove, &reply);
-        });
-    if (status.ok()) return std::nullopt;
-    return Refusal{exit_code_of(status.error_code()), status.error_message()};
+    put.set_text(*text);
+    return send("Admin.AclPut", put);
 }
 
 Answer<AclVerdict> AdminClient::test_rules(const std::vector<std::string>& words,

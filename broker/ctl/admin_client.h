@@ -21,6 +21,9 @@ class Channel;
 class ClientContext;
 class Status;
 }  // namespace grpc
+namespace google::protobuf {
+class Message;
+}
 
 namespace quorate::ctl {
 
@@ -95,6 +98,15 @@ class AdminClient {
     using Ask =
         std::function<grpc::Status(const std::shared_ptr<grpc::Channel>&, grpc::ClientContext&)>;
     [[nodiscard]] std::optional<Refusal> ask(std::chrono::milliseconds limit, const Ask& ask);
+    // The same for a method by its name, so that who asks needs nothing of gRPC.
+    struct Call {
+        std::string method;  // "Nodes.NodeShow"
+        std::chrono::milliseconds limit;
+        std::function<bool()> each{};  // after each reply of a stream; false ends it
+    };
+    [[nodiscard]] std::optional<Refusal> call(const Call& what,
+                                              const google::protobuf::Message& request,
+                                              google::protobuf::Message& reply);
 
     [[nodiscard]] Answer<ClusterView> cluster_status(std::chrono::milliseconds limit);
     [[nodiscard]] Answer<std::vector<NodeView>> nodes(std::chrono::milliseconds limit);
@@ -103,17 +115,14 @@ class AdminClient {
     [[nodiscard]] Answer<NodeView> order(const Request& request, std::chrono::milliseconds limit);
     [[nodiscard]] Answer<std::vector<UserView>> users(std::chrono::milliseconds limit);
     // A line of a password file. Nothing when it is done.
-    [[nodiscard]] std::optional<Refusal> put_user(const std::string& line,
-                                                  std::chrono::milliseconds limit);
-    [[nodiscard]] std::optional<Refusal> remove_user(const std::string& name,
-                                                     std::chrono::milliseconds limit);
+    [[nodiscard]] std::optional<Refusal> put_user(const Request& asked, const std::string& line);
+    [[nodiscard]] std::optional<Refusal> remove_user(const Request& asked);
     [[nodiscard]] Answer<std::vector<RuleListView>> rule_lists(std::chrono::milliseconds limit);
     [[nodiscard]] Answer<std::string> rules(const std::string& name,
                                             std::chrono::milliseconds limit);
     // No `text`: the list is to go.
-    [[nodiscard]] std::optional<Refusal> change_rules(const std::string& name,
-                                                      const std::optional<std::string>& text,
-                                                      std::chrono::milliseconds limit);
+    [[nodiscard]] std::optional<Refusal> change_rules(const Request& asked,
+                                                      const std::optional<std::string>& text);
     [[nodiscard]] Answer<AclVerdict> test_rules(const std::vector<std::string>& words,
                                                 std::chrono::milliseconds limit);
     // `sink` gets a backup piece by piece and ends it with false. Nothing when that was all.

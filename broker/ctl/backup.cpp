@@ -8,13 +8,12 @@
 #include <memory>
 
 #include <fcntl.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "broker/ctl/upkeep/programs.h"
 #include "proto/backup/backup_file.h"
 
 namespace quorate::ctl {
@@ -112,28 +111,6 @@ std::optional<Refusal> receive(AdminClient& client, const Request& request, int 
     return Refusal{ExitCode::Failure, whole.error().message};
 }
 
-// Its exit code; what it prints goes to standard error.
-Answer<int> run_server(std::vector<std::string> arguments) {
-    std::error_code unknown;
-    std::string server =
-        std::filesystem::read_symlink("/proc/self/exe", unknown).replace_filename("quorate");
-    if (unknown) return Refusal{ExitCode::Failure, "/proc/self/exe: " + unknown.message()};
-    std::vector<char*> words{server.data()};
-    for (std::string& each : arguments)
-        words.push_back(each.data());
-    words.push_back(nullptr);
-    posix_spawn_file_actions_t files;
-    ::posix_spawn_file_actions_init(&files);
-    ::posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-    pid_t child = 0;
-    const int error = ::posix_spawn(&child, server.c_str(), &files, nullptr, words.data(), environ);
-    ::posix_spawn_file_actions_destroy(&files);
-    if (error != 0) return Refusal{ExitCode::Failure, server + ": " + std::strerror(error)};
-    int status = 0;
-    if (::waitpid(child, &status, 0) != child) return failed(server);
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
-}
-
 }  // namespace
 
 Answer<BackupView> create_backup(AdminClient& client, const Request& request) {
@@ -187,7 +164,7 @@ Answer<BackupView> restore_backup(const Request& request) {
     if (!request.config_file.empty()) arguments.push_back("--config=" + request.config_file);
     for (const std::string& each : request.words)
         arguments.push_back("--set=" + each);
-    const Answer<int> ended = run_server(std::move(arguments));
+    const Answer<int> ended = run_beside("quorate", std::move(arguments), STDERR_FILENO);
     if (const auto* refusal = std::get_if<Refusal>(&ended)) return *refusal;
     switch (std::get<int>(ended)) {
         case 0:

@@ -33,6 +33,7 @@ Bounds bounds_of(const Request& request) {
     if (request.verb == Verb::CheckConnection) normal = {1, 5};
     if (request.verb == Verb::CheckLeader) normal = {1, 1};
     if (request.verb == Verb::CheckQuorum) normal = {1, 0};
+    if (request.verb == Verb::CheckLatency) normal = {0.25, 1};
     if (request.verb == Verb::CheckLag) normal = {1000, 50'000};
     if (request.verb == Verb::CheckDisk) normal = {80, 90};
     if (request.verb == Verb::CheckCertificates) normal = {14, 3};

@@ -2,6 +2,7 @@
 #include "broker/ctl/command_line.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstdlib>
 #include <functional>
@@ -21,7 +22,17 @@ constexpr double kSecondsMax = 24 * 3600.0;
 constexpr double kBoundMax = 1e12;  // of a check
 constexpr std::chrono::hours kWaitFor{1};
 constexpr const char* kServer = "127.0.0.1:7401";
-const std::vector<std::string> kForms{"table", "json", "yaml", "csv", "name"};
+// With --dry-run, besides those whose rows say so.
+constexpr std::array kRehearsed{Verb::NodeDrain,  Verb::NodeUndrain, Verb::NodeDecommission,
+                                Verb::NodeForget, Verb::UserPut,     Verb::UserRemove,
+                                Verb::AclPut,     Verb::AclRemove,   Verb::ClientDisconnect};
+// They wait kWaitFor.
+constexpr std::array kLasting{Verb::ClusterWait, Verb::BackupCreate, Verb::TraceTail,
+                              Verb::Subscribe,   Verb::RaftTransfer, Verb::ClientWatch,
+                              Verb::EventsWatch};
+// In the order of OutputForm.
+const std::vector<std::string> kForms{"table", "json",   "yaml",       "csv",      "name",
+                                      "wide",  "nagios", "prometheus", "jsonpath="};
 
 std::vector<std::string> split(const std::string& text) {
     std::vector<std::string> out;
@@ -40,12 +51,28 @@ std::chrono::milliseconds milliseconds(double seconds) {
 std::optional<Goal> goal_of(const std::string& text) {
     if (text == "healthy") return Goal{Goal::Kind::Healthy, 0};
     if (text == "settled") return Goal{Goal::Kind::Settled, 0};
-    Goal goal{Goal::Kind::Nodes, 0};
-    if (!text.starts_with("nodes=")) return std::nullopt;
-    const char* end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data() + 6, end, goal.nodes);
+    if (text == "leader") return Goal{Goal::Kind::Leader, 0};
+    const std::string value = text.substr(text.find('=') + 1);
+    if (text.starts_with("version=") && !value.empty()) return Goal{Goal::Kind::Version, 0, value};
+    if (!text.starts_with("nodes=") && !text.starts_with("members=")) return std::nullopt;
+    Goal goal{text.starts_with("nodes=") ? Goal::Kind::Nodes : Goal::Kind::Members, 0};
+    const char* end = value.data() + value.size();
+    const auto parsed = std::from_chars(value.data(), end, goal.nodes);
     if (parsed.ec != std::errc() || parsed.ptr != end || goal.nodes == 0) return std::nullopt;
     return goal;
+}
+
+std::optional<Output> output_of(const std::string& text) {
+    if (text.starts_with(kForms.back())) {
+        const auto path = parse_json_path(text.substr(kForms.back().size()));
+        if (!path) return std::nullopt;
+        Output out(OutputForm::Path);
+        out.path = *path;
+        return out;
+    }
+    const auto found = std::ranges::find(kForms, text == "text" ? "table" : text);
+    if (found == kForms.end()) return std::nullopt;
+    return Output(static_cast<OutputForm>(found - kForms.begin()));
 }
 
 // What is typed, before it is a Request.
@@ -76,7 +103,9 @@ class Commands {
         group(app, "subscription", "Who has asked for which topics");
         group(app, "retained", "The last message of each topic");
         add_topic(group(app, "topic", "Where messages go"));
-        add_trace(group(app, "trace", "What clients do, while they do it"));
+        group(app, "trace", "What clients do, while they do it");
+        group(app, "events", "What happens to the cluster");
+        add_top(group(app, "metrics", "What the nodes count"));
         add_top(app);
         add_debug(group(app, "debug", "For whoever looks for a fault"));
         add_config(group(app, "config", "Options in force on the nodes"));
@@ -91,8 +120,14 @@ class Commands {
                         "One line for Nagios and the like; ends with 0 ok, 1 warning, 2 critical, "
                         "3 unknown"));
         add_context(group(app, "context", "Named clusters, so that --server need not be said"));
+        group(app, "role", "How much an administrator may");
+        group(app, "token", "What administrators prove themselves by");
+        group(app, "bench", "Load for a broker, by the `quorate-bench` beside this program");
+        group(app, "api", "The gRPC services as they are");
         for (const VerbRow& row : verb_rows(request))
             add_row(app, row);
+        bounded(*app.get_subcommand("check")->get_subcommand("latency"), "from so many seconds on",
+                0.25, 1);
         add_texts(app);
     }
 
@@ -103,7 +138,7 @@ class Commands {
             ->type_name("NAME")
             ->envname("QUORATECTL_CONTEXT");
         app.add_option(
-               "--server", typed_.servers,
+               "--server,--endpoint", typed_.servers,
                fmt::format("Nodes to ask, HOST:PORT or unix:PATH by commas; the first that answers "
                            "[{}]",
                            kServer))
@@ -116,9 +151,11 @@ class Commands {
                 ->envname(env)
                 ->check(CLI::ExistingFile);
         };
-        file("--tls-cert", endpoint.tls_cert, "QUORATECTL_TLS_CERT", "Certificate to show, PEM");
-        file("--tls-key", endpoint.tls_key, "QUORATECTL_TLS_KEY", "Key of that certificate, PEM");
-        file("--tls-ca", endpoint.tls_ca, "QUORATECTL_TLS_CA",
+        file("--tls-cert,--cert", endpoint.tls_cert, "QUORATECTL_TLS_CERT",
+             "Certificate to show, PEM");
+        file("--tls-key,--key", endpoint.tls_key, "QUORATECTL_TLS_KEY",
+             "Key of that certificate, PEM");
+        file("--tls-ca,--cacert", endpoint.tls_ca, "QUORATECTL_TLS_CA",
              "Authority of the servers, PEM; with it TLS is used");
         file("--token-file", endpoint.token_file, "QUORATECTL_TOKEN_FILE",
              "With the token to show, unless QUORATECTL_TOKEN has it: see admin.tokens_file");
@@ -126,22 +163,25 @@ class Commands {
             ->type_name("NAME")
             ->envname("QUORATECTL_SERVER_NAME");
         app.add_option("-o,--output", typed_.form, "How answers are shown [table]")
-            ->type_name("FORM")
-            ->check(CLI::IsMember(kForms))
+            ->type_name(fmt::format("FORM:{{{}}}", fmt::join(kForms, ",")))
             ->envname("QUORATECTL_OUTPUT");
         app.add_option("--timeout", typed_.timeout,
                        "How long to wait [10; 3600 with --wait, for a backup, a trace, a "
-                       "transfer and subscribe]")
+                       "transfer, and what follows or watches]")
             ->type_name("SECONDS")
             ->check(CLI::Range(0.001, kSecondsMax));
         app.add_flag("!--no-headers", request_.headers, "Tables without their first line");
+        app.add_flag("-q,--quiet", request_.quiet,
+                     "Nothing on standard output: the exit code says it");
     }
     void add_cluster(CLI::App& cluster) {
         watched(verb(cluster, Verb::ClusterStatus, "status", "Who answers, and what is missing"));
         CLI::App& wait = verb(cluster, Verb::ClusterWait, "wait", "Until the cluster is as asked");
-        wait.add_option("--for", typed_.goal,
-                        "healthy: all nodes run and every group is led; settled: nor do copies "
-                        "move; nodes=N: so many run [healthy]")
+        wait.add_option(
+                "--for", typed_.goal,
+                "healthy: all nodes run and every group is led; settled: nor do copies "
+                "move; leader: every group is led; nodes=N: at least so many run; members=N: it "
+                "has just so many, and they run; version=X: healthy, and all run it [healthy]")
             ->type_name("GOAL");
     }
     void add_node(CLI::App& node) {
@@ -202,17 +242,6 @@ class Commands {
         explain.add_option("TOPIC", request_.name, "Its name, without wildcards")->required();
         explain.add_option("PUBLISHER", request_.words,
                            "NAME=VALUE as in `acl test`: may they publish it?");
-    }
-    void add_trace(CLI::App& trace) {
-        CLI::App& tail = verb(trace, Verb::TraceTail, "tail",
-                              "A line for each event on all nodes, from now on for --timeout");
-        tail.add_option("--client", request_.clients.client_id,
-                        "Client Identifier; * stands for any characters")
-            ->type_name("PATTERN");
-        tail.add_option("--address", request_.clients.address, "Of clients, without the port")
-            ->type_name("PATTERN");
-        tail.add_option("--topic", request_.name, "Only what concerns topics that it matches")
-            ->type_name("FILTER");
     }
     void add_top(CLI::App& app) {
         CLI::App& top = verb(app, Verb::Top, "top", "All nodes live: rates, queues, load");
@@ -308,6 +337,13 @@ class Commands {
               "Remember --server, --tls-..., --server-name and --token-file as NAME");
         named(Verb::ContextUse, "use", "Ask this one where none is said");
         named(Verb::ContextDelete, "delete", "Forget it");
+        for (CLI::App* each :
+             {&verb(context, Verb::ContextShow, "show",
+                    "Whom a command would ask, and with which files"),
+              &verb(context, Verb::ContextTest, "test",
+                    "Whether each of its servers answers, and with which role it lets you in")}) {
+            each->add_option("NAME", typed_.context, "Of the context [the current one]");
+        }
         verb(context, Verb::ContextList, "list", "All of them; a star marks the current one");
     }
     void add_texts(CLI::App& app) {
@@ -341,7 +377,7 @@ class Commands {
     static CLI::Option* argument(CLI::App& app, const ArgumentRow& row,
                                  std::vector<std::string>& to) {
         // One text each time, which may itself hold commas and brackets.
-        return app.add_option(row.name, to, row.about)->allow_extra_args(false);
+        return app.add_option(row.name, to, row.about)->allow_extra_args(*row.name != '-');
     }
     template <typename T>
     static CLI::Option* argument(CLI::App& app, const ArgumentRow& row, T& to) {
@@ -358,6 +394,8 @@ class Commands {
         CLI::App& made = *group.add_subcommand(name, what);
         made.fallthrough();
         made.callback([this, verb] { request_.verb = verb; });
+        if (std::ranges::count(kRehearsed, verb) > 0)
+            argument(made, Usual{request_}.dry_run, request_.dry_run);
         return made;
     }
     CLI::App& on_node(CLI::App& group, Verb which, const char* name, const char* what) {
@@ -375,9 +413,9 @@ class Commands {
             ->type_name("SECONDS")
             ->check(CLI::Range(0.1, kSecondsMax));
     }
-    void bounded(CLI::App& app, const char* when, int warn, int critical) {
+    void bounded(CLI::App& app, const char* when, double warn, double critical) {
         const auto bound = [&](const char* name, std::optional<double>& to, const char* result,
-                               int normal) {
+                               double normal) {
             app.add_option(name, to, fmt::format("{} {} [{}]", result, when, normal))
                 ->type_name("NUMBER")
                 ->check(CLI::Range(0.0, kBoundMax));
@@ -394,8 +432,9 @@ OptionHelp help_of(const CLI::Option& option) {
     OptionHelp out;
     for (const std::string& name : option.get_snames())
         out.names.push_back("-" + name);
-    for (const std::string& name : option.get_lnames())
-        out.names.push_back("--" + name);
+    // The usual name last: that one is completed.
+    for (auto name = option.get_lnames().rbegin(); name != option.get_lnames().rend(); ++name)
+        out.names.push_back("--" + *name);
     if (option.get_positional()) out.names.push_back(option.get_name(true));
     if (option.get_items_expected_max() > 0) out.type = option.get_type_name();
     const std::size_t choice = out.type.find(":{");
@@ -435,12 +474,21 @@ ExitNow text_of(const CLI::App& app, const Typed& typed, const std::string& vers
     return {ExitCode::Ok, completion(commands, shell), ""};
 }
 
-ExitNow misused(const std::string& what) {
-    return {ExitCode::Usage, "", fmt::format("quoratectl: {}\nTry quoratectl --help.\n", what)};
+// With the usage of the command, as far as its words were understood.
+ExitNow misused(const CLI::App& app, const std::string& what) {
+    const CLI::App* last = &app;
+    std::string words = app.get_name();
+    while (!last->get_subcommands().empty()) {
+        last = last->get_subcommands().front();
+        words += " " + last->get_name();
+    }
+    return {ExitCode::Usage, "",
+            fmt::format("quoratectl: {}\n{}Try {} --help.\n", what,
+                        CLI::Formatter().make_usage(last, words), words)};
 }
 
-// What the command line and the environment leave open.
-std::optional<ExitNow> complete(Endpoint& endpoint, const Typed& typed, const Contexts& contexts) {
+// What the command line and the environment leave open. False: there is no such context.
+bool complete(Endpoint& endpoint, const Typed& typed, const Contexts& contexts) {
     // No option: other users of the machine can read a command line.
     if (const char* token = std::getenv("QUORATECTL_TOKEN")) endpoint.token = token;
     const std::string& name = typed.context.empty() ? contexts.current : typed.context;
@@ -461,10 +509,10 @@ std::optional<ExitNow> complete(Endpoint& endpoint, const Typed& typed, const Co
         if (there && endpoint.token.empty()) fill(endpoint.token_file, known.token_file);
         if (endpoint.servers.empty()) endpoint.servers = known.servers;
     } else if (!typed.context.empty()) {
-        return misused(fmt::format("--context: no cluster is known as {}", name));
+        return false;
     }
     if (endpoint.servers.empty()) endpoint.servers = {kServer};
-    return std::nullopt;
+    return true;
 }
 
 }  // namespace
@@ -492,28 +540,38 @@ std::variant<Request, ExitNow> parse_command_line(const std::vector<std::string>
     } catch (const CLI::CallForVersion&) {
         return ExitNow{ExitCode::Ok, "quoratectl " + version + "\n", ""};
     } catch (const CLI::ParseError& failure) {
-        return misused(failure.what());
+        return misused(app, failure.what());
     }
     if (typed.text != Typed::Text::None) return text_of(app, typed, version);
 
-    if (const char* wrong = fault_of(request)) return misused(wrong);
+    if (const char* wrong = fault_of(request)) return misused(app, wrong);
     request.endpoint.servers = split(typed.servers);
     if (request.endpoint.servers.empty() && !typed.servers.empty()) {
-        return misused("--server: expected HOST:PORT");
+        return misused(app, "--server: expected HOST:PORT");
     }
     if (request.endpoint.tls_cert.empty() != request.endpoint.tls_key.empty()) {
-        return misused("--tls-cert and --tls-key go together");
+        return misused(app, "--tls-cert and --tls-key go together");
     }
-    if (auto refused = complete(request.endpoint, typed, contexts)) return *refused;
+    if (!complete(request.endpoint, typed, contexts))
+        return misused(app, "--context: no cluster is known as " + typed.context);
     const auto goal = goal_of(typed.goal);
-    if (!goal) return misused("--for: expected healthy, settled or nodes=N, got " + typed.goal);
+    if (!goal)
+        return misused(
+            app, "--for: expected healthy, settled, leader, nodes=N, members=N or version=X, got " +
+                     typed.goal);
     request.goal = *goal;
-    request.output =
-        static_cast<OutputForm>(std::ranges::find(kForms, typed.form) - kForms.begin());
-    const bool lasts = request.verb == Verb::ClusterWait || request.verb == Verb::BackupCreate ||
-                       request.verb == Verb::TraceTail || request.verb == Verb::Subscribe ||
-                       request.verb == Verb::RaftTransfer;
-    if (request.wait || lasts) request.timeout = kWaitFor;
+    const auto output = output_of(typed.form);
+    if (!output)
+        return misused(
+            app, fmt::format("--output: expected {}{{.nodes[*].name}}", fmt::join(kForms, ", ")));
+    request.output = *output;
+    if (app.got_subcommand("check")) {
+        request.output.check = app.get_subcommand("check")->get_subcommands().front()->get_name();
+    } else if (*output == OutputForm::Nagios || *output == OutputForm::Prometheus) {
+        return misused(app, "--output: " + typed.form + " is for check");
+    }
+    if (request.wait || request.follow || std::ranges::count(kLasting, request.verb) > 0)
+        request.timeout = kWaitFor;
     if (typed.timeout > 0) request.timeout = milliseconds(typed.timeout);
     if (typed.watch > 0) request.watch = milliseconds(typed.watch);
     return request;

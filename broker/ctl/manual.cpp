@@ -223,7 +223,8 @@ std::string manual_page(const std::vector<CommandHelp>& commands, const std::str
     }
     return out +
            ".SH EXIT STATUS\n0 done, 1 failure, 2 usage, 3 not found, 4 denied, 5 unavailable or "
-           "not in time, 6 refused because of the state of the cluster; of check: 0 ok, 1 "
+           "not in time, 6 refused because of the state of the cluster, 7 done in part; of check: "
+           "0 ok, 1 "
            "warning, 2 critical, 3 unknown.\n";
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
+#include <span>
 
 #include <google/protobuf/message.h>
 
@@ -29,6 +30,10 @@ struct Shown {
 
 std::string json_text(const Json& json) {
     return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+std::string json_line(const Json& json) {
+    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 void emit(YAML::Emitter& out, const Json& json) {
@@ -93,19 +98,6 @@ std::string table(const std::vector<Row>& rows) {
     return out;
 }
 
-std::string text(Shown shown, OutputForm form, bool headers) {
-    if (form == OutputForm::Json) return json_text(shown.json);
-    if (form == OutputForm::Yaml) return yaml_text(shown.json);
-    if (form == OutputForm::Name) {
-        std::string out;
-        for (const std::string& name : shown.names)
-            out += name + "\n";
-        return out;
-    }
-    if (headers && !shown.titles.empty()) shown.rows.insert(shown.rows.begin(), shown.titles);
-    return form == OutputForm::Csv ? csv_text(shown.rows) : table(shown.rows);
-}
-
 std::string base64(const std::string& bytes) {
     std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
     EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
@@ -137,6 +129,9 @@ Json json_of(const google::protobuf::Message& from, const google::protobuf::Fiel
                 return base64(read.GetString(from, field));
             }
             return many ? read.GetRepeatedString(from, field, at) : read.GetString(from, field);
+        case Field::CPPTYPE_ENUM:
+            return (many ? read.GetRepeatedEnum(from, field, at) : read.GetEnum(from, field))
+                ->name();
         case Field::CPPTYPE_MESSAGE:
             if (many) return json_of(read.GetRepeatedMessage(from, field, at));
             return read.HasField(from, field) ? json_of(read.GetMessage(from, field)) : Json();
@@ -183,6 +178,82 @@ std::string in_words(std::string field) {
     return field;
 }
 
+std::string title_of(const std::string& field) {
+    std::string out = in_words(field);
+    for (char& c : out)
+        c = static_cast<char>(std::toupper(c));
+    return out;
+}
+
+std::string bare(const Json& value) {
+    return value.is_string() ? value.get<std::string>() : json_line(value);
+}
+
+// A line for each value that the path leads to.
+std::string picked(const Json& json, std::span<const PathStep> path) {
+    using Kind = PathStep::Kind;
+    if (path.empty()) return one_line(bare(json)) + "\n";
+    const PathStep& step = path.front();
+    if (step.kind == Kind::Field)
+        return json.contains(step.field) ? picked(json.at(step.field), path.subspan(1)) : "";
+    if (!json.is_array()) return "";
+    std::string out;
+    int64_t at = step.index < 0 ? -static_cast<int64_t>(json.size()) : 0;
+    for (const Json& each : json) {
+        if (step.kind == Kind::Index && at++ != step.index) continue;
+        if (step.kind == Kind::Where &&
+            !(each.contains(step.field) && bare(each.at(step.field)) == step.value))
+            continue;
+        out += picked(each, path.subspan(1));
+    }
+    return out;
+}
+
+// A column for every field of the list that the rows were made of.
+void widen(Shown& shown) {
+    for (const Json& list : shown.json) {
+        if (!list.is_array() || list.empty() || list.size() != shown.rows.size()) continue;
+        shown.titles.clear();
+        shown.rows.clear();
+        for (const auto& field : list.front().items())
+            shown.titles.push_back(title_of(field.key()));
+        for (const Json& entry : list) {
+            Row& row = shown.rows.emplace_back();
+            for (const Json& value : entry)
+                row.push_back(one_line(cell_of(value)));
+        }
+        return;
+    }
+}
+
+std::string text(Shown shown, const Output& form, bool headers) {
+    if (form == OutputForm::Json) return json_text(shown.json);
+    if (form == OutputForm::Yaml) return yaml_text(shown.json);
+    if (form == OutputForm::Path) return picked(shown.json, form.path);
+    if (form == OutputForm::Wide && !shown.titles.empty()) widen(shown);
+    if (form == OutputForm::Name) {
+        std::string out;
+        for (const std::string& name : shown.names)
+            out += name + "\n";
+        return out;
+    }
+    if (headers && !shown.titles.empty()) shown.rows.insert(shown.rows.begin(), shown.titles);
+    return form == OutputForm::Csv ? csv_text(shown.rows) : table(shown.rows);
+}
+
+std::string in_stream(Shown shown, const Output& form) {
+    if (form == OutputForm::Json) return json_line(shown.json) + "\n";
+    return (form == OutputForm::Yaml ? "---\n" : "") + text(std::move(shown), form, false);
+}
+
+Rows fields_in(const Json& object) {
+    Rows out;
+    for (const auto& [field, value] : object.items())
+        out.rows.push_back({in_words(field), cell_of(value)});
+    out.names.push_back(one_line(cell_of(object.front())));
+    return out;
+}
+
 Json json_of(const NodeView& node) {
     return {{"id", node.id},
             {"name", node.name},
@@ -226,10 +297,8 @@ std::string one_line(std::string text) {
 
 Rows columns_of(const google::protobuf::Message& answer, const std::vector<std::string>& fields) {
     Rows out;
-    for (const std::string& field : fields) {
-        for (char& c : out.titles.emplace_back(in_words(field)))
-            c = static_cast<char>(std::toupper(c));
-    }
+    for (const std::string& field : fields)
+        out.titles.push_back(title_of(field));
     const Json all = json_of(answer);
     for (const Json& entry : all.front()) {
         Row& row = out.rows.emplace_back();
@@ -241,29 +310,26 @@ Rows columns_of(const google::protobuf::Message& answer, const std::vector<std::
 }
 
 Rows fields_of(const google::protobuf::Message& answer) {
-    Rows out;
-    const Json all = json_of(answer);
-    for (const auto& [field, value] : all.items())
-        out.rows.push_back({in_words(field), cell_of(value)});
-    out.names.push_back(one_line(cell_of(all.front())));
-    return out;
+    return fields_in(json_of(answer));
 }
 
-std::string json_line(const google::protobuf::Message& answer) {
-    return json_of(answer).dump(-1, ' ', false, Json::error_handler_t::replace);
+std::string streamed(const google::protobuf::Message& answer, const std::string& line,
+                     const Output& form) {
+    return in_stream(
+        {form.whole() ? json_of(answer) : Json(), {}, {{one_line(line)}}, {one_line(line)}}, form);
 }
 
-std::string shown(const google::protobuf::Message& answer, Rows rows, OutputForm form,
+std::string shown(const google::protobuf::Message& answer, Rows rows, const Output& form,
                   bool headers) {
     for (Row& row : rows.rows)
         std::ranges::transform(row, row.begin(), one_line);
-    const bool whole = form == OutputForm::Json || form == OutputForm::Yaml;
+    const bool whole = form.whole() || form == OutputForm::Wide;
     return text({whole ? json_of(answer) : Json(), std::move(rows.titles), std::move(rows.rows),
                  std::move(rows.names)},
                 form, headers);
 }
 
-std::string shown(const ClusterView& cluster, OutputForm form) {
+std::string shown(const ClusterView& cluster, const Output& form) {
     const std::string meta = cluster.meta_leader == 0
                                  ? "no known leader"
                                  : fmt::format("led by node {}", cluster.meta_leader);
@@ -282,7 +348,7 @@ std::string shown(const ClusterView& cluster, OutputForm form) {
                 form, false);
 }
 
-std::string shown(const std::vector<NodeView>& nodes, OutputForm form, bool headers) {
+std::string shown(const std::vector<NodeView>& nodes, const Output& form, bool headers) {
     Shown out{{{"nodes", Json::array()}},
               {"ID", "NAME", "STATE", "RUNNING", "REPLICAS", "LEADS", "ADDRESS", "NOTE"},
               {}};
@@ -296,7 +362,7 @@ std::string shown(const std::vector<NodeView>& nodes, OutputForm form, bool head
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const std::vector<GroupView>& groups, OutputForm form, bool headers) {
+std::string shown(const std::vector<GroupView>& groups, const Output& form, bool headers) {
     Shown out{{{"groups", Json::array()}},
               {"ID", "NAME", "LEADER", "VOTERS", "LEARNERS", "MOVES TO"},
               {}};
@@ -314,7 +380,7 @@ std::string shown(const std::vector<GroupView>& groups, OutputForm form, bool he
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const Contexts& contexts, OutputForm form, bool headers) {
+std::string shown(const Contexts& contexts, const Output& form, bool headers) {
     Shown out{{{"current", contexts.current}, {"contexts", Json::array()}},
               {"CURRENT", "NAME", "SERVERS", "TLS"},
               {}};
@@ -333,7 +399,7 @@ std::string shown(const Contexts& contexts, OutputForm form, bool headers) {
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const std::vector<UserView>& users, OutputForm form, bool headers) {
+std::string shown(const std::vector<UserView>& users, const Output& form, bool headers) {
     Shown out{{{"users", Json::array()}}, {"NAME", "GROUPS"}, {}};
     for (const UserView& user : users) {
         out.json["users"].push_back({{"name", user.name}, {"groups", user.groups}});
@@ -343,7 +409,7 @@ std::string shown(const std::vector<UserView>& users, OutputForm form, bool head
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const std::vector<RuleListView>& lists, OutputForm form, bool headers) {
+std::string shown(const std::vector<RuleListView>& lists, const Output& form, bool headers) {
     Shown out{{{"lists", Json::array()}}, {"NAME", "BYTES"}, {}};
     for (const RuleListView& list : lists) {
         out.json["lists"].push_back({{"name", list.name}, {"bytes", list.bytes}});
@@ -353,7 +419,7 @@ std::string shown(const std::vector<RuleListView>& lists, OutputForm form, bool 
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const std::vector<SettingView>& settings, OutputForm form, bool headers) {
+std::string shown(const std::vector<SettingView>& settings, const Output& form, bool headers) {
     Shown out{{{"settings", Json::array()}}, {"OPTION", "NODES", "VALUE"}, {}};
     for (const SettingView& each : settings) {
         out.json["settings"].push_back(
@@ -365,7 +431,22 @@ std::string shown(const std::vector<SettingView>& settings, OutputForm form, boo
     return text(std::move(out), form, headers);
 }
 
-std::string shown(const NodeView& node, OutputForm form) {
+std::string shown(const Endpoint& endpoint, const Output& form) {
+    const Json json{{"servers", endpoint.servers},         {"tls_cert", endpoint.tls_cert},
+                    {"tls_key", endpoint.tls_key},         {"tls_ca", endpoint.tls_ca},
+                    {"server_name", endpoint.server_name}, {"token_file", endpoint.token_file}};
+    return text({json, {}, fields_in(json).rows, endpoint.servers}, form, false);
+}
+
+std::string shown(const AclVerdict& verdict, const Output& form) {
+    return text({{{"allowed", verdict.allowed}, {"reason", verdict.reason}},
+                 {},
+                 {{verdict.reason}},
+                 {verdict.allowed ? "allowed" : "denied"}},
+                form, false);
+}
+
+std::string shown(const NodeView& node, const Output& form) {
     const std::string line =
         node.id == 0 ? "the node is forgotten"
                      : fmt::format("node {} ({}) is {}, holds {} replicas and leads {} groups",
@@ -375,7 +456,7 @@ std::string shown(const NodeView& node, OutputForm form) {
 }
 
 // Nothing where the backup itself went to standard output.
-std::string shown(const BackupView& backup, OutputForm form) {
+std::string shown(const BackupView& backup, const Output& form) {
     if (backup.file.empty()) return "";
     return text({{{"file", backup.file},
                   {"cluster_id", backup.cluster_id},
@@ -393,7 +474,7 @@ std::string shown(const BackupView& backup, OutputForm form) {
                 form, false);
 }
 
-std::string shown(const AuditView& log, OutputForm form) {
+std::string shown(const AuditView& log, const Output& form) {
     return text(
         {{{"lines", log.lines},
           {"first", log.first},
@@ -411,23 +492,33 @@ std::string shown(const AuditView& log, OutputForm form) {
         form, false);
 }
 
-std::string shown_version(const std::string& version, OutputForm form) {
+std::string shown_version(const std::string& version, const Output& form) {
     return text({{{"version", version}}, {}, {{"quoratectl " + version}}, {version}}, form, false);
 }
 
-std::string shown(const mqtt::Message& message, OutputForm form) {
+std::string shown(const mqtt::Message& message, const Output& form) {
     const Json json{{"topic", message.topic},
                     {"qos", static_cast<unsigned>(message.qos)},
                     {"retain", message.retain},
                     {"payload", base64(message.payload)}};
-    if (form == OutputForm::Json) return json.dump() + "\n";
-    if (form == OutputForm::Yaml) return "---\n" + yaml_text(json);
     const std::string topic = one_line(message.topic);
-    return text({{}, {}, {{topic, one_line(message.payload)}}, {topic}}, form, false);
+    return in_stream({json, {}, {{topic, one_line(message.payload)}}, {topic}}, form);
 }
 
-std::string shown(const CheckResult& result, OutputForm form) {
-    const std::string line = fmt::format("{} - {}", to_string(result.status), result.text);
+std::string shown(const CheckResult& result, const Output& form) {
+    if (form == OutputForm::Prometheus) {
+        const auto gauge = [&form](const char* name, const char* help, double value) {
+            return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0}{{check=\"{2}\"}} {3}\n", name,
+                               help, form.check, value);
+        };
+        return gauge("quorate_check_status", "0 ok, 1 warning, 2 critical, 3 unknown.",
+                     static_cast<int>(result.status)) +
+               (result.value ? gauge("quorate_check_value", "What was judged.", *result.value)
+                             : "");
+    }
+    std::string line = fmt::format("{} - {}", to_string(result.status), result.text);
+    if (form == OutputForm::Nagios && result.value)
+        line += fmt::format(" | {}={:f}", form.check, *result.value);
     return text({{{"status", to_string(result.status)},
                   {"text", result.text},
                   {"value", result.value ? Json(*result.value) : Json()}},

@@ -28,38 +28,43 @@ struct Rows {
     std::vector<std::string> names;
 };
 // JSON and YAML have the fields of the message.
-[[nodiscard]] std::string shown(const google::protobuf::Message& answer, Rows rows, OutputForm form,
-                                bool headers);
+[[nodiscard]] std::string shown(const google::protobuf::Message& answer, Rows rows,
+                                const Output& form, bool headers);
 // A row for each entry of the answer's first field, with these of its fields; the first is its
 // name.
 [[nodiscard]] Rows columns_of(const google::protobuf::Message& answer,
                               const std::vector<std::string>& fields);
 // A row for each field; the first is its name.
 [[nodiscard]] Rows fields_of(const google::protobuf::Message& answer);
-// The same as JSON in one line, for streams.
-[[nodiscard]] std::string json_line(const google::protobuf::Message& answer);
+// One of a stream: for people `line`, in JSON one line, in YAML a document.
+[[nodiscard]] std::string streamed(const google::protobuf::Message& answer, const std::string& line,
+                                   const Output& form);
 // Without control characters: somebody else's text may neither look like another row nor reach a
 // terminal as a command.
 [[nodiscard]] std::string one_line(std::string text);
 
-[[nodiscard]] std::string shown(const ClusterView& cluster, OutputForm form);
-[[nodiscard]] std::string shown(const std::vector<NodeView>& nodes, OutputForm form, bool headers);
-[[nodiscard]] std::string shown(const std::vector<GroupView>& groups, OutputForm form,
+[[nodiscard]] std::string shown(const ClusterView& cluster, const Output& form);
+[[nodiscard]] std::string shown(const std::vector<NodeView>& nodes, const Output& form,
                                 bool headers);
-[[nodiscard]] std::string shown(const Contexts& contexts, OutputForm form, bool headers);
-[[nodiscard]] std::string shown(const std::vector<UserView>& users, OutputForm form, bool headers);
-[[nodiscard]] std::string shown(const std::vector<RuleListView>& lists, OutputForm form,
+[[nodiscard]] std::string shown(const std::vector<GroupView>& groups, const Output& form,
                                 bool headers);
-[[nodiscard]] std::string shown(const std::vector<SettingView>& settings, OutputForm form,
+[[nodiscard]] std::string shown(const Contexts& contexts, const Output& form, bool headers);
+[[nodiscard]] std::string shown(const std::vector<UserView>& users, const Output& form,
                                 bool headers);
+[[nodiscard]] std::string shown(const std::vector<RuleListView>& lists, const Output& form,
+                                bool headers);
+[[nodiscard]] std::string shown(const std::vector<SettingView>& settings, const Output& form,
+                                bool headers);
+[[nodiscard]] std::string shown(const Endpoint& endpoint, const Output& form);
+[[nodiscard]] std::string shown(const AclVerdict& verdict, const Output& form);
 // What has become of an order.
-[[nodiscard]] std::string shown(const NodeView& node, OutputForm form);
-[[nodiscard]] std::string shown(const BackupView& backup, OutputForm form);
-[[nodiscard]] std::string shown(const AuditView& log, OutputForm form);
-[[nodiscard]] std::string shown_version(const std::string& version, OutputForm form);
+[[nodiscard]] std::string shown(const NodeView& node, const Output& form);
+[[nodiscard]] std::string shown(const BackupView& backup, const Output& form);
+[[nodiscard]] std::string shown(const AuditView& log, const Output& form);
+[[nodiscard]] std::string shown_version(const std::string& version, const Output& form);
 // One of a stream: a line, or a document of YAML. Programs get the payload in base64.
-[[nodiscard]] std::string shown(const mqtt::Message& message, OutputForm form);
+[[nodiscard]] std::string shown(const mqtt::Message& message, const Output& form);
 // One line for people, as monitoring systems take it.
-[[nodiscard]] std::string shown(const CheckResult& result, OutputForm form);
+[[nodiscard]] std::string shown(const CheckResult& result, const Output& form);
 
 }  // namespace quorate::ctl

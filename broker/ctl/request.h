@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/ctl/upkeep/json_path.h"
+
 namespace quorate::ctl {
 
 // What scripts may rely on. `check` ends as Nagios expects instead: see CheckStatus.
@@ -93,9 +95,66 @@ enum class Verb : uint8_t {
     ContextUse,
     ContextList,
     ContextDelete,
+    ContextShow,
+    ContextTest,
+    ClusterMembers,
+    NodeAdd,
+    NodeRestartSafe,
+    NodeLogs,
+    NodeLogLevel,
+    NodeConfig,
+    RaftSnapshot,
+    ClientWatch,
+    SubscriptionShow,
+    TopicList,
+    QueuePeek,
+    ListenerShow,
+    ListenerEnable,
+    ListenerDisable,
+    TlsExpiry,
+    RoleList,
+    RoleShow,
+    TokenIssue,
+    TokenRevoke,
+    TokenList,
+    ConfigSet,
+    ConfigUnset,
+    ConfigApply,
+    ConfigExport,
+    ConfigValidate,
+    LimitsSet,
+    TraceStart,
+    TraceStop,
+    EventsWatch,
+    MetricsShow,
+    AuditTail,
+    CheckLatency,
+    DebugProfile,
+    DebugDump,
+    BenchPublish,
+    BenchSubscribe,
+    BenchConnect,
+    Explain,
+    ApiList,
+    ApiCall,
 };
 
-enum class OutputForm : uint8_t { Table, Json, Yaml, Csv, Name };
+enum class OutputForm : uint8_t { Table, Json, Yaml, Csv, Name, Wide, Nagios, Prometheus, Path };
+
+// How an answer is shown.
+struct Output {
+    Output(OutputForm as = OutputForm::Table) : form(as) {}  // NOLINT: implicit
+
+    bool operator==(OutputForm other) const { return form == other; }
+    // It is made of the whole answer as JSON, not of rows as they come.
+    [[nodiscard]] bool whole() const {
+        return form == OutputForm::Json || form == OutputForm::Yaml || form == OutputForm::Path;
+    }
+
+    OutputForm form;
+    JsonPath path;
+    std::string check;  // its name, for Nagios and Prometheus
+};
 
 struct Endpoint {
     std::vector<std::string> servers;  // HOST:PORT or unix:PATH, tried in order
@@ -111,10 +170,11 @@ struct Endpoint {
 
 // What `cluster wait` waits for.
 struct Goal {
-    enum class Kind : uint8_t { Healthy, Settled, Nodes };
+    enum class Kind : uint8_t { Healthy, Settled, Nodes, Leader, Members, Version };
 
     Kind kind = Kind::Healthy;
     uint32_t nodes = 0;
+    std::string version{};
 };
 
 // Which clients are listed; texts may hold * for any characters.
@@ -148,23 +208,29 @@ struct MqttRequest {
 struct Request {
     Verb verb = Verb::ClusterStatus;
     Endpoint endpoint;
-    OutputForm output = OutputForm::Table;
+    Output output;
     std::chrono::milliseconds timeout{10'000};  // of one question, or of all that waits
     std::string name;  // of a node, or its id; of a user, a context, a list, a file
     std::string note;
     std::string node;         // that alone is asked, or that is to lead
     std::string config_file;  // of a server
     std::string version;      // of this program
-    uint32_t seconds = 0;     // of a ban; 0: no end
+    uint32_t seconds = 0;     // of a ban, a token, a trace or a measurement; 0: not said
+    std::string value;        // that is given to it: a role, a level, a Topic Filter, JSON
+    uint64_t number = 0;      // of a message in its queue
+    uint32_t lines = 50;      // of a log
     MqttRequest mqtt;
     std::vector<std::string> words;  // of a question; names of files
     Goal goal;
     ClientQuery clients;
     bool force = false;
-    bool wait = false;     // until the order is carried out
-    bool yes = false;      // what cannot be taken back is not asked about
-    bool dry_run = false;  // say what would be done
-    bool raw = false;      // of a message: its payload alone
+    bool wait = false;        // until the order is carried out
+    bool yes = false;         // what cannot be taken back is not asked about
+    bool dry_run = false;     // say what would be done
+    bool raw = false;         // of a message: its payload alone
+    bool follow = false;      // a log
+    bool of_clients = false;  // of the audit logs: theirs
+    bool quiet = false;
     bool headers = true;
     bool differing = false;                          // of options: not the same on all nodes
     bool once = false;                               // of a live view: one look

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -20,6 +21,10 @@
 #include "broker/ctl/operate/nodes.h"
 #include "broker/ctl/operate/shards.h"
 #include "broker/ctl/output.h"
+#include "broker/ctl/upkeep/about.h"
+#include "broker/ctl/upkeep/changes.h"
+#include "broker/ctl/upkeep/looks.h"
+#include "broker/ctl/upkeep/programs.h"
 #include "broker/ctl/users.h"
 #include "broker/ctl/waiting.h"
 #include "broker/ctl/watch/bundle.h"
@@ -51,7 +56,7 @@ int show(const Answer<T>& answer, How... how) {
     return show(shown(std::get<T>(answer), how...));
 }
 
-int show(const CheckResult& result, OutputForm form) {
+int show(const CheckResult& result, const Output& form) {
     show(shown(result, form));
     return static_cast<int>(result.status);
 }
@@ -108,7 +113,65 @@ CheckResult check(AdminClient& client, const Request& request) {
     return check_quorum(all, std::get<std::vector<NodeView>>(nodes), bounds);
 }
 
-// The verbs of operate/, and orders for nodes.
+// The verbs of upkeep/, and orders for nodes.
+int upkeep(AdminClient& client, const Request& request) {
+    switch (request.verb) {
+        case Verb::ConfigSet:
+        case Verb::ConfigUnset:
+        case Verb::ConfigApply:
+        case Verb::LimitsSet:
+        case Verb::NodeLogLevel:
+            return ended(set_options(client, request));
+        case Verb::NodeConfig:
+        case Verb::ConfigExport:
+            return ended(show_options(client, request));
+        case Verb::ListenerEnable:
+        case Verb::ListenerDisable:
+            return ended(switch_listener(client, request));
+        case Verb::TokenIssue:
+        case Verb::TokenRevoke:
+        case Verb::TokenList:
+            return ended(answer_tokens(client, request));
+        case Verb::RaftSnapshot:
+            return ended(make_snapshot(client, request));
+        case Verb::NodeRestartSafe:
+            return ended(check_restart(client, request));
+        case Verb::NodeAdd:
+            return ended(add_node(client, request));
+        case Verb::NodeLogs:
+        case Verb::AuditTail:
+            return ended(tail_log(client, request));
+        case Verb::EventsWatch:
+            return ended(watch_events(client, request));
+        case Verb::MetricsShow:
+            return ended(show_metrics(client, request));
+        case Verb::DebugProfile:
+            return ended(profile(client, request));
+        case Verb::DebugDump:
+            return ended(dump(client, request));
+        case Verb::TopicList:
+            return ended(list_topics(client, request));
+        case Verb::ClusterMembers:
+            return ended(list_members(client, request));
+        case Verb::ListenerShow:
+            return ended(show_listener(client, request));
+        case Verb::TlsExpiry:
+            return ended(show_expiry(client, request));
+        case Verb::ApiCall:
+            return ended(call_method(client, request));
+        case Verb::Explain:
+            return ended(explain(client, request));
+        case Verb::RoleShow:
+            return ended(show_role(client, request));
+        case Verb::TraceStart:
+        case Verb::TraceStop:
+            return ended(record_trace(client, request));
+        default:
+            return give_order(client, request);
+    }
+}
+
+// The verbs of operate/.
 int operate(AdminClient& client, const Request& request) {
     switch (request.verb) {
         case Verb::SessionList:
@@ -117,6 +180,8 @@ int operate(AdminClient& client, const Request& request) {
         case Verb::QueueList:
         case Verb::QueueShow:
         case Verb::QueuePurge:
+        case Verb::QueuePeek:
+        case Verb::SubscriptionShow:
         case Verb::SubscriptionList:
         case Verb::SubscriptionMatch:
         case Verb::RetainedList:
@@ -143,7 +208,7 @@ int operate(AdminClient& client, const Request& request) {
         case Verb::CheckCertificates:
             return show(check_nodes(client, request), request.output);
         default:
-            return give_order(client, request);
+            return upkeep(client, request);
     }
 }
 
@@ -162,7 +227,7 @@ int ask_once(AdminClient& client, const Request& request) {
         case Verb::UserPut:
             return static_cast<int>(put_users(client, request));
         case Verb::UserRemove: {
-            const auto refusal = client.remove_user(request.name, request.timeout);
+            const auto refusal = client.remove_user(request);
             return refusal ? told(refusal->code, refusal->text) : 0;
         }
         case Verb::AclList:
@@ -179,6 +244,7 @@ int ask_once(AdminClient& client, const Request& request) {
         case Verb::TopicExplain:
             return static_cast<int>(explain_topic(client, request));
         case Verb::TraceTail:
+        case Verb::ClientWatch:
             return static_cast<int>(tail_trace(client, request));
         case Verb::DebugBundle:
             return static_cast<int>(make_bundle(client, request));
@@ -230,6 +296,8 @@ int change_contexts(const Request& request, Contexts contexts, const std::string
 }  // namespace
 
 int run(const Request& request, Contexts contexts, const std::string& path) {
+    if (request.quiet && ::dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO) < 0)
+        return told(ExitCode::Failure, "--quiet: /dev/null cannot be opened");
     switch (request.verb) {
         case Verb::ContextList:
             return show(shown(contexts, request.output, request.headers));
@@ -237,6 +305,22 @@ int run(const Request& request, Contexts contexts, const std::string& path) {
         case Verb::ContextUse:
         case Verb::ContextDelete:
             return change_contexts(request, std::move(contexts), path);
+        case Verb::ContextShow:
+            return show(shown(request.endpoint, request.output));
+        case Verb::ContextTest:
+            return ended(test_servers(request));
+        case Verb::RoleList:
+            return ended(list_roles(request));
+        case Verb::ApiList:
+            return ended(list_methods(request));
+        case Verb::ConfigValidate:
+            return ended(validate_config(request));
+        case Verb::BenchPublish:
+        case Verb::BenchSubscribe:
+        case Verb::BenchConnect:
+            return ended(bench(request));
+        case Verb::CheckLatency:
+            return show(check_latency(request), request.output);
         case Verb::BackupVerify:
             return show(verify_backup(request.name), request.output);
         case Verb::BackupRestore:
@@ -254,7 +338,12 @@ int run(const Request& request, Contexts contexts, const std::string& path) {
     if (!agreed(request)) return static_cast<int>(ExitCode::Usage);
     AdminClient client(request.endpoint);
     if (request.verb == Verb::Top) return static_cast<int>(show_top(client, request));
-    return request.watch ? watch(client, request) : ask_once(client, request);
+    const int code = request.watch ? watch(client, request) : ask_once(client, request);
+    if (code == 0 && request.dry_run && !request.quiet && !request.output.whole()) {
+        std::fflush(stdout);
+        told(ExitCode::Ok, "a dry run: nothing was changed");
+    }
+    return code;
 }
 
 }  // namespace quorate::ctl

@@ -28,7 +28,7 @@ ExitCode put_users(AdminClient& client, const Request& request) {
         ++number;
         if (line->ends_with('\r')) line->pop_back();
         if (line->empty() || line->starts_with('#')) continue;
-        if (const auto refusal = client.put_user(*line, request.timeout)) {
+        if (const auto refusal = client.put_user(request, *line)) {
             fmt::print(stderr, "quoratectl: line {}: {}\n", number, refusal->text);
             return refusal->code;
         }

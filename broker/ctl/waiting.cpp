@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <thread>
 
+#include <quorate/v1/nodes.pb.h>
+
 #include <fmt/format.h>
 
 namespace quorate::ctl {
@@ -24,9 +26,12 @@ bool done(Verb verb, const NodeView& node) {
 
 bool reached(const Goal& goal, const ClusterView& cluster) {
     if (goal.kind == Goal::Kind::Nodes) return cluster.running >= goal.nodes;
+    if (goal.kind == Goal::Kind::Members)
+        return cluster.nodes == goal.nodes && cluster.running == goal.nodes;
+    if (goal.kind == Goal::Kind::Leader) return cluster.meta_leader != 0 && cluster.leaderless == 0;
     const bool healthy = cluster.not_ready.empty() && cluster.running == cluster.nodes &&
                          cluster.meta_leader != 0 && cluster.leaderless == 0;
-    return healthy && (goal.kind == Goal::Kind::Healthy || cluster.moving == 0);
+    return healthy && (goal.kind != Goal::Kind::Settled || cluster.moving == 0);
 }
 
 Waiting::Waiting(AdminClient& client, const Request& request)
@@ -62,16 +67,33 @@ Answer<NodeView> Waiting::until_done(const NodeView& from) {
                                from.id, last.state, last.replicas, last.leads)};
 }
 
+std::string Waiting::other_version() {
+    if (request_.goal.kind != Goal::Kind::Version) return "";
+    v1::NodeShowReply reply;
+    if (auto refusal = client_.call({"Nodes.NodeShow", left()}, v1::NodeRequest(), reply))
+        return "no versions: " + refusal->text;
+    for (const v1::NodeDetail& each : reply.nodes()) {
+        if (each.version().empty()) return each.name() + " does not answer";
+        if (each.version() != request_.goal.version) return each.name() + " runs " + each.version();
+    }
+    return "";
+}
+
 Answer<ClusterView> Waiting::until_reached() {
     std::string missing;
     do {
         const auto answer = client_.cluster_status(left());
         if (const auto* refusal = std::get_if<Refusal>(&answer)) {
+            if (refusal->code == ExitCode::Denied) return *refusal;
             missing = refusal->text;
             continue;
         }
         const ClusterView& cluster = std::get<ClusterView>(answer);
-        if (reached(request_.goal, cluster)) return cluster;
+        if (reached(request_.goal, cluster)) {
+            missing = other_version();
+            if (missing.empty()) return cluster;
+            continue;
+        }
         missing = fmt::format("{} of {} nodes run, {} groups are without a known leader, {} move",
                               cluster.running, cluster.nodes, cluster.leaderless, cluster.moving);
         if (!cluster.not_ready.empty()) missing += "; not ready: " + cluster.not_ready;

@@ -22,17 +22,19 @@ class Waiting {
     // The node as it is when the order is carried out; 0 as id: it is not listed any more.
     [[nodiscard]] Answer<NodeView> until_done(const NodeView& from);
     [[nodiscard]] Answer<ClusterView> until_reached();
-
-  private:
     // Sleeps a little; false: there is no time left.
     [[nodiscard]] bool again() const;
+
+  private:
+    // Who does not run the one that is waited for; empty: nobody.
+    [[nodiscard]] std::string other_version();
 
     AdminClient& client_;
     const Request& request_;
     const std::chrono::steady_clock::time_point deadline_;
 };
 
-// Pure.
+// Pure. Of a version: the cluster is healthy.
 [[nodiscard]] bool reached(const Goal& goal, const ClusterView& cluster);
 
 }  // namespace quorate::ctl

@@ -18,19 +18,25 @@ from lib.wait import wait_until
 OK, FAILURE, USAGE, NOT_FOUND, DENIED, UNAVAILABLE, CONFLICT = range(7)
 # What a verb needs besides its words, so that it gets as far as asking a server.
 NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
-          "QUESTION": "publish", "GROUP": "meta", "OPTION": "log"}
-MORE = {"backup create": ("--to", "/tmp"), "node remove": ("--yes",), "node forget": ("--yes",),
+          "QUESTION": "publish", "GROUP": "meta", "OPTION": "log", "SETTING": "a=1",
+          "FILE": "-", "METHOD": "NodeList"}
+MORE = {"metrics top": ("--once",),
+        "backup create": ("--to", "/tmp"), "node remove": ("--yes",), "node forget": ("--yes",),
         "acl test": ("a/b",), "debug bundle": ("--to", "/tmp"), "top": ("--once",),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
 ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", "client unban",
                      "debug bundle", "config list", "config get", "config diff", "config reload",
-                     "limits show", "tls reload", "raft transfer-leader"),
+                     "limits show", "tls reload", "raft transfer-leader", "raft snapshot",
+                     "node logs", "node loglevel", "node config", "config export", "debug dump",
+                     "listener enable", "listener disable", "trace start", "trace stop"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
                    "backup create", "session delete", "queue purge", "retained get",
-                   "retained delete")}
+                   "retained delete", "queue peek", "config set", "config unset", "config apply",
+                   "limits set", "audit tail", "token issue", "token revoke", "token list")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
-             "backup restore", "publish", "subscribe")
+             "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
+             "role list", "config validate")
 
 
 def ctl(server, *arguments, given="", env=None):
@@ -46,12 +52,12 @@ def token_line(name, role, token):
                           capture_output=True, check=True, timeout=60).stdout
 
 
-def verbs():
+def verbs(but=NO_SERVER):
     """Every command that asks a server, with its positional arguments."""
     page = subprocess.run([CTL, "reference"], capture_output=True, text=True, check=True,
                           timeout=60).stdout
     for command in re.findall(r"^## quoratectl (.+)$", page, re.MULTILINE):
-        if not command.startswith(NO_SERVER):
+        if not command.startswith(but):
             yield [NEEDED.get(word, word) for word in command.split()]
 
 
@@ -106,8 +112,6 @@ class Administrators(unittest.TestCase):
                                         for role in ("read", "operate")))
         for verb in verbs():
             name = " ".join(verb[:2])
-            if name == "cluster wait":  # waits for that to change, too
-                continue
             below = ("operate" if name in ROLES["admin"] else
                      "read" if name in ROLES["operate"] else "nobody")
             with self.subTest(verb=name):
@@ -178,8 +182,13 @@ class ExitCodes(unittest.TestCase):
                 code = ctl(nobody, "--timeout", "1", *verb, *more, given="a:b\n")[0]
                 expected = (2, 3) if verb[0] == "check" else (UNAVAILABLE,)
                 self.assertIn(code, expected)
-                self.assertEqual(ctl(nobody, *verb, "--no-such-option")[0], USAGE)
         self.assertGreater(count, 10)
+        for verb in ("bench", "pub"), ("publish", "a", "b"), ("subscribe", "a"):
+            self.assertEqual(ctl(nobody, *verb, "--broker", f"tcp://{nobody}")[0], UNAVAILABLE)
+        for verb in verbs(but=()):
+            code, _, complaint = ctl(nobody, *verb, "--no-such-option")
+            self.assertEqual(code, USAGE, verb)
+            self.assertIn(f"Usage: quoratectl {verb[0]}", complaint)
 
     def test_what_would_end_service_is_refused_with_a_code_of_its_own(self):
         broker = Broker({"cluster.shards": 4}).start()
@@ -189,6 +198,8 @@ class ExitCodes(unittest.TestCase):
                      ("forget", "node-1", "--yes")):
             with self.subTest(verb=verb):
                 self.assertEqual(ctl(server, "node", *verb)[0], CONFLICT)
+                self.assertEqual(ctl(server, "node", *verb, "--dry-run")[0], CONFLICT)
+        self.assertEqual(ctl(server, "node", "restart-safe", "node-1")[0], CONFLICT)
         self.assertEqual(ctl(server, "node", "drain", "absent")[0], NOT_FOUND)
         broker.process.send_signal(signal.SIGTERM)
         self.assertEqual(broker.process.wait(30), 0)

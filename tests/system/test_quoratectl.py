@@ -84,7 +84,7 @@ class Alone(unittest.TestCase):
         self.assertEqual(self.completed("node", "dr"), ["drain"])
         self.assertEqual(self.completed("--server", "a:1", "node", "drain", "n1", "--no"),
                          ["--note", "--no-headers"])
-        self.assertEqual(self.completed("-o", "j"), ["json"])
+        self.assertEqual(self.completed("-o", "j"), ["json", "jsonpath="])
         self.assertEqual(self.completed("completion", "")[:3], ["bash", "zsh", "fish"])
         for shell in ("zsh", "fish"):
             if shutil.which(shell):

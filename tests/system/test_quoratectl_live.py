@@ -25,13 +25,14 @@ CANARY = "canary7f3a"
 class Tail:
     """`trace tail` in the background, and the events it has told."""
 
-    def __init__(self, node, *arguments):
+    def __init__(self, node, *arguments, verb=("trace", "tail")):
         self.process = subprocess.Popen(
             [CTL, "--server", f"127.0.0.1:{node.admin_port}", "-o", "json", "--timeout", "60",
-             "trace", "tail", *arguments],
+             *verb, *arguments],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.events = []
-        assert "tracing" in self.process.stderr.readline()
+        if "--follow" not in arguments:
+            assert self.process.stderr.readline().split()[1] in ("tracing", "watching")
         self.reader = threading.Thread(target=self.collect, daemon=True)
         self.reader.start()
 

@@ -9,10 +9,10 @@
 #include <quorate/v1/inspect.pb.h>
 #include <quorate/v1/nodes.grpc.pb.h>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/services/gathering.h"
 #include "broker/admin/services/hash_samples.h"
 #include "broker/admin/services/leader_moves.h"
 
@@ -45,17 +45,6 @@ const GroupSummary* find_group(const ClusterSummary& summary, const std::string&
     return found == summary.groups.end() ? nullptr : &*found;
 }
 
-// The one of that name, or without a name all that have not left.
-std::vector<NodeSummary> chosen(const ClusterSummary& summary, const std::string& name) {
-    const NodeSummary* named = find_node(summary, name);
-    std::vector<NodeSummary> out;
-    for (const NodeSummary& each : summary.nodes) {
-        if (name.empty() ? each.state != cluster::NodeState::Gone : &each == named)
-            out.push_back(each);
-    }
-    return out;
-}
-
 void describe(const NodeSummary& node, v1::NodeDetail& out) {
     out.set_name(node.name);
     out.set_node(node.node.value());
@@ -83,9 +72,7 @@ void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {
 v1::Ban ban_of(const std::string& client_id, milliseconds until) {
     v1::Ban out;
     out.set_client_id(client_id);
-    if (until != milliseconds::max()) {
-        out.set_until(fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(until.count() / 1000)));
-    }
+    out.set_until(until_text(until));
     return out;
 }
 
@@ -259,29 +246,9 @@ class NodeService final : public v1::Nodes::Service {
 
     template <typename Reply>
     void gather(const std::vector<NodeSummary>& nodes, About about, Reply& reply) const {
-        const auto lacks = [&reply](NodeId node, const std::string& why) {
-            v1::MissingNode& missing = *reply.add_missing();
-            missing.set_node(node.value());
-            missing.set_why(why);
-        };
-        std::vector<NodeId> running;
-        for (const NodeSummary& each : nodes) {
-            if (each.running == Incarnation()) {
-                lacks(each.node, "it does not run");
-            } else {
-                running.push_back(each.node);
-            }
-        }
         v1::NodeQuestion question;
         (question.mutable_own()->*about)(true);
-        for (const NodeAnswer& answer : nodes_.ask(running, question)) {
-            Reply part;
-            if (answer.bytes.ok() && part.ParseFromString(*answer.bytes)) {
-                reply.MergeFrom(part);
-            } else {
-                lacks(answer.node, answer.bytes.ok() ? "no sense" : answer.bytes.error().message);
-            }
-        }
+        gather_parts(nodes_, nodes, question, reply);
     }
     template <typename Reply>
     grpc::Status ask(const v1::NodeRequest& request, About about, Reply& reply) const {

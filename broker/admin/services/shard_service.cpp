@@ -55,6 +55,24 @@ class Leaders {
     Result<std::string> ask(NodeId node, const v1::NodeQuestion& question) const {
         return nodes_.ask({node}, question).front().bytes;
     }
+    // The first pages of a list, by shard, as far as one question to each node brings them: a
+    // question takes a connection and a round of the quorum.
+    std::map<ShardId, std::string> first_pages(const v1::NodeQuestion& question) {
+        std::map<ShardId, std::string> out;
+        const auto began = Clock::now();
+        const std::vector<NodeAnswer> answers = nodes_.ask_all(question);
+        waited_ += Clock::now() - began;
+        for (const NodeAnswer& answer : answers) {
+            v1::FirstPages got;
+            if (answer.bytes.ok() && got.ParseFromString(*answer.bytes)) {
+                for (const v1::FirstPages::Page& page : got.pages())
+                    out[ShardId(page.shard())] = page.answer();
+            } else if (waited_ >= kLeaderWithin) {
+                failed_[answer.node] = Error{ErrorCode::Unavailable, "its leader does not answer"};
+            }
+        }
+        return out;
+    }
 
   private:
     NodeId leader_of(ShardId shard) {
@@ -137,6 +155,13 @@ class ShardService final : public v1::Shards::Service {
         const Part part{client_shard(request->client_id()), NodeId()};
         return tell(*context, *request, *writer,
                     {{part}, &Question::mutable_queue, &v1::QueueShowReply::messages_size});
+    }
+    grpc::Status QueuePeek(grpc::ServerContext* context, const v1::PeekRequest* request,
+                           v1::PeekReply* reply) override {
+        v1::NodeQuestion question = of(client_shard(request->client_id()));
+        *question.mutable_shard()->mutable_peek() = *request;
+        return gate_.perform(*context, AdminRole::Admin, "queue peek", request->client_id(),
+                             [&] { return look(question, *reply); });
     }
     grpc::Status QueuePurge(grpc::ServerContext* context, const v1::RemoveRequest* request,
                             v1::RemoveReply* reply) override {
@@ -266,14 +291,30 @@ class ShardService final : public v1::Shards::Service {
             request.set_after(*place);
         }
         Leaders leaders(target_);
+        std::map<ShardId, std::string> first;
+        if (list.parts.size() > 1 && part->node == NodeId()) {
+            v1::NodeQuestion question;
+            question.mutable_first_pages()->set_shard(part->shard.value());
+            (*(question.mutable_first_pages()->*list.about)() = request).clear_after();
+            first = leaders.first_pages(question);
+        }
         for (bool last = false; !last;) {
             v1::NodeQuestion question = of(part->shard);
             const bool in_shard = part->node == NodeId();
             *(in_shard ? (question.mutable_shard()->*list.about)()
                        : question.mutable_subscriptions()) = request;
             Reply page;
-            const grpc::Status status = read(
-                in_shard ? leaders.ask(question, true) : leaders.ask(part->node, question), page);
+            const bool at_hand = in_shard && request.after().empty() &&
+                                 first.contains(part->shard) &&
+                                 page.ParseFromString(first.at(part->shard));
+            const auto has = static_cast<uint32_t>((page.*list.entries)());
+            grpc::Status status;
+            if (!at_hand || (request.limit() != 0 && has > request.limit())) {
+                page.Clear();
+                status =
+                    read(in_shard ? leaders.ask(question, true) : leaders.ask(part->node, question),
+                         page);
+            }
             if (!status.ok()) {
                 const bool lacks = status.error_code() == grpc::StatusCode::UNAVAILABLE;
                 if (!lacks || list.parts.size() == 1) return status;

@@ -72,11 +72,10 @@ void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
 
 Inspector::Inspector(Parts parts) : parts_(std::move(parts)), loops_(parts_.loops, kWithin) {}
 
-void Inspector::note(const Config& config) {
-    std::string text = config_text(config);
+void Inspector::note(const Config& config, const HeldOptions& held) {
     const std::lock_guard lock(mutex_);
-    config_ = std::move(text);
-    log_file_ = config.log.file;
+    config_ = config;
+    held_ = held;
 }
 
 void Inspector::ask(std::string question, cluster::BrokerReply reply) {
@@ -107,6 +106,10 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
             return debug();
         case v1::NodeQuestion::kShard:
             return answer_of_shard(parts_.cluster, question.shard());
+        case v1::NodeQuestion::kFirstPages:
+            return first_pages(parts_.cluster, question.first_pages());
+        case v1::NodeQuestion::kUpkeep:
+            return upkeep(question.upkeep());
         case v1::NodeQuestion::kSubscriptions:
             return subscriptions_on_loops(parts_.loops, node_of(parts_.cluster.incarnation()),
                                           question.subscriptions(), kWithin);
@@ -189,8 +192,16 @@ std::string Inspector::debug() {
     add("version.txt", parts_.build);
     add("metrics.txt", parts_.metrics_page());
     const std::lock_guard lock(mutex_);
-    add("config.yaml", config_);
-    add("log.txt", end_of_log(log_file_));
+    add("config.yaml", config_text(config_));
+    // A file also has what came before this start.
+    std::string log;
+    if (config_.log.file.empty()) {
+        for (const std::string& line : parts_.own.logger->recent().lines)
+            log += line + "\n";
+    } else {
+        log = end_of_log(config_.log.file);
+    }
+    add("log.txt", std::move(log));
     return out.SerializeAsString();
 }
 

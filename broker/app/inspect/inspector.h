@@ -27,6 +27,8 @@ class ClientPageQuestion;
 class NodeQuestion;
 class SessionQuestion;
 class TraceQuestion;
+class PickRequest;
+class UpkeepQuestion;
 }  // namespace quorate::v1
 
 namespace quorate::broker {
@@ -50,7 +52,7 @@ class Inspector {
     explicit Inspector(Parts parts);
 
     // The configuration in force, as it is told. Thread: any.
-    void note(const Config& config);
+    void note(const Config& config, const HeldOptions& held);
     void ask(std::string question, cluster::BrokerReply reply);
     void stop() { threads_.stop(); }
 
@@ -63,12 +65,15 @@ class Inspector {
     [[nodiscard]] Result<std::string> trace(const v1::TraceQuestion& question) const;
     [[nodiscard]] std::string figures() const;
     [[nodiscard]] std::string debug();
+    // inspector_upkeep.cpp
+    [[nodiscard]] Result<std::string> upkeep(const v1::UpkeepQuestion& question);
+    [[nodiscard]] Result<std::string> options(const v1::PickRequest& request, uint32_t self);
 
     const Parts parts_;
     const LoopVisit loops_;
     std::mutex mutex_;
-    std::string config_;                       // guarded by mutex_
-    std::string log_file_;                     // the same
+    Config config_;                            // guarded by mutex_
+    HeldOptions held_{config_};                // the same
     WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
 };
 

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "broker/app/memory_watch.h"
-#include "broker/config/option_list.h"
 
 namespace quorate::broker {
 namespace {
@@ -37,15 +36,18 @@ double cpu_seconds() {
 
 }  // namespace
 
+std::string told_value(const OptionRow& row, const Config& config) {
+    return without_userinfo(value_text(row, config));
+}
+
 std::string config_text(const Config& config) {
     std::string out;
     for (const OptionRow& row : option_rows())
-        out += fmt::format("{}: {}\n", row.path, without_userinfo(value_text(row, config)));
+        out += fmt::format("{}: {}\n", row.path, told_value(row, config));
     return out;
 }
 
 std::string end_of_log(const std::string& file) {
-    if (file.empty()) return "log.file is not set: whoever started the broker has its log\n";
     std::ifstream in(file, std::ios::binary | std::ios::ate);
     if (!in) return file + " cannot be read\n";
     const std::streamoff size = in.tellg();

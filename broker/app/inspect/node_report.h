@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "broker/config/config.h"
+#include "broker/config/option_list.h"
 #include "cluster/router/cluster.h"
 #include "proto/base/metrics.h"
 
@@ -20,6 +20,8 @@ namespace quorate::broker {
 // Every option with its value, one a line. A secret is "(secret)", and so is what stands for user
 // and password in a URL.
 [[nodiscard]] std::string config_text(const Config& config);
+// One of those values.
+[[nodiscard]] std::string told_value(const OptionRow& row, const Config& config);
 // The last 256 KiB of a file, from the beginning of a line on.
 [[nodiscard]] std::string end_of_log(const std::string& file);
 

@@ -17,14 +17,6 @@
 namespace quorate::broker {
 namespace {
 
-// An error may quote any bytes of a file, and no message can be read whose texts are not UTF-8.
-std::string readable(std::string text) {
-    if (mqtt::valid_utf8(text)) return text;
-    std::ranges::replace_if(
-        text, [](char c) { return static_cast<unsigned char>(c) > 0x7F; }, '?');
-    return text;
-}
-
 std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint32_t self) {
     v1::NodeShowReply reply;
     v1::NodeDetail& out = *reply.add_nodes();
@@ -49,14 +41,9 @@ std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint3
 std::string listeners(const OwnFacts& facts, uint32_t self) {
     v1::ListenerListReply reply;
     for (const ListenerGroup* each : facts.listeners) {
-        const ListenerCounts counts = each->counts();
         v1::Listener& out = *reply.add_listeners();
-        out.set_url(each->text());
+        fill(*each, out);
         out.set_node(self);
-        out.set_connections(counts.connections);
-        out.set_max_connections(each->connections_max());
-        out.set_accepted(counts.accepted);
-        out.set_refused(counts.refused_full + counts.refused_rate);
     }
     return reply.SerializeAsString();
 }
@@ -115,6 +102,23 @@ std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
 }
 
 }  // namespace
+
+std::string readable(std::string text) {
+    if (mqtt::valid_utf8(text)) return text;
+    std::ranges::replace_if(
+        text, [](char c) { return static_cast<unsigned char>(c) > 0x7F; }, '?');
+    return text;
+}
+
+void fill(const ListenerGroup& listener, v1::Listener& out) {
+    const ListenerCounts counts = listener.counts();
+    out.set_url(listener.text());
+    out.set_connections(counts.connections);
+    out.set_max_connections(listener.connections_max());
+    out.set_accepted(counts.accepted);
+    out.set_refused(counts.refused_full + counts.refused_rate);
+    out.set_enabled(listener.enabled());
+}
 
 Result<std::string> answer_of_node(const cluster::Cluster& cluster, const OwnFacts& facts,
                                    const v1::OwnQuestion& question) {

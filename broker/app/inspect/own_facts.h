@@ -11,13 +11,15 @@
 #include <vector>
 
 #include "broker/app/inspect/certificates.h"
+#include "broker/config/held_options.h"
 #include "broker/net/listener.h"
 #include "cluster/router/cluster.h"
 #include "proto/base/result.h"
 
 namespace quorate::v1 {
 class OwnQuestion;
-}
+class Listener;
+}  // namespace quorate::v1
 
 namespace quorate::broker {
 
@@ -34,13 +36,23 @@ struct OwnFacts {
     std::string revision;
     std::string data_dir;
     std::chrono::nanoseconds started{0};  // by SystemClock
-    std::vector<const ListenerGroup*> listeners;
+    std::vector<ListenerGroup*> listeners;
     std::function<std::string()> not_ready;  // empty: it is
     std::function<bool()> disk_full;
     std::function<uint64_t()> clients;
     std::function<std::vector<CertificateFacts>()> certificates;
     std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
+    std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
+    std::function<Status()> snapshot;
+    const Logger* logger = nullptr;
+    std::string audit_file;  // empty: none is kept
+    std::string clients_audit_file;
 };
+
+// An error may quote any bytes of a file, and no message can be read whose texts are not UTF-8.
+[[nodiscard]] std::string readable(std::string text);
+// All but its node.
+void fill(const ListenerGroup& listener, v1::Listener& out);
 
 [[nodiscard]] Result<std::string> answer_of_node(const cluster::Cluster& cluster,
                                                  const OwnFacts& facts,

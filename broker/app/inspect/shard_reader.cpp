@@ -24,6 +24,8 @@ constexpr uint32_t kPageEntries = 500;
 constexpr std::size_t kPageBytes = 512U << 10;
 constexpr std::size_t kReadBytes = 4U << 20;     // of payloads, which a worker reads for one page
 constexpr std::size_t kPayloadBytes = 3U << 20;  // what links and gRPC's clients take at once
+// A shard that takes longer is asked by itself later, and holds no other up.
+constexpr std::chrono::milliseconds kConfirmedWithin{250};
 
 // What a page still takes.
 class Room {
@@ -156,6 +158,23 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::QueueS
                                     kReadBytes, shard.time(), add);
 }
 
+Status read(const ShardRunner& shard, const v1::PeekRequest& request, v1::PeekReply& out) {
+    const auto session = cluster::find_durable(shard.state(), request.client_id());
+    if (!session.ok()) return session.error();
+    const auto take = [&](const cluster::QueueEntryView& entry) {
+        if (request.number() != 0 && entry.number.value() != request.number()) return false;
+        fill(entry.message, *out.mutable_message());
+        out.mutable_message()->set_number(entry.number.value());
+        out.mutable_message()->set_state(state_of(*session, entry));
+        out.set_payload(std::string(entry.message.payload.substr(0, kPayloadBytes)));
+        return false;
+    };
+    Status status = shard.state().read_queue(session->id, MessageNumber(request.number()), 1,
+                                             kReadBytes, shard.time(), take);
+    if (!status.ok() || out.has_message()) return status;
+    return Error{ErrorCode::NotFound, "no such message waits for " + request.client_id()};
+}
+
 // A page that may end, and begin, in the middle of a client.
 struct SubscriptionPage {
     const v1::ListRequest& request;
@@ -260,14 +279,7 @@ Result<std::string> remove(const ShardLook& look, decltype(&ShardLook::end_sessi
     return reply.SerializeAsString();
 }
 
-}  // namespace
-
-Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
-                                    const v1::ShardQuestion& question) {
-    if (question.shard() >= cluster.layout().shards) {
-        return Error{ErrorCode::InvalidArgument, "there is no such shard"};
-    }
-    const ShardLook look = cluster.look().shard(ShardId(question.shard()));
+Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& question) {
     switch (question.about_case()) {
         case v1::ShardQuestion::kSessions:
             return look_at<v1::SessionListReply>(look, question.sessions());
@@ -277,6 +289,8 @@ Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
             return remove(look, &ShardLook::end_session, question.end_session());
         case v1::ShardQuestion::kQueue:
             return look_at<v1::QueueShowReply>(look, question.queue());
+        case v1::ShardQuestion::kPeek:
+            return look_at<v1::PeekReply>(look, question.peek());
         case v1::ShardQuestion::kPurgeQueue:
             return remove(look, &ShardLook::purge_queue, question.purge_queue());
         case v1::ShardQuestion::kSubscriptions:
@@ -294,6 +308,36 @@ Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
     return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
 }
 
+}  // namespace
+
+Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
+                                    const v1::ShardQuestion& question) {
+    if (question.shard() >= cluster.layout().shards) {
+        return Error{ErrorCode::InvalidArgument, "there is no such shard"};
+    }
+    return answer_of(cluster.look().shard(ShardId(question.shard())), question);
+}
+
+std::string first_pages(const cluster::Cluster& cluster, const v1::ShardQuestion& question) {
+    std::vector<ShardLook> looks;
+    for (uint32_t shard = question.shard(); shard < cluster.layout().shards; ++shard)
+        looks.emplace_back(cluster.look().shard(ShardId(shard))).ask_ahead();
+    const auto until = std::chrono::steady_clock::now() + kConfirmedWithin;
+    v1::FirstPages out;
+    std::size_t bytes = 0;
+    for (uint32_t at = 0; at < looks.size() && bytes < kPageBytes; ++at) {
+        if (std::chrono::steady_clock::now() > until + kConfirmedWithin) break;
+        if (!looks[at].confirmed_by(until)) continue;
+        auto answer = answer_of(looks[at], question);
+        if (!answer.ok()) continue;
+        bytes += answer->size();
+        v1::FirstPages::Page& page = *out.add_pages();
+        page.set_shard(question.shard() + at);
+        page.set_answer(std::move(*answer));
+    }
+    return out.SerializeAsString();
+}
+
 // The number of a place has the loop in its upper half, the slot in its lower.
 Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops, NodeId self,
                                            const v1::ListRequest& request,
@@ -303,7 +347,8 @@ Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops, 
     const uint64_t at = place->number >> 32U;
     if (at >= loops.size()) return std::string();
     FrontEnd& loop = *loops[at];
-    const auto answer = on_loop(loop, within, [&loop, at, self, request, from = *place] {
+    const bool last = at + 1 == loops.size();
+    const auto answer = on_loop(loop, within, [&loop, at, last, self, request, from = *place] {
         v1::SubscriptionListReply out;
         SubscriptionPage page{request, from, out};
         v1::ClientFilter only;
@@ -315,7 +360,7 @@ Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops, 
         };
         const uint32_t slot =
             ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
-        if (out.next().empty()) {
+        if (out.next().empty() && (slot != 0 || !last)) {
             out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
         }
         return out.SerializeAsString();

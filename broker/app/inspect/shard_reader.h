@@ -24,6 +24,9 @@ namespace quorate::broker {
 
 [[nodiscard]] Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
                                                   const v1::ShardQuestion& question);
+// FirstPages of a list.
+[[nodiscard]] std::string first_pages(const cluster::Cluster& cluster,
+                                      const v1::ShardQuestion& question);
 // Of sessions that end with their connection.
 [[nodiscard]] Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops,
                                                          NodeId self,

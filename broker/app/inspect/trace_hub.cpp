@@ -21,6 +21,7 @@ using Clock = std::chrono::steady_clock;
 bool is_wanted(const v1::TraceFilter& only, const TraceEvent& event) {
     if (!fits(only.client_id(), event.client_id)) return false;
     if (!only.address().empty() && !fits(only.address(), event.peer.host())) return false;
+    if (only.connections() && !std::string_view(event.what).ends_with("connect")) return false;
     if (only.topic().empty()) return true;
     return !event.topic.empty() && mqtt::filter_matches(only.topic(), event.topic);
 }
@@ -45,16 +46,22 @@ struct TraceHub::Trace {
     uint64_t id = 0;
     v1::TraceFilter only;
     v1::TracePart part;
-    Clock::time_point asked;
+    std::string name;         // of a recording
+    Clock::time_point until;  // it takes lines
+    std::size_t bytes = 0;    // of `part`
 };
 
 TraceHub::TraceHub() = default;
 TraceHub::~TraceHub() = default;
 
 void TraceHub::end_idle() {
-    const auto oldest = Clock::now() - kIdleMax;
-    std::erase_if(traces_, [oldest](const auto& trace) { return trace->asked < oldest; });
-    on_.store(!traces_.empty(), std::memory_order_relaxed);
+    const auto now = Clock::now();
+    std::erase_if(traces_, [now](const auto& trace) {
+        return trace->until < (trace->name.empty() ? now : now - kKeptMax);
+    });
+    const bool any =
+        std::ranges::any_of(traces_, [now](const auto& trace) { return now <= trace->until; });
+    on_.store(any, std::memory_order_relaxed);
 }
 
 void TraceHub::note(const TraceEvent& event) {
@@ -66,9 +73,10 @@ void TraceHub::note(const TraceEvent& event) {
     const std::lock_guard lock(mutex_);
     end_idle();
     for (const auto& trace : traces_) {
-        if (!is_wanted(trace->only, event)) continue;
-        if (trace->part.lines_size() < kLinesMax) {
+        if (!is_wanted(trace->only, event) || trace->until < Clock::now()) continue;
+        if (trace->part.lines_size() < kLinesMax && trace->bytes < kBytesMax) {
             fill(event, at, *trace->part.add_lines());
+            trace->bytes += trace->part.lines().rbegin()->ByteSizeLong();
         } else {
             trace->part.set_dropped(trace->part.dropped() + 1);
         }
@@ -81,24 +89,33 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
         return Error{ErrorCode::InvalidArgument, "expected a Topic Filter, got " + topic};
     }
     const std::lock_guard lock(mutex_);
+    const std::string& name = question.name();
     const auto found = std::ranges::find_if(
-        traces_, [&question](const auto& each) { return each->id == question.id(); });
-    if (question.end()) {
-        if (found != traces_.end()) traces_.erase(found);
+        traces_, [&](const auto& each) { return each->id == question.id() && each->name == name; });
+    const auto until =
+        Clock::now() + (name.empty() ? kIdleMax : std::chrono::seconds(question.seconds()));
+    if (found != traces_.end()) {
+        if (!name.empty() && !question.end())
+            return Error{ErrorCode::AlreadyExists, name + " was started before; stop it first"};
+        (*found)->until = until;
+        (*found)->bytes = 0;
+        out = std::exchange((*found)->part, v1::TracePart());
+        if (question.end()) traces_.erase(found);
         end_idle();
         return {};
     }
-    if (found != traces_.end()) {
-        (*found)->asked = Clock::now();
-        out = std::exchange((*found)->part, v1::TracePart());
-        return {};
-    }
     end_idle();
+    std::string started;
+    for (const auto& each : traces_) {
+        if (!each->name.empty())
+            started += (started.empty() ? "; started are " : ", ") + each->name;
+    }
+    if (question.end()) return Error{ErrorCode::NotFound, "there is no such trace" + started};
     if (traces_.size() >= kTracesMax) {
-        return Error{ErrorCode::LimitExceeded, "too many trace at the same time"};
+        return Error{ErrorCode::LimitExceeded, "too many trace at the same time" + started};
     }
     traces_.push_back(
-        std::make_unique<Trace>(Trace{question.id(), question.only(), {}, Clock::now()}));
+        std::make_unique<Trace>(Trace{question.id(), question.only(), {}, name, until}));
     on_.store(true, std::memory_order_relaxed);
     return {};
 }

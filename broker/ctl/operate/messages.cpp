@@ -85,6 +85,9 @@ class Client {
                      subscribed_ ? "too few messages in time" : "no answer in time"};
     }
 
+    // Of a check: from its PUBLISH until that was both acknowledged and delivered.
+    [[nodiscard]] Clock::duration round_trip() const { return round_trip_; }
+
   private:
     Status greet() {
         const MqttRequest& as = request_.mqtt;
@@ -165,13 +168,18 @@ class Client {
         if (mqtt::is_failure(connack.reason)) return judged(connack.reason);
         if (std::exchange(connected_, true)) return no_mqtt("a second CONNACK");
         const auto qos = static_cast<mqtt::QoS>(request_.mqtt.qos);
-        if (request_.verb == Verb::Subscribe) {
+        if (request_.verb != Verb::Publish) {
             mqtt::Subscribe subscribe;
             subscribe.packet_id = kPacketId;
             subscribe.requests.push_back({request_.name, 0, qos});
             mqtt::append_subscribe(out_, kVersion, subscribe);
             return {};
         }
+        return send_publish();
+    }
+    Status send_publish() {
+        const auto qos = static_cast<mqtt::QoS>(request_.mqtt.qos);
+        sent_ = Clock::now();
         mqtt::PublishFields fields;
         fields.topic = request_.name;
         fields.payload = payload_;
@@ -187,12 +195,14 @@ class Client {
     Status on(const mqtt::Suback& suback) {
         if (suback.reasons.size() != 1) return no_mqtt("a SUBACK for other filters");
         subscribed_ = true;
-        return judged(suback.reasons.front());
+        const Status granted = judged(suback.reasons.front());
+        return granted.ok() && checks() ? send_publish() : granted;
     }
     Status on(const mqtt::Ack& ack) {
         if (ack.type == PacketType::Pubrec) answer(PacketType::Pubrel, ack.packet_id);
         if (ack.type == PacketType::Pubrel) answer(PacketType::Pubcomp, ack.packet_id);
-        done_ = ack.type == PacketType::Puback || ack.type == PacketType::Pubcomp;
+        if (ack.type == PacketType::Puback || ack.type == PacketType::Pubcomp) acknowledged_ = true;
+        note_progress();
         return judged(ack.reason);
     }
     static Status on(const mqtt::Disconnect& disconnect) { return judged(disconnect.reason); }
@@ -202,15 +212,27 @@ class Client {
         const auto result = mqtt::decode_publish(kVersion, frame, limits_, scratch, publish);
         if (!result.ok()) return no_mqtt(result.why);
         const mqtt::Message message(mqtt::message_of(publish, publish.topic, 0));
-        const std::string text = request_.raw ? message.payload : shown(message, request_.output);
+        const std::string text = checks()       ? ""
+                                 : request_.raw ? message.payload
+                                                : shown(message, request_.output);
         if (std::fwrite(text.data(), 1, text.size(), stdout) != text.size() ||
             std::fflush(stdout) != 0) {
             return Error{ErrorCode::Io, "nobody reads its messages"};
         }
         if (publish.qos == mqtt::QoS::AtLeastOnce) answer(PacketType::Puback, publish.packet_id);
         if (publish.qos == mqtt::QoS::ExactlyOnce) answer(PacketType::Pubrec, publish.packet_id);
-        done_ = ++received_ == request_.mqtt.count;
+        if (!checks() || message.payload == payload_) ++received_;
+        note_progress();
         return {};
+    }
+    [[nodiscard]] bool checks() const { return request_.verb == Verb::CheckLatency; }
+    void note_progress() {
+        if (checks()) {
+            done_ = received_ > 0 && (acknowledged_ || request_.mqtt.qos == 0);
+            round_trip_ = Clock::now() - sent_;
+        } else {
+            done_ = acknowledged_ || (received_ > 0 && received_ == request_.mqtt.count);
+        }
     }
     void answer(PacketType type, PacketId id) {
         mqtt::append_ack(out_, kVersion, {type, id, ReasonCode::Success, {}});
@@ -223,6 +245,9 @@ class Client {
     std::string in_;
     std::string out_;
     Clock::time_point ping_at_;
+    Clock::time_point sent_;
+    Clock::duration round_trip_{0};
+    bool acknowledged_ = false;
     uint32_t pings_ = 0;  // that were due since anything came
     uint64_t received_ = 0;
     bool connected_ = false;
@@ -231,6 +256,22 @@ class Client {
 };
 
 }  // namespace
+
+CheckResult check_latency(Request request) {
+    if (request.name.empty()) request.name = "quoratectl/latency";
+    // Others may check by the same topic.
+    request.mqtt.payload = std::to_string(Clock::now().time_since_epoch().count());
+    request.mqtt.count = 1;
+    Client client(request);
+    if (const Status status = client.run(); !status.ok()) {
+        const bool silent = status.error().code == ErrorCode::Unavailable;
+        return {silent ? CheckStatus::Critical : CheckStatus::Unknown,
+                request.mqtt.broker + ": " + status.error().message, std::nullopt};
+    }
+    const double seconds = std::chrono::duration<double>(client.round_trip()).count();
+    return {judged(seconds, bounds_of(request)),
+            fmt::format("a message came back after {:.1f} ms", seconds * 1000), seconds};
+}
 
 Answer<ExitCode> act_as_client(const Request& request) {
     const Status status = Client(request).run();

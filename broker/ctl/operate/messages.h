@@ -6,11 +6,14 @@
 #pragma once
 
 #include "broker/ctl/admin_client.h"
+#include "broker/ctl/checks.h"
 #include "broker/ctl/request.h"
 
 namespace quorate::ctl {
 
 // Requires: Publish or Subscribe.
 [[nodiscard]] Answer<ExitCode> act_as_client(const Request& request);
+// Subscribes, publishes, and times its own message.
+[[nodiscard]] CheckResult check_latency(Request request);
 
 }  // namespace quorate::ctl

@@ -98,8 +98,8 @@ View view_of(const Request& request, const v1::NodeShowReply& reply) {
 }
 
 View view_of(const Request& /*request*/, const v1::ListenerListReply& reply) {
-    return {columns_of(reply,
-                       {"url", "node", "connections", "max_connections", "accepted", "refused"})};
+    return {columns_of(reply, {"url", "node", "connections", "max_connections", "accepted",
+                               "refused", "enabled"})};
 }
 
 View view_of(const Request& /*request*/, const v1::CertificateListReply& reply) {

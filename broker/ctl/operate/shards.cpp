@@ -29,10 +29,11 @@ v1::ListRequest list_request(const Request& request) {
     v1::ListRequest out;
     out.set_limit(query.limit);
     out.set_after(query.after);
-    out.set_client_id(request.verb == Verb::QueueShow ? request.name : query.client_id);
+    const bool of_one = request.verb == Verb::QueueShow || request.verb == Verb::SubscriptionShow;
+    out.set_client_id(of_one ? request.name : query.client_id);
     out.set_user(query.user);
     out.set_away(query.away);
-    if (request.verb != Verb::QueueShow) out.set_topic(request.name);
+    if (!of_one) out.set_topic(request.name);
     if (request.verb == Verb::QueueList)
         out.set_queued_min(std::max<uint64_t>(query.queued_min, 1));
     return out;
@@ -42,7 +43,7 @@ v1::ListRequest list_request(const Request& request) {
 template <typename Reply>
 Answer<ExitCode> list(AdminClient& client, const Request& request, ListMethod<Reply> method,
                       const std::vector<std::string>& columns) {
-    const bool whole = request.output == OutputForm::Json || request.output == OutputForm::Yaml;
+    const bool whole = request.output.whole();
     const google::protobuf::FieldDescriptor* const field = Reply::descriptor()->field(0);
     const auto entries = [field](const Reply& of) {
         return static_cast<uint32_t>(Reply::GetReflection()->FieldSize(of, field));
@@ -94,6 +95,16 @@ Answer<ExitCode> show_session(AdminClient& client, const Request& request) {
     return ExitCode::Ok;
 }
 
+template <typename Reply, typename Entry>
+Answer<ExitCode> show_message(const Request& request, const Reply& reply, const Entry& entry) {
+    const std::string& payload = reply.payload();
+    Rows rows = fields_of(entry);
+    rows.rows.push_back({"payload", mqtt::valid_utf8(payload) ? payload : "(no text: see --raw)"});
+    fmt::print("{}", request.raw ? payload : shown(reply, std::move(rows), request.output, false));
+    if (payload.size() == entry.bytes()) return ExitCode::Ok;
+    return Refusal{ExitCode::Partial, "that is only the beginning of the payload"};
+}
+
 Answer<ExitCode> get_retained(AdminClient& client, const Request& request) {
     v1::NameRequest asked;
     asked.set_name(request.name);
@@ -102,12 +113,17 @@ Answer<ExitCode> get_retained(AdminClient& client, const Request& request) {
         return Stub(channel).RetainedGet(&context, asked, &reply);
     });
     if (refusal) return *refusal;
-    const std::string& payload = reply.payload();
-    Rows rows = fields_of(reply.retained());
-    rows.rows.push_back({"payload", mqtt::valid_utf8(payload) ? payload : "(no text: see --raw)"});
-    fmt::print("{}", request.raw ? payload : shown(reply, std::move(rows), request.output, false));
-    if (payload.size() == reply.retained().bytes()) return ExitCode::Ok;
-    return Refusal{ExitCode::Partial, "that is only the beginning of the payload"};
+    return show_message(request, reply, reply.retained());
+}
+
+Answer<ExitCode> peek(AdminClient& client, const Request& request) {
+    v1::PeekRequest asked;
+    asked.set_client_id(request.name);
+    asked.set_number(request.number);
+    v1::PeekReply reply;
+    if (auto refusal = client.call({"Shards.QueuePeek", request.timeout}, asked, reply))
+        return *refusal;
+    return show_message(request, reply, reply.message());
 }
 
 Answer<ExitCode> remove(AdminClient& client, const Request& request,
@@ -148,9 +164,12 @@ Answer<ExitCode> answer_shards(AdminClient& client, const Request& request) {
         case Verb::QueueShow:
             return list(client, request, &Stub::QueueShow,
                         {"number", "topic", "qos", "bytes", "state", "seconds_left"});
+        case Verb::QueuePeek:
+            return peek(client, request);
         case Verb::QueuePurge:
             return remove(client, request, &Stub::QueuePurge);
         case Verb::SubscriptionList:
+        case Verb::SubscriptionShow:
         case Verb::SubscriptionMatch:
             return list(client, request, &Stub::SubscriptionList,
                         {"client_id", "filter", "qos", "node", "durable"});

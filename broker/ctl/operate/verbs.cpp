@@ -1,24 +1,12 @@
 #include "broker/ctl/operate/verbs.h"
 
+#include <algorithm>
+
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
 namespace {
-
-// Arguments that several verbs have.
-struct Usual {
-    Request& to;
-    ArgumentRow client{"CLIENT", &to.name, "", "Its Client Identifier"};
-    ArgumentRow topic{"TOPIC", &to.name, "", "Its name, without wildcards"};
-    ArgumentRow clients{"--client", &to.clients.client_id, "PATTERN",
-                        "Client Identifier; * stands for any characters"};
-    ArgumentRow user{"--user", &to.clients.user, "PATTERN", "As proved"};
-    ArgumentRow limit{"--limit", &to.clients.limit, "NUMBER", "So many at most [all]"};
-    ArgumentRow after{"--after", &to.clients.after, "PLACE",
-                      "Go on where a list with --limit ended"};
-    ArgumentRow dry_run{"--dry-run", &to.dry_run, "", "Say what would be done, and do nothing"};
-};
 
 std::vector<VerbRow> session_rows(const Usual& as) {
     const ArgumentRow away{"--away", &as.to.clients.away, "", "Only those without a connection"};
@@ -99,8 +87,6 @@ std::vector<VerbRow> topic_rows(const Usual& as) {
 }
 
 std::vector<VerbRow> node_rows(const Usual& as) {
-    const ArgumentRow node{"NODE", &as.to.node, "", "Its id or its name"};
-    const ArgumentRow one{"--node", &as.to.node, "NODE", "This one alone, by id or name [all]"};
     const ArgumentRow option{"OPTION", &as.to.name, "", "Such as log.level, or a section: log"};
     return {
         {Verb::ClusterHealth,
@@ -120,22 +106,22 @@ std::vector<VerbRow> node_rows(const Usual& as) {
          "node",
          "show",
          "Its state, version, readiness, memory and disk",
-         {node},
+         {as.node},
          Watch::Yes},
-        {Verb::ListenerList, "listener", "list", "With their connections", {one}, Watch::Yes},
-        {Verb::TlsShow, "tls", "show", "Those in use, and when they end", {one}},
+        {Verb::ListenerList, "listener", "list", "With their connections", {as.one}, Watch::Yes},
+        {Verb::TlsShow, "tls", "show", "Those in use, and when they end", {as.one}},
         {Verb::TlsReload,
          "tls",
          "reload",
          "Read the TLS files of listeners again; links and admin follow theirs unasked",
-         {one}},
+         {as.one}},
         {Verb::ConfigGet, "config", "get", "An option, and the nodes where it is so", {option}},
         {Verb::ConfigDiff, "config", "diff", "Options that are not the same on all nodes"},
         {Verb::ConfigReload,
          "config",
          "reload",
          "As SIGHUP; says what has changed, and what stays",
-         {one}},
+         {as.one}},
         {Verb::LimitsShow, "limits", "show", "The options of limits, and the bounds among mqtt"},
     };
 }
@@ -207,8 +193,25 @@ std::vector<VerbRow> client_rows(const Usual& as) {
          connecting({{"FILTER", &as.to.name, "", "Topic Filter"},
                      {"--count", &to.count, "NUMBER", "End after so many; with 5 if fewer come"},
                      {"--raw", &as.to.raw, "", "Payloads alone, byte for byte"}})},
+        {Verb::CheckLatency, "check", "latency",
+         "How long does a message take, from a client and back to it?",
+         connecting({{"--topic", &as.to.name, "TOPIC",
+                      "That it may publish and subscribe to [quoratectl/latency]"}})},
         {Verb::Version, "", "version", "Of this program; see `cluster version` for the nodes"},
     };
+}
+
+// The service takes nothing else; files may be called as they like.
+bool is_text(const Request& request) {
+    const Verb verb = request.verb;
+    if (verb == Verb::BackupCreate || verb == Verb::BackupVerify || verb == Verb::BackupRestore ||
+        verb == Verb::DebugBundle || verb == Verb::AuditVerify)
+        return true;
+    const ClientQuery& query = request.clients;
+    std::vector<std::string> all = request.words;
+    all.insert(all.end(), {request.name, request.note, request.node, request.value, query.client_id,
+                           query.user, query.address, query.node, query.after});
+    return std::ranges::all_of(all, [](const std::string& each) { return mqtt::valid_utf8(each); });
 }
 
 }  // namespace
@@ -216,7 +219,8 @@ std::vector<VerbRow> client_rows(const Usual& as) {
 std::vector<VerbRow> verb_rows(Request& request) {
     const Usual usual{request};
     std::vector<VerbRow> out;
-    for (const auto rows : {session_rows, topic_rows, node_rows, replica_rows, client_rows}) {
+    for (const auto rows :
+         {session_rows, topic_rows, node_rows, replica_rows, client_rows, upkeep_rows}) {
         for (VerbRow& row : rows(usual))
             out.push_back(std::move(row));
     }
@@ -226,16 +230,48 @@ std::vector<VerbRow> verb_rows(Request& request) {
 const char* fault_of(const Request& request) {
     const std::string& name = request.name;
     if (request.mqtt.qos > 2) return "--qos: expected 0, 1 or 2";
+    if (request.dry_run && request.wait) return "--wait: a dry run has nothing to wait for";
+    if (!is_text(request)) return "expected arguments in UTF-8";
     switch (request.verb) {
         case Verb::NodeShow:
+        case Verb::NodeLogs:
+        case Verb::NodeLogLevel:
+        case Verb::NodeConfig:
+        case Verb::NodeRestartSafe:
+        case Verb::DebugProfile:
+        case Verb::DebugDump:
             return request.node.empty() ? "NODE: expected an id or a name" : nullptr;
         case Verb::BackupRestore:
             return name == "-" ? "FILE: expected a file, because it is read more than once"
                                : nullptr;
+        case Verb::NodeAdd:
+            if (!name.empty() && name.find_first_of("\"\\") == std::string::npos) return nullptr;
+            return "NAME: expected a name without quotes";
+        case Verb::ConfigSet:
+        case Verb::LimitsSet:
+            for (const std::string& word : request.words) {
+                const std::size_t sign = word.find('=');
+                if (sign == 0 || sign >= word.size() - 1) return "SETTING: expected OPTION=VALUE";
+            }
+            return nullptr;
+        case Verb::ConfigValidate:
+            return request.config_file.empty() ? "FILE: expected a file" : nullptr;
+        case Verb::TokenIssue:
+            return request.quiet ? "--quiet: the token is told only once" : nullptr;
+        case Verb::BackupCreate:
+        case Verb::DebugBundle:
+            return request.quiet && name == "-" ? "--quiet: it would be thrown away" : nullptr;
+        case Verb::CheckLatency:
+            return name.empty() || mqtt::valid_topic_name(name) ? nullptr
+                                                                : "--topic: expected a Topic Name";
         case Verb::Subscribe:
             return mqtt::parse_filter(name) ? nullptr : "FILTER: expected a Topic Filter";
         case Verb::ClientBan:
         case Verb::ClientUnban:
+        case Verb::ClientShow:
+        case Verb::ClientDisconnect:
+        case Verb::SubscriptionShow:
+        case Verb::QueuePeek:
         case Verb::SessionShow:
         case Verb::SessionDelete:
         case Verb::QueueShow:

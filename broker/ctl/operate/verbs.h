@@ -31,6 +31,24 @@ struct VerbRow {
     Watch watch = Watch::No;
 };
 
+// Arguments that several verbs have.
+struct Usual {
+    Request& to;
+    ArgumentRow client{"CLIENT", &to.name, "", "Its Client Identifier"};
+    ArgumentRow topic{"TOPIC", &to.name, "", "Its name, without wildcards"};
+    ArgumentRow clients{"--client", &to.clients.client_id, "PATTERN",
+                        "Client Identifier; * stands for any characters"};
+    ArgumentRow user{"--user", &to.clients.user, "PATTERN", "As proved"};
+    ArgumentRow limit{"--limit", &to.clients.limit, "NUMBER", "So many at most [all]"};
+    ArgumentRow after{"--after", &to.clients.after, "PLACE",
+                      "Go on where a list with --limit ended"};
+    ArgumentRow dry_run{"--dry-run", &to.dry_run, "", "Say what would be done, and do nothing"};
+    ArgumentRow node{"NODE", &to.node, "", "Its id or its name"};
+    ArgumentRow one{"--node", &to.node, "NODE", "This one alone, by id or name [all]"};
+};
+
+// Those of broker/ctl/upkeep; verb_rows() has them too.
+[[nodiscard]] std::vector<VerbRow> upkeep_rows(const Usual& usual);
 // They point into `request`.
 [[nodiscard]] std::vector<VerbRow> verb_rows(Request& request);
 // What was expected of arguments that no server need be asked about. Null: they may be right.

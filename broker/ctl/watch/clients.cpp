@@ -98,7 +98,7 @@ ExitCode list(AdminClient& client, const Request& request) {
     asked.set_limit(query.limit);
     asked.set_after(query.after);
     asked.set_node(query.node);
-    const bool whole = request.output == OutputForm::Json || request.output == OutputForm::Yaml;
+    const bool whole = request.output.whole();
     v1::ClientListReply all;
     bool headers = request.headers;
     // Another server than the one that fails goes on where that was.
@@ -142,12 +142,14 @@ ExitCode show(AdminClient& client, const Request& request) {
 ExitCode disconnect(AdminClient& client, const Request& request) {
     v1::ClientDisconnectRequest asked;
     asked.set_client_id(request.name);
+    asked.set_dry_run(request.dry_run);
     v1::ClientDisconnectReply reply;
     const auto refusal = client.ask(request.timeout, [&](const auto& channel, auto& context) {
         return v1::Admin::NewStub(channel)->ClientDisconnect(&context, asked, &reply);
     });
     if (refusal) return told(*refusal);
-    const std::string line = fmt::format("it was connected to node {}", reply.node());
+    const std::string line =
+        fmt::format("it {} connected to node {}", request.dry_run ? "is" : "was", reply.node());
     fmt::print("{}", shown(reply, {{}, {{line}}, {request.name}}, request.output, false));
     return ExitCode::Ok;
 }

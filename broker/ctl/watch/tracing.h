@@ -11,5 +11,7 @@ namespace quorate::ctl {
 
 // Requires: the verb TraceTail.
 [[nodiscard]] ExitCode tail_trace(AdminClient& client, const Request& request);
+// `trace start` and `trace stop`.
+[[nodiscard]] Answer<ExitCode> record_trace(AdminClient& client, const Request& request);
 
 }  // namespace quorate::ctl

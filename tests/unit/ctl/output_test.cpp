@@ -65,6 +65,32 @@ TEST_CASE("what is listed is also YAML, CSV and names", "[ctl]") {
           "3,n3,draining,yes,10,0,h:7400,\"a \"\"b\"\", c\"\r\n");
 }
 
+TEST_CASE("a path picks values of the JSON, a line each", "[ctl]") {
+    const auto picked = [](const char* text) {
+        const auto path = parse_json_path(text);
+        REQUIRE(path);
+        Output form(OutputForm::Path);
+        form.path = *path;
+        return shown({kNode, {11, "n11", "", "gone", false, 0, 0, 0, "", 12}}, form, true);
+    };
+    CHECK(picked("{.nodes[*].name}") == "n3\nn11\n");
+    CHECK(picked("$.nodes[0].note") == "a note\n");
+    CHECK(picked(".nodes[-1].id") == "11\n");
+    CHECK(picked("{.nodes[?(@.state==\"gone\")].replaced_by}") == "12\n");
+    CHECK(picked(".nodes[?(@.running==true)].name") == "n3\n");
+    for (const char* nothing : {".nodes[2]", ".nodes[-3]", ".nodes.id", "[*]"})
+        CHECK(picked(nothing).empty());
+    for (const char* wrong : {"", "{}", "nodes", "..a", "[", "[1", "[x]", "[?(@.a==\"b)]", "{.a"})
+        CHECK_FALSE(parse_json_path(wrong));
+}
+
+TEST_CASE("a wide table has every field", "[ctl]") {
+    const std::vector<GroupView> groups{{16, "shard-0", 2, {1, 2}, {}, {2, 1}, false}};
+    CHECK(shown(groups, OutputForm::Wide, true) ==
+          "ID  NAME     LEADER  VOTERS  LEARNERS  WANTED  MOVING\n"
+          "16  shard-0  2       1,2     -         2,1     no\n");
+}
+
 TEST_CASE("a check is one line, or JSON", "[ctl]") {
     const CheckResult result{CheckStatus::Warning, "it takes long", 1.5};
     CHECK(shown(result, OutputForm::Table) == "WARNING - it takes long\n");

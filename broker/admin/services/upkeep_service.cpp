@@ -1,0 +1,292 @@
+#include "broker/admin/services/upkeep_service.h"
+
+#include <algorithm>
+
+#include <quorate/v1/inspect.pb.h>
+#include <quorate/v1/upkeep.grpc.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/services/gathering.h"
+
+namespace quorate::broker {
+namespace {
+
+using cluster::NodeSummary;
+using Question = v1::UpkeepQuestion;
+
+constexpr std::size_t kTokensMax = 256;
+// Entries. A voter further behind would hold its group up until it has them.
+constexpr uint64_t kLagMax = 1000;
+
+grpc::Status not_found(const char* what, const std::string& name) {
+    return {grpc::StatusCode::NOT_FOUND, fmt::format("no {} is called {}", what, name)};
+}
+
+template <typename Request>
+v1::NodeQuestion of(Request* (Question::*about)(), const Request& request) {
+    v1::NodeQuestion question;
+    *(question.mutable_upkeep()->*about)() = request;
+    return question;
+}
+
+grpc::Status goes_on_without(NodeId node, const cluster::GroupSummary& group,
+                             const v1::ReplicaListReply& seen) {
+    const auto votes = [&group](NodeId each) { return std::ranges::count(group.voters, each) > 0; };
+    if (!votes(node)) return grpc::Status::OK;
+    uint64_t newest = 0;
+    std::vector<uint64_t> others;
+    for (const v1::Replica& each : seen.replicas()) {
+        if (each.group_id() != group.group.value()) continue;
+        newest = std::max(newest, each.committed());
+        const bool sound = each.role() == "leader" || each.role() == "follower";
+        if (sound && each.node() != node.value() && votes(NodeId(each.node())))
+            others.push_back(each.committed());
+    }
+    std::erase_if(others, [newest](uint64_t committed) { return committed + kLagMax < newest; });
+    if (others.size() > group.voters.size() / 2) return grpc::Status::OK;
+    return {grpc::StatusCode::FAILED_PRECONDITION,
+            fmt::format(
+                "{} would lose its quorum: without node {}, {} of its {} voters answer and keep up",
+                group.name, node.value(), others.size(), group.voters.size())};
+}
+
+void describe(const IssuedToken& token, v1::Token& out) {
+    out.set_name(token.name);
+    out.set_role(token.role);
+    out.set_until(until_text(token.until));
+}
+
+class UpkeepService final : public v1::Upkeep::Service {
+  public:
+    UpkeepService(const AdminTarget& target, const AdminGate& gate)
+        : target_(target), gate_(gate), nodes_(target.nodes) {}
+
+    grpc::Status RestartCheck(grpc::ServerContext* context, const v1::PickRequest* request,
+                              v1::Node* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        const NodeSummary* node = find_node(*summary, request->node());
+        if (node == nullptr) return not_found("node", request->node());
+        v1::NodeQuestion question;
+        question.mutable_own()->set_replicas(true);
+        v1::ReplicaListReply seen;
+        gather_parts(nodes_, chosen(*summary, ""), question, seen);
+        for (const cluster::GroupSummary& group : summary->groups) {
+            if (auto status = goes_on_without(node->node, group, seen); !status.ok()) return status;
+        }
+        fill(*node, *reply);
+        return grpc::Status::OK;
+    }
+
+    // Reading them is not noted: who follows a log would fill it.
+    grpc::Status LogTail(grpc::ServerContext* context, const v1::TailRequest* request,
+                         v1::TailReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Operate); !refused.ok())
+            return refused;
+        return ask(request->node(), of(&Question::mutable_log, *request), *reply);
+    }
+    grpc::Status AuditTail(grpc::ServerContext* context, const v1::TailRequest* request,
+                           v1::TailReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Admin); !refused.ok())
+            return refused;
+        return ask(request->node(), of(&Question::mutable_audit, *request), *reply);
+    }
+
+    grpc::Status OptionList(grpc::ServerContext* context, const v1::PickRequest* request,
+                            v1::OptionListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Operate); !refused.ok())
+            return refused;
+        return ask(request->node(), of(&Question::mutable_options, *request), *reply);
+    }
+    grpc::Status OptionExplain(grpc::ServerContext* context, const v1::PickRequest* request,
+                               v1::OptionListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        grpc::Status status = ask(std::to_string(summary->self.value()),
+                                  of(&Question::mutable_options, *request), *reply);
+        for (v1::Option& each : *reply->mutable_options()) {
+            each.clear_value();
+            each.clear_held();
+        }
+        return status;
+    }
+    grpc::Status OptionSet(grpc::ServerContext* context, const v1::OptionSetRequest* request,
+                           v1::OptionSetReply* reply) override {
+        AdminChange change;
+        const auto act = [&] {
+            grpc::Status status = set_options(*request, *reply);
+            for (const v1::OptionChange& each : reply->changes()) {
+                const std::string which = fmt::format(
+                    "{}node {} {}=", change.after.empty() ? "" : ", ", each.node(), each.option());
+                change.before += which + each.before();
+                change.after += which + each.after();
+            }
+            return status;
+        };
+        const bool log_level =
+            request->set_size() == 1 && request->set(0).starts_with("log.level=") &&
+            request->unset().empty() && !request->replace() && request->document().empty();
+        return gate_.perform(*context, log_level ? AdminRole::Operate : AdminRole::Admin,
+                             act_name("config set", request->dry_run()), request->node(), act,
+                             change);
+    }
+
+    grpc::Status ListenerSwitch(grpc::ServerContext* context, const v1::SwitchRequest* request,
+                                v1::ListenerListReply* reply) override {
+        const auto act = [&] {
+            grpc::Status status =
+                ask(request->node(), of(&Question::mutable_listener, *request), *reply);
+            const bool none = status.ok() && reply->listeners().empty() && reply->missing().empty();
+            return none ? not_found("listener", request->listener()) : status;
+        };
+        const char* verb = request->enabled() ? "listener enable" : "listener disable";
+        const std::string on =
+            request->listener() + (request->node().empty() ? "" : " of " + request->node());
+        return gate_.perform(*context, AdminRole::Operate, act_name(verb, request->dry_run()), on,
+                             act);
+    }
+    grpc::Status Snapshot(grpc::ServerContext* context, const v1::PickRequest* request,
+                          v1::SnapshotReply* reply) override {
+        return gate_.perform(*context, AdminRole::Operate, "raft snapshot", request->node(), [&] {
+            return ask(request->node(), of(&Question::mutable_snapshot, *request), *reply);
+        });
+    }
+    grpc::Status MetricList(grpc::ServerContext* context, const v1::PickRequest* request,
+                            v1::MetricListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        return ask(request->node(), of(&Question::mutable_metrics, *request), *reply);
+    }
+    grpc::Status ThreadList(grpc::ServerContext* context, const v1::PickRequest* request,
+                            v1::ThreadListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        return ask(request->node(), of(&Question::mutable_threads, *request), *reply);
+    }
+
+    grpc::Status TraceStart(grpc::ServerContext* context, const v1::RecordRequest* request,
+                            v1::TraceTailReply* reply) override {
+        return gate_.perform(
+            *context, AdminRole::Operate, "trace start", request->ShortDebugString(),
+            [&] { return ask("", of(&Question::mutable_start_trace, *request), *reply); });
+    }
+    grpc::Status TraceStop(grpc::ServerContext* context, const v1::RecordRequest* request,
+                           v1::TraceTailReply* reply) override {
+        return gate_.perform(*context, AdminRole::Operate, "trace stop", request->name(), [&] {
+            grpc::Status status = ask("", of(&Question::mutable_stop_trace, *request), *reply);
+            auto& lines = *reply->mutable_lines();
+            std::stable_sort(lines.pointer_begin(), lines.pointer_end(),
+                             [](const auto* a, const auto* b) { return a->at() < b->at(); });
+            return status;
+        });
+    }
+
+    grpc::Status TokenIssue(grpc::ServerContext* context, const v1::TokenRequest* request,
+                            v1::Token* reply) override {
+        return gate_.perform(*context, AdminRole::Admin,
+                             act_name("token issue", request->dry_run()), request->name(),
+                             [&] { return issue(*request, *reply); }, {"none", request->role()});
+    }
+    grpc::Status TokenRevoke(grpc::ServerContext* context, const v1::TokenRequest* request,
+                             v1::Token* reply) override {
+        AdminChange change;
+        const auto act = [&] {
+            const std::vector<IssuedToken> all = target_.tokens();
+            const auto found = std::ranges::find(all, request->name(), &IssuedToken::name);
+            if (found == all.end()) return not_found("issued token", request->name());
+            describe(*found, *reply);
+            change = {found->role, "none"};
+            return request->dry_run() ? grpc::Status::OK : keep({found->name, "", ""});
+        };
+        return gate_.perform(*context, AdminRole::Admin,
+                             act_name("token revoke", request->dry_run()), request->name(), act,
+                             change);
+    }
+    grpc::Status TokenList(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+                           v1::TokenListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context, AdminRole::Admin); !refused.ok())
+            return refused;
+        for (const IssuedToken& each : target_.tokens())
+            describe(each, *reply->add_tokens());
+        return grpc::Status::OK;
+    }
+    grpc::Status RoleShow(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+                          v1::RoleReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        const AdminTokens::Holder caller = gate_.caller(*context);
+        reply->set_role(std::string(to_string(caller.role)));
+        reply->set_who(caller.name);
+        reply->set_answered_by(summary->self.value());
+        return grpc::Status::OK;
+    }
+
+  private:
+    enum class Needs : uint8_t { Any, AllThatRun };
+
+    grpc::Status ask(const std::string& node, const v1::NodeQuestion& question,
+                     google::protobuf::Message& reply, Needs needs = Needs::Any) const {
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        const std::vector<NodeSummary> nodes = chosen(*summary, node);
+        if (nodes.empty()) return not_found("node", node);
+        const Gathering got = gather_parts(nodes_, nodes, question, reply);
+        if (got.answered > 0 && (needs == Needs::Any || got.failure.ok())) return grpc::Status::OK;
+        if (got.failure.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node does not run"};
+        return status_of(got.failure.error());
+    }
+
+    // A dry run first: what one node refuses, none shall have.
+    grpc::Status set_options(const v1::OptionSetRequest& request, v1::OptionSetReply& reply) const {
+        v1::OptionSetRequest trial = request;
+        trial.set_dry_run(true);
+        grpc::Status status = ask(request.node(), of(&Question::mutable_set_options, trial), reply,
+                                  Needs::AllThatRun);
+        if (!status.ok() || request.dry_run()) return status;
+        reply.Clear();
+        return ask(request.node(), of(&Question::mutable_set_options, request), reply);
+    }
+
+    grpc::Status issue(const v1::TokenRequest& request, v1::Token& reply) const {
+        IssuedToken record{request.name(), request.role(), ""};
+        if (request.seconds() != 0)
+            record.until = SystemClock().wall() + std::chrono::seconds(request.seconds());
+        const auto token = make_token(record);
+        if (!token.ok()) return status_of(token.error());
+        const std::vector<IssuedToken> all = target_.tokens();
+        if (std::ranges::count(all, record.name, &IssuedToken::name) > 0) {
+            return {grpc::StatusCode::ALREADY_EXISTS,
+                    record.name + " has a token; revoke it first"};
+        }
+        if (all.size() >= kTokensMax) {
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    fmt::format("{} tokens are issued; revoke one first", kTokensMax)};
+        }
+        describe(record, reply);
+        if (request.dry_run()) return grpc::Status::OK;
+        reply.set_token(*token);
+        return keep(record);
+    }
+    grpc::Status keep(const IssuedToken& token) const {
+        const auto code = target_.change_token(token);
+        if (!code.ok()) return status_of(code.error());
+        if (*code == cluster::MetaCode::Applied) return grpc::Status::OK;
+        return {grpc::StatusCode::FAILED_PRECONDITION, to_string(*code)};
+    }
+
+    const AdminTarget& target_;
+    const AdminGate& gate_;
+    const NodeAsker nodes_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> make_upkeep_service(const AdminTarget& target,
+                                                   const AdminGate& gate) {
+    return std::make_unique<UpkeepService>(target, gate);
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,19 @@
+// The service quorate.v1.Upkeep: logs, options, metrics and threads of nodes, recorded traces,
+// tokens.
+//
+// Thread: gRPC's, which wait for the nodes. Owner: the AdminServer. Errors: gRPC's; an answer names
+// the nodes that it lacks. Bounded: 256 tokens.
+#pragma once
+
+#include <memory>
+
+#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_server.h"
+
+namespace quorate::broker {
+
+// Both outlive it.
+[[nodiscard]] std::unique_ptr<grpc::Service> make_upkeep_service(const AdminTarget& target,
+                                                                 const AdminGate& gate);
+
+}  // namespace quorate::broker

@@ -1,0 +1,22 @@
+// Tokens that were issued to administrators, as `meta` keeps them: among the users, as bans are and
+// for the reasons in cluster_bans.h.
+//
+// Pure. Thread: any. Errors: none; a record that cannot be read lets nobody in.
+#pragma once
+
+#include <string_view>
+#include <vector>
+
+#include "broker/admin/admin_server.h"
+
+namespace quorate::broker {
+
+// Neither a ban nor a token, nor whatever a later version keeps so.
+[[nodiscard]] inline bool is_user(std::string_view name) {
+    return !name.starts_with('#');
+}
+[[nodiscard]] std::vector<IssuedToken> tokens_among(const cluster::MetaUsers& users);
+// What `meta` is told. Without a hash the token is revoked.
+[[nodiscard]] UserOrder token_order(const IssuedToken& token);
+
+}  // namespace quorate::broker
