@@ -105,6 +105,7 @@ class Client final : public ChannelHost {
         std::vector<cluster::AckItem> acks;  // of this turn, for the session's shard
         uint64_t received = 0;  // bytes of numbered deliveries, as cluster::Want counts them
         uint64_t granted = 0;   // so many was the shard told to send at most
+        uint64_t largest = 0;   // of these deliveries
         std::vector<cluster::HeldSubscription> held;  // of a durable session
         std::string will_topic;  // while access rules can take the right to it away
         AccessKinds will_kind = 0;

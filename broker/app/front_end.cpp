@@ -279,6 +279,7 @@ void FrontEnd::watch_deadline(Client& client) {
 void FrontEnd::forget_if_over(Client& client) {
     if (client.connection() != nullptr || client.attach_pending_ || client.attached_) return;
     if (client.channel().state() != Channel::State::Closed) return;
+    if (sessions_->leaving(client)) return;
     const uint32_t slot = client.slot();
     if (clients_[slot].get() != &client) return;
     end_spans(client);

@@ -150,6 +150,8 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     // administration's would read half of what links bring and wake their thread for it, which
     // costs a cluster an eighth of its processor time.
     ::setenv("GRPC_POLL_STRATEGY", "poll", /*overwrite=*/0);
+    // Then this alone drives a channel that connects again while no call waits (hook, traces).
+    ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
     const std::vector<std::string> arguments(argv + 1, argv + argc);
     std::vector<std::string> environment;
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {

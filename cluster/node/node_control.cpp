@@ -227,6 +227,12 @@ Result<Incarnation> NodeControl::start_incarnation() {
             return answer->incarnation;
         }
         if (answer.ok() && answer->code == MetaCode::Gone) return it_left();
+        if (answer.ok() && answer->code == MetaCode::TooOld) {
+            return Error{ErrorCode::Unavailable,
+                         std::string("meta does not start this node: ") + to_string(answer->code) +
+                             "; it offers level " + std::to_string(options_.feature_level) +
+                             ", and is a member until it is upgraded or removed"};
+        }
         if (answer.ok() && answer->code != MetaCode::NotFormed) {
             return Error{ErrorCode::Unavailable,
                          std::string("meta does not start this node: ") + to_string(answer->code)};

@@ -251,7 +251,8 @@ uint64_t ShardState::Impl::span_max() const {
 bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult& result) {
     SessionQueue& queue = session.durable->queue;
     if (bytes > options_.queue_bytes_max) return false;
-    if (queue.span() >= span_max()) return false;
+    const bool limit_lowered = queue.messages() > options_.queue_messages_max;
+    if (queue.span() >= span_max() && !limit_lowered) return false;
     while (queue.messages() >= options_.queue_messages_max ||
            queue.bytes() + bytes > options_.queue_bytes_max) {
         if (options_.queue_full != QueuePolicy::DropOldest) return false;
@@ -262,7 +263,7 @@ bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult
         ++result.dropped_full;
         queue.advance();
     }
-    return true;
+    return queue.span() < span_max();
 }
 
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {

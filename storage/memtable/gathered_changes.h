@@ -24,7 +24,7 @@ namespace quorate::storage {
 class GatheredChanges {
   public:
     static constexpr std::size_t kPlaces = 128;  // further groups share them
-    static constexpr std::size_t kBytesMax = 24U << 10;
+    static constexpr std::size_t kBytesMax = 12U << 10;
 
     // Makes all of them, in order, or none. Thread: any, several at once.
     using Writer = std::function<Status(std::span<const StateChange>)>;

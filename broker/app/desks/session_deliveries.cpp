@@ -89,6 +89,7 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         client->gap_asked_ = false;
         Client::Extras& extras = client->extras();
         extras.received += cluster::delivery_bytes(view);
+        extras.largest = std::max(extras.largest, cluster::delivery_bytes(view));
         const uint64_t reserve = front_end_.channel_context().limits.max_output_bytes / 2;
         if (result == DeliverResult::Settled || extras.received + reserve >= extras.granted) {
             window_open(*client);
@@ -139,6 +140,10 @@ void SessionDesk::stage(Client& client) {
     if (!again) staged_.push_back({client.slot(), client.generation()});
 }
 
+void SessionDesk::flush_acks(Client& client) {
+    if (client.acks_staged_) send_acks(client);
+}
+
 void SessionDesk::send_acks(Client& client) {
     cluster::Ack body;
     body.session = client.session_;
@@ -164,10 +169,9 @@ bool SessionDesk::acks_may_wait(Client& client) const {
     if (!among_others_ || !client.acks_staged_ || client.want_again_) return false;
     const auto& limits = front_end_.channel_context().limits;
     const Client::Extras& extras = client.extras();
-    const uint64_t bytes =
-        std::min<uint64_t>(limits.max_output_bytes / 2, limits.max_queued_bytes / 16);
-    const bool few_bytes = extras.received + limits.max_output_bytes - bytes < extras.granted;
     const std::size_t count = extras.acks.size();
+    const bool few_bytes = count * extras.largest <= limits.max_queued_bytes / 64 &&
+                           extras.received + limits.max_output_bytes / 2 < extras.granted;
     const bool few =
         count <= client.channel().credit() / 4 && count <= limits.max_queued_messages / 64;
     return few && few_bytes && std::ranges::all_of(extras.acks, [](const cluster::AckItem& item) {

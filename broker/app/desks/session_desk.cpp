@@ -151,7 +151,11 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
         return;
     }
     if (!client.attached_) return;
-    if (client.acks_staged_) send_acks(client);
+    flush_acks(client);
+    if (client.acks_staged_) {  // the lane is full
+        const cluster::Ack last{client.session_, client.epoch_, client.extras().acks};
+        send_or_defer(client.shard_, begin(client, Acking{}), last);
+    }
     client.attached_ = false;
     client.detaching_ = true;
     cluster::Detached body;
@@ -165,10 +169,13 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
                           front_end_.now() + kLeavingMax};
-    // A channel that lets go has waited itself.
-    const bool waits = how != DetachHow::LetGo && port_.awaits_gone(leaving.publisher);
+    const bool waits = port_.awaits_gone(leaving.publisher);
     if (waits && leaving_.try_emplace({client.shard_, client.session_}, leaving).second) return;
     send_or_defer(client.shard_, leaving.token, body);
+}
+
+bool SessionDesk::leaving(const Client& client) const {
+    return client.detaching_ && leaving_.contains({client.shard_, client.session_});
 }
 
 void SessionDesk::tick(LoopTime now) {

@@ -42,6 +42,10 @@ class SessionDesk {
     void forget(Client& client, PacketId packet_id);
     void acknowledge(Client& client, MessageNumber number, AckKind kind);
     void window_open(Client& client);
+    // Before an Unsubscribe, which gives what is unacknowledged back to shared groups.
+    void flush_acks(Client& client);
+    // Its Detached has not left yet: a stop has to wait for it, or the will would be published.
+    [[nodiscard]] bool leaving(const Client& client) const;
 
     // Answers to this desk's commands; false when the token is another desk's.
     bool on_answer(uint64_t token, const cluster::Answer& answer);
@@ -92,7 +96,7 @@ class SessionDesk {
     // of which a client may have Receive Maximum unanswered.
     struct Deferred {
         uint64_t token = 0;
-        std::variant<cluster::Detached, cluster::Release> body;
+        std::variant<cluster::Detached, cluster::Ack, cluster::Release> body;
     };
 
     // A connection that has ended with publishes on their way to owners. Its session is not free

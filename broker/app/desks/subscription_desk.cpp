@@ -240,6 +240,7 @@ void SubscriptionDesk::unsubscribe(Client& client, const UnsubscribeRequest& pac
         named.share_name = entry.share_name;
     }
     if (client.durable_) {
+        front_end_.sessions().flush_acks(client);
         cluster::Unsubscribe body;
         body.session = client.session_;
         body.epoch = client.epoch_;
@@ -414,6 +415,7 @@ void SubscriptionDesk::undo_durable(uint64_t id, const Request& request,
         filters.push_back(whole_filter(asked.share_name, asked.filter));
         body.filters.push_back(filters.back());
     }
+    front_end_.sessions().flush_acks(*client);
     // A lane that is full keeps the subscriptions: they deliver more than was promised.
     if (!filters.empty()) (void)port_.command(client->shard_, next_token(), body);
 }

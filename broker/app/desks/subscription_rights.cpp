@@ -86,6 +86,7 @@ bool SubscriptionDesk::look_at_held(Client& client) {
     body.epoch = client.epoch_;
     for (const auto& each : revoked)
         body.filters.push_back(each.filter);
+    front_end_.sessions().flush_acks(client);
     if (port_.command(client.shard_, next_token(), body)) {
         held.erase(revoked.begin(), revoked.end());
     }

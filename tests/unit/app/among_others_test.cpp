@@ -463,6 +463,7 @@ TEST_CASE(
     rig.front_end.sessions().on_let_go(request);
     CHECK(rig.port->commands.empty());
     rig.port->unanswered = GENERATE(false, true);
+    CHECK(rig.front_end.client(0) != nullptr);  // a stop waits for it
     rig.front_end.sessions().tick(rig.front_end.now() + LoopTime(rig.port->unanswered ? 2000 : 0));
     REQUIRE(rig.port->commands.size() == 1);
     rig.command("detached");
@@ -493,6 +494,17 @@ TEST_CASE("A PUBACK waits for the next tick, a PUBREC for nothing", "[R-6]") {
     CHECK(acknowledge(2, AckKind::Puback) == 1);
     CHECK(acknowledge(3, AckKind::Pubrec) == 2);
     CHECK(std::get<cluster::Ack>(rig.port->commands.back().body()).items.size() == 2);
+}
+
+TEST_CASE("No PUBACK waits behind an UNSUBSCRIBE", "[R-6]") {
+    Rig rig;
+    const auto client = rig.durable_client("c1");
+    rig.deliver(1, mqtt::QoS::AtLeastOnce);
+    CHECK(client->receive(1).size() == 1);
+    client->send("PUBACK 2");
+    client->send("UNSUBSCRIBE 9 $share/g/t");
+    rig.command("ack");
+    rig.command("unsubscribe");
 }
 
 TEST_CASE("Version 3 gets no UNSUBACK for what found no room in its lane", "[G3]") {
