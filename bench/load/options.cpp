@@ -135,7 +135,8 @@ void declare_rest(CLI::App& app, Typed& typed, Options& options) {
     app.add_option("--threads", options.threads, "Threads; more than one in pairs only (1)")
         ->check(CLI::Range(1U, 64U));
     app.add_option("--username", options.username, "User Name of every client");
-    app.add_option("--password", options.password, "Password of every client");
+    app.add_option("--password", options.password, "Password of every client")
+        ->envname("QUORATEBENCH_PASSWORD");
     app.add_option("--pid", options.pids, "Processes of the broker, for CPU and memory")
         ->delimiter(',');
     app.add_flag("--verify", options.verify,

@@ -31,7 +31,7 @@ void CopyDesk::send(Incarnation to, uint64_t token, Copy copy) {
     if (found == senders_.end()) found = senders_.emplace(name, CopySender(kWindow)).first;
     if (found->second.send(token, std::move(copy))) return flush(name, found->second);
     ++refused_;
-    host_.copied({token, 0, mqtt::ReasonCode::Success}, false, name.from);
+    host_.copied({token, 0, mqtt::ReasonCode::QuotaExceeded}, false, name.from);
 }
 
 void CopyDesk::pass_on(Incarnation to, const SourceFence& from, std::string_view flat) {

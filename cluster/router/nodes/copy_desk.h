@@ -8,7 +8,8 @@
 // order, their term and repeats, before any loop sees them.
 //
 // Thread: its worker's. Owner: the WorkerRouter. Errors: none; what is stale is nobody's. Bounded
-// by a window to each node, beyond which copies are dropped and counted. Spec.
+// by a window to each node, beyond which copies are dropped, counted, and refused to their
+// publishers. Spec.
 #pragma once
 
 #include <cstdint>

@@ -43,6 +43,7 @@ class Host final : public CopyDeskHost {
         bool operator==(const Done&) const = default;
     };
     std::vector<Done> done;
+    mqtt::ReasonCode last_code = mqtt::ReasonCode::Success;
     uint32_t loops = 1;
 
   private:
@@ -57,6 +58,7 @@ class Host final : public CopyDeskHost {
     }
     void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence&) override {
         done.push_back({taken.ticket, taken.receivers, stale});
+        last_code = taken.code;
     }
 };
 
@@ -245,6 +247,7 @@ TEST_CASE("A node that answers nothing takes no more than a window, and the rest
         REQUIRE(token < 100'000);
     }
     CHECK(nodes.owner_host.done == Dones{{token, 0, false}});
+    CHECK(nodes.owner_host.last_code == mqtt::ReasonCode::QuotaExceeded);
     CHECK(nodes.owner.refused() == 1);
     CHECK(nodes.owner_host.sent.size() == token - 1);
     nodes.carry();

@@ -1,0 +1,49 @@
+#!/usr/bin/python3
+"""usage: sbom.py PROGRAM: prints the packages that are in a built program, as CycloneDX.
+
+To be run where it was built: it asks that machine's dpkg."""
+
+import json
+import os
+import platform
+import re
+import subprocess
+import sys
+import urllib.parse
+
+# Compiled in, so the loader does not know of them.
+HEADERS = ("boost/beast.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "valijson/validator.hpp")
+
+
+def output(*command):
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+
+def components(program):
+    libraries = re.findall(r"=> (/\S+)", output("ldd", program))
+    # dpkg knows some below /lib and some below /usr/lib.
+    files = ["*" + os.path.realpath(path).removeprefix("/usr") for path in libraries]
+    files += ["/usr/include/" + header for header in HEADERS]
+    owners = {line.split(": ")[0] for line in output("dpkg-query", "-S", *files).splitlines()
+              if not line.startswith("diversion ")}
+    system = platform.freedesktop_os_release()["ID"]
+    for line in output("dpkg-query", "-Wf", "${Package} ${Version}\n", *owners).splitlines():
+        name, version = line.split()
+        quoted = "@".join(map(urllib.parse.quote, (name, version)))
+        yield {"type": "library", "name": name, "version": version,
+               "purl": f"pkg:deb/{system}/{quoted}"}
+
+
+def main():
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    program = sys.argv[1]
+    itself = {"type": "application", "name": os.path.basename(program),
+              "version": output(program, "--version").split()[-1]}
+    print(json.dumps({"bomFormat": "CycloneDX", "specVersion": "1.5",
+                      "metadata": {"component": itself},
+                      "components": list(components(program))}, indent=1))
+
+
+if __name__ == "__main__":
+    main()
