@@ -49,6 +49,10 @@ void Broker::note_options(const Config& before) const {
         entry.result = "changed";
         entry.before = value_text(row, before);
         entry.after = value_text(row, config_);
+        if (entry.on == "auth.jwt.keys") {  // the query of a URL may hold a secret
+            for (std::string* text : {&entry.before, &entry.after})
+                *text = text->substr(0, text->find('?'));
+        }
         audit_->note(std::move(entry));
     }
 }

@@ -182,9 +182,11 @@ bool Broker::reload_auth(Config& config) {
             config.listeners[i].auth = config_.listeners[i].auth;
         return false;
     }
-    // Until the URL has answered, the keys of before count.
-    if (KeyUrl::is_url(config.auth.jwt.keys) && auth_.chain != nullptr && fresh.chain != nullptr)
+    // Until the URL has answered, the keys of before count, for the issuer of before.
+    if (KeyUrl::is_url(config.auth.jwt.keys) && config.auth.jwt.issuer == config_.auth.jwt.issuer &&
+        auth_.chain != nullptr && fresh.chain != nullptr)
         fresh.chain = fresh.chain->with_token_keys(auth_.chain->token_keys());
+    if (config.auth.jwt.issuer != config_.auth.jwt.issuer) token_keys_ = nullptr;
     auth_ = std::move(fresh);
     join_bans();
     if (hook_ != nullptr) hook_->forget();

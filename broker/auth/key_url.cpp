@@ -23,11 +23,16 @@ int go_on(void* stops, curl_off_t, curl_off_t, curl_off_t, curl_off_t) noexcept 
     return static_cast<const std::atomic<bool>*>(stops)->load() ? 1 : 0;
 }
 
+// For messages: a query may hold a secret.
+std::string shown(const std::string& url) {
+    return url.substr(0, url.find('?'));
+}
+
 Result<std::string> download(const std::string& url, std::atomic<bool>& stops) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(
         ready == CURLE_OK ? curl_easy_init() : nullptr, curl_easy_cleanup);
-    if (!handle) return Error{ErrorCode::Unavailable, url + ": libcurl does not work"};
+    if (!handle) return Error{ErrorCode::Unavailable, shown(url) + ": libcurl does not work"};
     const long limit = std::chrono::milliseconds(KeyUrl::kFetchLimit).count();
     std::string text;
     CURL* const it = handle.get();
@@ -43,7 +48,7 @@ Result<std::string> download(const std::string& url, std::atomic<bool>& stops) {
     curl_easy_setopt(it, CURLOPT_XFERINFODATA, &stops);
     const CURLcode done = curl_easy_perform(it);
     if (done == CURLE_OK) return text;
-    return Error{ErrorCode::Unavailable, url + ": " + curl_easy_strerror(done)};
+    return Error{ErrorCode::Unavailable, shown(url) + ": " + curl_easy_strerror(done)};
 }
 
 }  // namespace
@@ -109,7 +114,7 @@ void KeyUrl::run() {
 
 void KeyUrl::fetch(const std::string& url) {
     const Result<std::string> text = download(url, stops_);
-    Result<TokenKeys> read = text.ok() ? TokenKeys::parse(*text, url) : text.error();
+    Result<TokenKeys> read = text.ok() ? TokenKeys::parse(*text, shown(url)) : text.error();
     const std::lock_guard lock(mutex_);
     if (url != url_) return;
     failure_ = read.ok() ? std::string() : read.error().message;

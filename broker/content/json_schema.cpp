@@ -203,8 +203,11 @@ class Guarded final : public valijson::ValidationVisitor<Value> {
 
   private:
     [[nodiscard]] bool finds(std::string_view pattern, const std::string& text) const {
-        budget.spend(1 + text.size() / kBytesAStep);
-        return re2::RE2::PartialMatch(text, whole_.patterns.find(pattern)->second);
+        // At worst RE2 runs its whole program for each byte.
+        const re2::RE2& compiled = whole_.patterns.find(pattern)->second;
+        budget.spend(1 +
+                     text.size() * static_cast<std::size_t>(compiled.ProgramSize()) / kBytesAStep);
+        return re2::RE2::PartialMatch(text, compiled);
     }
 
     [[nodiscard]] uint64_t characters() const {
@@ -247,6 +250,27 @@ bool fits(const JsonSchema::Compiled& whole, std::size_t place, const Value& val
     const bool good = Guarded(whole, value).validateSchema(part.schema);
     --budget.nested;
     return good;
+}
+
+// Of all its objects.
+std::size_t members(const Json& value) {
+    if (!value.is_structured()) return 0;
+    std::size_t count = value.is_object() ? value.size() : 0;
+    for (const Json& each : value)
+        count += members(each);
+    return count;
+}
+
+// The same as they are written. Requires: it is JSON.
+std::size_t members_written(std::string_view text) {
+    std::size_t count = 0;
+    bool quoted = false;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (text[at] == '"') quoted = !quoted;
+        if (text[at] == ':' && !quoted) ++count;
+        if (text[at] == '\\') ++at;
+    }
+    return count;
 }
 
 // The keyword kLink: the value has to fit another part.
@@ -393,6 +417,8 @@ const char* JsonSchema::fault(std::string_view payload) const {
     if (!may_be_parsed(payload)) return "it is no JSON, or nested too deep";
     Json value = Json::parse(payload, nullptr, false);
     if (value.is_discarded()) return "it is no JSON";
+    // One of them would not be checked, and a subscriber may read just that one.
+    if (members(value) != members_written(payload)) return "its JSON has a name twice";
     mend_numbers(value);
     budget = {std::min(kStepsMin + kStepsAByte * payload.size(), kStepsMax), 0};
     try {

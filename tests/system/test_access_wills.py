@@ -159,6 +159,20 @@ class AmongOthers(ClusterCase):
         self.assertEqual({each.topic for each in reader.messages(2)}, {"of/ann", "of/cy"})
         reader.silence()
 
+    def test_a_delayed_one_is_not_lost_because_other_nodes_have_another_salt(self):
+        first, reader = self.nodes[0], self.client(self.nodes[1])
+        reader.subscribe("salt/+", qos=1)
+        with open(f"{self.folder}/users", encoding="utf-8") as known:
+            before = known.read()
+        for node in self.nodes:
+            self.write(users=before + hashed("eve", "e"))
+            self.assertEqual(ctl(node, "config", "reload", "--node", node.name)[0], 0)
+        for name in "abcdefgh":
+            self.durable(first, name, username="eve", password=b"e",
+                         will=delayed(f"salt/{name}")).disconnect(0x04)
+            self.client(first, name, username="eve", password=b"e")
+        self.assertEqual(len(reader.messages(8)), 8)
+
     def test_a_rule_for_one_node_s_listener_fits_no_will_that_came_by_another_s(self):
         first, second, _ = self.nodes
         self.nodes.await_spread()

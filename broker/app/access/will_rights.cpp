@@ -67,24 +67,35 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
     if (std::ranges::any_of(known.tls, revokes)) return "its certificate was revoked";
     // Without a delay its own node has watched over it until now, and that one's files may be
     // newer.
-    const bool by_files = author.delayed || !known.among_others;
-    const auto has_key = [&](const auto& tls) {
-        return tls->shared_key_mark(author.key_identity) == author.key;
+    const auto withdrawn = [&](const auto& has) {
+        if (has(known)) return false;
+        return !known.among_others || (author.delayed && std::ranges::any_of(known.earlier, has));
     };
-    if (by_files && author.key != 0 && std::ranges::none_of(known.tls, has_key))
-        return "its shared key was withdrawn";
+    const auto shared_key = [&](const auto& then) {
+        return std::ranges::any_of(then.tls, [&](const auto& tls) {
+            return tls->shared_key_mark(author.key_identity) == author.key;
+        });
+    };
+    const auto token_key = [&](const auto& then) {
+        return then.users != nullptr && then.users->has_token_key(author.mark);
+    };
+    const auto password = [&](const auto& then) {
+        const PasswordUser* user = then.users != nullptr ? user_of(*then.users, author) : nullptr;
+        return user != nullptr && user->hash.mark() == author.mark;
+    };
+    if (author.key != 0 && withdrawn(shared_key)) return "its shared key was withdrawn";
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
     std::span<const std::string> groups = author.groups;
     if (author.basis == Basis::TokenKey) {
-        if (by_files && !known.awaits_keys && !users.has_token_key(author.mark))
-            return "the key of its token was withdrawn";
+        if (!known.awaits_keys && withdrawn(token_key)) return "the key of its token was withdrawn";
     } else if (author.basis != Basis::Other) {
         const PasswordUser* const user = user_of(users, author);
         if (user == nullptr) return "who left it is no user any more";
-        const bool comparable =
-            author.basis == Basis::ClusterUser || (author.basis == Basis::FileUser && by_files);
-        if (comparable && user->hash.mark() != author.mark) return "its password has changed";
+        const bool changed = author.basis == Basis::ClusterUser
+                                 ? !password(known)
+                                 : author.basis == Basis::FileUser && withdrawn(password);
+        if (changed) return "its password has changed";
         groups = user->groups;
     }
     return rules_allow(known, author, groups, will) ? nullptr : "denied by access rules";
@@ -123,9 +134,14 @@ std::string will_author(const Principal& who, const WillOrigin& origin,
 }
 
 void WillRights::set(Known known) {
-    auto fresh = std::make_shared<const Known>(std::move(known));
     const std::lock_guard lock(mutex_);
-    known_ = std::move(fresh);
+    if (known_ != nullptr && known.among_others) {
+        known.earlier = known_->earlier;
+        if (known.users != known_->users || known.tls != known_->tls)
+            known.earlier.push_back({known_->users, known_->tls});
+        if (known.earlier.size() > Known::kEarlierMax) known.earlier.erase(known.earlier.begin());
+    }
+    known_ = std::make_shared<const Known>(std::move(known));
 }
 
 std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {

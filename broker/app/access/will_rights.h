@@ -50,6 +50,15 @@ class WillRights {
         std::vector<std::shared_ptr<const TlsContext>> tls{};  // of the listeners that have one
         bool among_others = false;  // the files of another node may have let the author in
         bool awaits_keys = false;   // those of tokens have not come yet: none was taken back
+        // What this node knew before, oldest first; set() fills it in. Among others a credential
+        // counts as withdrawn only if it is in here: another node may have newer files or keys, or
+        // the same password under another salt.
+        struct Credentials {
+            std::shared_ptr<const AuthChain> users;
+            std::vector<std::shared_ptr<const TlsContext>> tls;
+        };
+        static constexpr std::size_t kEarlierMax = 16;
+        std::vector<Credentials> earlier{};
     };
 
     explicit WillRights(const Log& log) : log_(log) {}

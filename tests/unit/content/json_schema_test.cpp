@@ -148,6 +148,11 @@ TEST_CASE("names, formats and lists of strangers take time in proportion", "[con
     CHECK(unique.fault(list + "7]") != nullptr);
 }
 
+TEST_CASE("nothing hides behind a second member of its name", "[content]") {
+    CHECK(schema("true").fault(R"([{"a":999,"a":1}])") != nullptr);
+    CHECK(schema("true").fault(R"([{"a":"\":","b":{"a":1}}])") == nullptr);
+}
+
 TEST_CASE("nothing hides behind a NUL after the JSON", "[content]") {
     const std::string text("{}\0anything", 11);
     CHECK_FALSE(is_json(text));
