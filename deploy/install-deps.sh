@@ -17,7 +17,7 @@ build_requirements=(
     libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
     librocksdb-dev libuv1-dev libssl-dev libspdlog-dev libfmt-dev libyaml-cpp-dev
     nlohmann-json3-dev libcli11-dev libxxhash-dev libjemalloc-dev libwslay-dev libboost-dev
-    prometheus-cpp-dev libre2-dev libargon2-dev libvalijson-dev
+    prometheus-cpp-dev libre2-dev libargon2-dev libvalijson-dev ca-certificates
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
 )
 test_requirements=(

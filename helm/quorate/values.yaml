@@ -18,6 +18,7 @@ listeners:
   ws: {enabled: false, port: 8083, maxConnections: 100000, proxyProtocol: false, path: /mqtt, origins: []}
   wss: {enabled: false, port: 8084, maxConnections: 100000, proxyProtocol: false, path: /mqtt, origins: []}
 ipv6: false
+grpcProbes: false
 
 # The certificate of `mqtts` and `wss`.
 tls:

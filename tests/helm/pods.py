@@ -97,7 +97,7 @@ class Pod:
         self.process, self.wanted = None, True
 
     def environment(self):
-        out = {"PATH": "/image/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+        out = {"PATH": "/image/bin"}
         for each in self.container["env"]:
             value = each.get("value", self.name)  # from the only field that is asked for
             out[each["name"]] = re.sub(r"\$\((\w+)\)", lambda m: out[m.group(1)], value)
@@ -210,10 +210,10 @@ class Machine:
         self.home = tempfile.mkdtemp(prefix="quorate-pods-")
         os.chmod(self.home, 0o755)
         self.network = Network(pods_max)
-        self.binaries = os.path.join(self.home, "bin")
-        os.makedirs(self.binaries)
-        for name in ("quorate", "quoratectl"):
-            shutil.copy(os.path.join(os.path.dirname(os.path.abspath(BINARY)), name), self.binaries)
+        # Scripts find no other programs than those of the image.
+        subprocess.run([os.path.join(ROOT, "deploy", "image-root.sh"),
+                        os.path.dirname(os.path.abspath(BINARY)), f"{self.home}/image"], check=True)
+        self.binaries = f"{self.home}/image/usr/bin"
         self.hosts = os.path.join(self.home, "hosts")
         with open(self.hosts, "w", encoding="ascii") as hosts:
             hosts.write("127.0.0.1 localhost\n")

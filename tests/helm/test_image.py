@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """The container's files, without a container engine: what its build stage collects is enough."""
 
-import glob
 import os
 import re
 import subprocess
@@ -10,6 +9,7 @@ import unittest
 
 from chart import ROOT
 from lib.broker import BINARY
+from lib.ports import free_port
 
 DOCKERFILE = os.path.join(ROOT, "deploy", "Dockerfile")
 PROGRAMS = ("quorate", "quoratectl")
@@ -23,35 +23,29 @@ def instructions():
 
 
 class Image(unittest.TestCase):
-    def test_the_programs_run_with_the_libraries_that_the_image_has(self):
-        collect = next(text for word, text in instructions()
-                       if word == "RUN" and "/image/usr/bin" in text)
-        # The final stage brings the C library; a loader that knows no others shows what is missing.
-        libc = subprocess.run(["dpkg", "-L", "libc6"], capture_output=True, text=True, check=True)
-        loader = glob.glob("/lib64/ld-linux-*.so.*")[0]
+    @unittest.skipUnless(os.geteuid() == 0, "chroot needs root")
+    def test_the_server_runs_as_its_user_with_nothing_but_the_files_of_the_image(self):
+        collect = next(text for word, text in instructions() if "image-root.sh" in text)
         with tempfile.TemporaryDirectory() as folder:
-            binaries = os.path.dirname(os.path.abspath(BINARY))
-            command = collect.replace("/image", folder).replace("/build/bin", binaries)
-            subprocess.run(["bash", "-ec", command], check=True)
-            system = os.path.join(folder, "libc")
-            os.makedirs(system)
-            for path in libc.stdout.split():
-                name = os.path.join(system, os.path.basename(path))
-                if re.search(r"\.so(\.\d+)*$", path) and not os.path.lexists(name):
-                    os.symlink(path, name)
-            for name in PROGRAMS:
-                done = subprocess.run(
-                    [loader, "--inhibit-cache", "--library-path",
-                     f"{folder}/lib-of-quorate:{system}", f"{folder}/usr/bin/{name}", "--version"],
-                    capture_output=True, text=True, check=False, env={})
-                self.assertEqual(done.returncode, 0, done.stderr)
-                needed = subprocess.run(
-                    [loader, "--inhibit-cache", "--library-path",
-                     f"{folder}/lib-of-quorate:{system}", "--list", f"{folder}/usr/bin/{name}"],
-                    capture_output=True, text=True, check=False, env={}).stdout
-                outside = [line for line in needed.splitlines()
-                           if "=>" in line and folder not in line]
-                self.assertEqual(outside, [], "found elsewhere on this machine")
+            os.chmod(folder, 0o755)
+            command = collect.replace(" /image", f" {folder}").replace(
+                "/build/bin", os.path.dirname(os.path.abspath(BINARY)))
+            subprocess.run(["bash", "-ec", command], check=True, cwd=ROOT)
+            inside = ["chroot", "--userspec=10001:10001", folder]
+            mqtt, admin = free_port(), free_port()
+            options = ["node.data_dir=/var/lib/quorate", f"admin.listen=127.0.0.1:{admin}",
+                       f"listeners=[{{url: 'tcp://127.0.0.1:{mqtt}'}}]", "metrics.listen=''"]
+            with subprocess.Popen([*inside, "quorate", *(f"--set={each}" for each in options)],
+                                  stdout=subprocess.DEVNULL) as server:
+                try:
+                    subprocess.run(
+                        [*inside, "/bin/bash", "-ec",
+                         f"quoratectl --server 127.0.0.1:{admin} --timeout 30 cluster wait; "
+                         f"quoratectl publish t m --qos 1 --broker tcp://127.0.0.1:{mqtt}"],
+                        check=True, stdout=subprocess.DEVNULL)
+                finally:
+                    server.terminate()
+            self.assertEqual(server.returncode, 0)
 
     def test_it_runs_as_a_user_without_rights_and_its_ports_are_those_of_the_chart(self):
         last = {word: text for word, text in instructions()}

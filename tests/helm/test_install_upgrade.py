@@ -78,7 +78,7 @@ class Restore(ReleaseCase):
         first = wait_until(lambda: self.cluster.machine.pods.get("quorate-0"), "its pod")
         for said, content in (("quorate-0: waits for", backup[:-9]), ("it is refused", backup)):
             wait_until(lambda said=said: said in first.output(), first.output)
-            given = f"echo {base64.b64encode(content).decode()} | base64 -d | ({typed})"
+            given = f"echo {base64.b64encode(content).decode()} | /bin/base64 -d | ({typed})"
             self.assertEqual(first.run(["sh", "-c", given]), (0, ""))
         reader = self.client(self.cluster.await_nodes(3)[2], "new")
         reader.subscribe("kept")

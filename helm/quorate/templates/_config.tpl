@@ -27,7 +27,7 @@
 {{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" -}}
 {{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
 {{- $out := list -}}
-{{- $taken := list 7400 7401 9641 -}}
+{{- $taken := list 7400 7401 9641 9642 -}}
 {{- range $name, $listener := .Values.listeners -}}
 {{- if $listener.enabled -}}
 {{- if has (int $listener.port) $taken -}}
@@ -79,6 +79,7 @@
     "admin" (dict "listen" (printf "%s:7401" $any) "tls" $adminTls)
     "metrics" (dict "listen" (printf "%s:9641" $any))
     "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_file" "/run/quorate/users") -}}
+{{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
 {{- if .Values.auth.acl -}}{{- $_ := set $config.auth "acl" "/etc/quorate/acl" -}}{{- end -}}
 {{- /* Six write buffers may exist, and a password takes 64 MiB while it is checked. */ -}}
 {{- $memory := include "quorate.memory" . | int -}}

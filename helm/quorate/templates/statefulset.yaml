@@ -80,20 +80,20 @@ spec:
             - {name: links, containerPort: 7400}
             - {name: admin, containerPort: 7401}
             - {name: metrics, containerPort: 9641}
-          # Has the process opened its disk? A large one takes its time.
+          # Has the process opened its disk? A large one takes its time. Waiting for others is no failure.
           startupProbe:
-            tcpSocket: {port: metrics}
+            {{ ternary "grpc: {port: 9642, service: liveness}" "tcpSocket: {port: metrics}" .Values.grpcProbes }}
             periodSeconds: 2
             failureThreshold: 450
           # Do its threads turn? Whatever the cluster, the disk or the load are like.
           livenessProbe:
-            httpGet: {path: /healthz, port: metrics}
+            {{ ternary "grpc: {port: 9642, service: liveness}" "httpGet: {path: /healthz, port: metrics}" .Values.grpcProbes }}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Does it serve clients?
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            {{ ternary "grpc: {port: 9642, service: readiness}" "httpGet: {path: /readyz, port: metrics}" .Values.grpcProbes }}
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 2
