@@ -17,6 +17,7 @@
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
+#include "broker/admin/services/bounded_port.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
@@ -127,6 +128,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         reply->set_not_ready(summary->not_ready);
         reply->set_shards(summary->shards);
         reply->set_replication_factor(summary->replication_factor);
+        reply->set_feature_level(summary->feature_level);
         reply->set_meta_leader(summary->meta_leader.value());
         reply->set_groups_leaderless(summary->leaderless);
         reply->set_groups_moving(summary->moving);
@@ -328,12 +330,15 @@ class AdminServer::Impl final : public v1::Admin::Service {
                                      return failed(grpc::StatusCode::RESOURCE_EXHAUSTED,
                                                    "too many trace by this node; ask another one");
                                  }
+                                 grpc::Status allowed;  // its token may be revoked, or expire
                                  const auto sink = [&](const v1::TraceTailReply& reply) {
-                                     return !context->IsCancelled() && writer->Write(reply);
+                                     allowed = gate_.may_look(*context);
+                                     return allowed.ok() && !context->IsCancelled() &&
+                                            writer->Write(reply);
                                  };
-                                 grpc::Status ended = trace(nodes_, *request, sink);
+                                 const grpc::Status ended = trace(nodes_, *request, sink);
                                  --tails_;
-                                 return ended;
+                                 return allowed.ok() ? ended : allowed;
                              });
     }
     grpc::Status NodeFiguresList(grpc::ServerContext* context, const v1::NodeFiguresRequest*,
@@ -372,6 +377,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     AdminAccess access;
     std::unique_ptr<grpc::Server> server;
+    std::optional<BoundedPort> listener;
     uint16_t port = 0;
 
   private:
@@ -453,6 +459,7 @@ AdminServer::~AdminServer() {
 
 Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& options,
                                                        AdminTarget target, const Log& log) {
+    constexpr std::size_t kConnectionsMax = 64;
     auto made = credentials(options);
     if (!made.ok()) return made.error();
     std::optional<AdminTokens> tokens;
@@ -462,14 +469,15 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
         tokens = std::move(*read);
     }
     auto impl = std::make_unique<Impl>(std::move(target), std::move(tokens), log);
-    int port = 0;
-    int socket = 0;
     grpc::ServerBuilder builder;
-    if (!options.listen.empty()) builder.AddListeningPort(options.listen, *made, &port);
-    if (!options.socket.empty()) {
-        builder.AddListeningPort("unix:" + options.socket, grpc::InsecureServerCredentials(),
-                                 &socket);
+    if (!options.listen.empty() &&
+        !impl->listener.emplace(kConnectionsMax).listen(*made, options.listen, builder)) {
+        return Error{ErrorCode::Unavailable,
+                     "admin.listen: cannot listen on " + options.listen +
+                         "; it is in use, or not an address of this machine"};
     }
+    if (!options.socket.empty())
+        builder.AddListeningPort("unix:" + options.socket, grpc::InsecureServerCredentials());
     impl->offer(builder);
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
     builder.SetSyncServerOption(grpc::ServerBuilder::NUM_CQS, 1);
@@ -478,18 +486,14 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
     grpc::ResourceQuota quota("admin");
     quota.SetMaxThreads(kThreads);
     builder.SetResourceQuota(quota);
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
     builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 5000);
     impl->server = builder.BuildAndStart();
-    const bool heard = impl->server != nullptr && (options.listen.empty() || port != 0);
-    if (!heard || (!options.socket.empty() && socket == 0)) {
-        const bool by_socket = options.listen.empty() || (heard && socket == 0);
-        return Error{ErrorCode::Unavailable,
-                     by_socket ? "admin.socket: cannot listen on " + options.socket
-                               : "admin.listen: cannot listen on " + options.listen +
-                                     "; it is in use, or not an address of this machine"};
+    if (impl->server == nullptr)
+        return Error{ErrorCode::Unavailable, "admin.socket: cannot listen on " + options.socket};
+    if (impl->listener) {
+        impl->listener->start();
+        impl->port = impl->listener->port();
     }
-    impl->port = static_cast<uint16_t>(port);
     return std::make_unique<AdminServer>(Passkey{}, std::move(impl));
 }
 
@@ -506,6 +510,7 @@ uint16_t AdminServer::port() const {
 
 void AdminServer::stop() {
     if (impl_->server == nullptr) return;
+    impl_->listener.reset();
     impl_->server->Shutdown(std::chrono::system_clock::now() + kStopWithin);
     impl_->server.reset();
 }

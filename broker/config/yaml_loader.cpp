@@ -341,7 +341,12 @@ class Reader {
 void read_text(std::string_view yaml, const std::string& path, const std::string& place, bool lines,
                Loading& into) {
     try {
-        Reader(into, place, lines).read(YAML::Load(std::string(yaml)), path);
+        const YAML::Node document = YAML::Load(std::string(yaml));
+        // yaml-cpp takes whatever begins with a comma for an empty document.
+        const auto at = static_cast<std::size_t>(document.Mark().pos);
+        if (document.IsNull() && at < yaml.size() && yaml[at] == ',')
+            throw YAML::ParserException(document.Mark(), "it begins with a comma");
+        Reader(into, place, lines).read(document, path);
     } catch (const YAML::Exception& failure) {
         const std::string at =
             lines && failure.mark.line >= 0 ? fmt::format(":{}", failure.mark.line + 1) : "";

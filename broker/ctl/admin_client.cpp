@@ -184,7 +184,8 @@ Answer<ClusterView> AdminClient::cluster_status(std::chrono::milliseconds limit)
                        reply.not_ready(),          reply.shards(),
                        reply.replication_factor(), reply.meta_leader(),
                        reply.groups_leaderless(),  reply.groups_moving(),
-                       reply.nodes_running(),      reply.nodes()};
+                       reply.nodes_running(),      reply.nodes(),
+                       reply.feature_level()};
 }
 
 Answer<std::vector<NodeView>> AdminClient::nodes(std::chrono::milliseconds limit) {

@@ -38,6 +38,7 @@ struct ClusterView {
     uint32_t moving = 0;
     uint32_t running = 0;
     uint32_t nodes = 0;
+    uint32_t feature_level = 0;
 };
 
 struct NodeView {

@@ -158,7 +158,11 @@ class Commands {
         file("--tls-ca,--cacert", endpoint.tls_ca, "QUORATECTL_TLS_CA",
              "Authority of the servers, PEM; with it TLS is used");
         file("--token-file", endpoint.token_file, "QUORATECTL_TOKEN_FILE",
-             "With the token to show, unless QUORATECTL_TOKEN has it: see admin.tokens_file");
+             "With the token to show: see admin.tokens_file");
+        app.add_option("--token", endpoint.token,
+                       "The token itself; other users of the machine can read what is typed here")
+            ->type_name("TOKEN")
+            ->envname("QUORATECTL_TOKEN");
         app.add_option("--server-name", endpoint.server_name, "Name in the server's certificate")
             ->type_name("NAME")
             ->envname("QUORATECTL_SERVER_NAME");
@@ -489,8 +493,6 @@ ExitNow misused(const CLI::App& app, const std::string& what) {
 
 // What the command line and the environment leave open. False: there is no such context.
 bool complete(Endpoint& endpoint, const Typed& typed, const Contexts& contexts) {
-    // No option: other users of the machine can read a command line.
-    if (const char* token = std::getenv("QUORATECTL_TOKEN")) endpoint.token = token;
     const std::string& name = typed.context.empty() ? contexts.current : typed.context;
     const auto context = contexts.by_name.find(name);
     if (context != contexts.by_name.end()) {

@@ -282,6 +282,7 @@ Json json_of(const ClusterView& cluster) {
             {"nodes_running", cluster.running},
             {"shards", cluster.shards},
             {"replication_factor", cluster.replication_factor},
+            {"feature_level", cluster.feature_level},
             {"meta_leader", cluster.meta_leader},
             {"groups_leaderless", cluster.leaderless},
             {"groups_moving", cluster.moving}};
@@ -341,6 +342,7 @@ std::string shown(const ClusterView& cluster, const Output& form) {
                   {"nodes", fmt::format("{} of {} running", cluster.running, cluster.nodes)},
                   {"shards", fmt::format("{}, {} copies of each at most", cluster.shards,
                                          cluster.replication_factor)},
+                  {"features", fmt::format("level {}", cluster.feature_level)},
                   {"meta", meta},
                   {"groups", fmt::format("{} without a known leader, {} moving", cluster.leaderless,
                                          cluster.moving)}},

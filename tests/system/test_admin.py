@@ -86,7 +86,7 @@ class Administrators(unittest.TestCase):
 
         self.assertEqual(ctl(server, "node", "list")[0], DENIED)
         self.assertEqual(ctl(server, "node", "list", env={"QUORATECTL_TOKEN": "x" * 64})[0], DENIED)
-        self.assertEqual(ctl(server, "--token", role_of["read"], "node", "list")[0], USAGE)
+        self.assertEqual(ctl(server, "--token", role_of["read"], "node", "list")[0], OK)
         self.assertEqual(ask("read", "node", "list"), OK)
         self.assertEqual(ask("read", "node", "drain", "node-1"), DENIED)
         self.assertEqual(ask("operate", "node", "drain", "node-1"), CONFLICT)

@@ -4,6 +4,7 @@
 import json
 import os
 import re
+import socket
 import unittest
 
 from lib.case import quorate_only
@@ -242,6 +243,18 @@ class Alone(unittest.TestCase):
                                  "auth.allow_anonymous": True})
         cls.addClassCleanup(cls.broker.stop)
         cls.broker.start()
+
+    def test_silent_strangers_take_few_descriptors_and_keep_nobody_out(self):
+        def descriptors():
+            return len(os.listdir(f"/proc/{self.broker.process.pid}/fd"))
+        before = descriptors()
+        for _ in range(400):
+            self.enterContext(socket.create_connection(("127.0.0.1", self.broker.admin_port)))
+        self.assertEqual(picked(self.broker, ".feature_level", "cluster", "status"), ["2"])
+        self.assertLess(descriptors(), before + 200)
+
+    def test_what_is_no_yaml_is_not_taken_for_an_empty_document(self):
+        self.assertEqual(ask(self.broker, "config", "apply", "-", given=", a")[0], USAGE)
 
     def test_what_was_set_outlives_a_reload_and_what_is_applied_replaces_it(self):
         def held():

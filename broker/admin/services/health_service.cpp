@@ -13,6 +13,7 @@ namespace health = grpc::health::v1;
 
 constexpr int kRequestBytesMax = 1024;
 constexpr int kSilence_ms = 5000;
+constexpr std::size_t kConnectionsMax = 16;
 
 class HealthService final : public health::Health::Service {
   public:
@@ -46,22 +47,26 @@ HealthServer::HealthServer(HealthProbes probes)
     : service_(make_health_service(std::move(probes))) {}
 
 HealthServer::~HealthServer() {
+    port_.reset();
     if (server_ != nullptr) server_->Shutdown(std::chrono::system_clock::now());
 }
 
 Status HealthServer::open(const std::string& listen) {
     grpc::ServerBuilder builder;
-    builder.AddListeningPort(listen, grpc::InsecureServerCredentials());
+    port_ = std::make_unique<BoundedPort>(kConnectionsMax);
     builder.RegisterService(service_.get());
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
     builder.SetResourceQuota(
         grpc::ResourceQuota("health").SetMaxThreads(kThreads).Resize(kMemoryBytes));
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
+    builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, kThreads);
     builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, kSilence_ms);
     builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kSilence_ms);
-    server_ = builder.BuildAndStart();
-    if (server_ != nullptr) return {};
-    return Error{ErrorCode::Unavailable, "metrics.grpc_health: cannot listen on " + listen};
+    if (port_->listen(grpc::InsecureServerCredentials(), listen, builder))
+        server_ = builder.BuildAndStart();
+    if (server_ == nullptr)
+        return Error{ErrorCode::Unavailable, "metrics.grpc_health: cannot listen on " + listen};
+    port_->start();
+    return {};
 }
 
 }  // namespace quorate::broker

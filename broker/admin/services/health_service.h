@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "broker/admin/services/bounded_port.h"
 #include "proto/base/result.h"
 
 namespace grpc {
@@ -45,6 +46,7 @@ class HealthServer {
   private:
     std::unique_ptr<grpc::Service> service_;
     std::unique_ptr<grpc::Server> server_;
+    std::unique_ptr<BoundedPort> port_;
 };
 
 }  // namespace quorate::broker

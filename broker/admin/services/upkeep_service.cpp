@@ -21,7 +21,7 @@ constexpr std::size_t kTokensMax = 256;
 constexpr uint64_t kLagMax = 1000;
 
 grpc::Status not_found(const char* what, const std::string& name) {
-    return {grpc::StatusCode::NOT_FOUND, fmt::format("no {} is called {}", what, name)};
+    return {grpc::StatusCode::NOT_FOUND, fmt::format("no {} is called {:.256}", what, name)};
 }
 
 template <typename Request>

@@ -111,7 +111,10 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
             started += (started.empty() ? "; started are " : ", ") + each->name;
     }
     if (question.end()) return Error{ErrorCode::NotFound, "there is no such trace" + started};
-    if (traces_.size() >= kTracesMax) {
+    // Recordings that nobody fetches leave room for who watches.
+    const auto alike = std::ranges::count_if(
+        traces_, [&](const auto& each) { return each->name.empty() == name.empty(); });
+    if (static_cast<std::size_t>(alike) >= kTracesMax) {
         return Error{ErrorCode::LimitExceeded, "too many trace at the same time" + started};
     }
     traces_.push_back(

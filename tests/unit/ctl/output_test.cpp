@@ -107,6 +107,7 @@ TEST_CASE("the status of a cluster says what is missing", "[ctl]") {
           "ready        yes\n"
           "nodes        3 of 3 running\n"
           "shards       64, 3 copies of each at most\n"
+          "features     level 0\n"
           "meta         led by node 1\n"
           "groups       0 without a known leader, 0 moving\n");
     view.not_ready = "cut off";
