@@ -133,8 +133,9 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     const bool returned = body.source && body.source->stream.target.kind == OutboxTargetKind::Group;
     // The same message may be for sessions and other groups of this shard too.
     const RepeatFilters::Place place = RepeatFilters::place_of(body.group);
-    // Not counted as taken from the outbox: the leader forwards it and keeps its own filter.
-    if (!returned && (group == nullptr || !group->any_durable())) {
+    // Not counted as taken from the outbox: the leader forwards it.
+    const bool once = body.source && view->qos == mqtt::QoS::ExactlyOnce;
+    if (!returned && (group == nullptr || !(once || group->any_durable()))) {
         result.repeat = body.source && repeats_.taken(*body.source, place);
         answer(AnswerCode::Applied, result);
         return;

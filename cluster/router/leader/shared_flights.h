@@ -35,7 +35,6 @@ struct SharedFlight {
     std::optional<OutboxSource> source{};  // of an outbox entry
     uint64_t number = 0;                   // given by take_off
     uint32_t generation = 0;
-    std::optional<OutboxSource> origin{};  // of one that was held: see WaitingShared
 };
 
 class SharedFlights {

@@ -37,15 +37,13 @@ void SharedLeader::end() {
     for (const auto& [name, group] : groups_) {
         while (const auto message = take_waiting(*group)) {
             if (nodes != nullptr) {
-                nodes->pass_to_leader({shard_, name}, message->message, message->source);
+                nodes->pass_to_leader({shard_, name}, message->message);
             } else {
                 ++dropped_;
             }
         }
     }
     flights_.clear();
-    repeats_ = {};
-    recent_.clear();
     asked_.clear();
     picks_.clear();
     touched_.clear();
@@ -133,14 +131,16 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     Group& to = group(publish.group.group);
     if (!to.loaded) load(to, state);
     const mqtt::MessageView message = view_of(publish.message);
-    if (message.qos == mqtt::QoS::ExactlyOnce && repeated(to, publish, state)) {
+    const bool once = message.qos == mqtt::QoS::ExactlyOnce && publish.source;
+    if (once && state.group_had(to.name, *publish.source)) {
         answer(publish, 1, mqtt::ReasonCode::Success);
         return;
     }
     // What a member gave back may be in the replicated queue already: only the log knows.
     const bool returned =
         publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
-    if (returned || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
+    const bool may_come_again = once && router_.nodes() != nullptr && to.dispatcher.members() > 0;
+    if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
         commit(publish);
     } else {
         forward(to, publish, message);
@@ -160,8 +160,7 @@ void SharedLeader::commit(const GroupPublish& publish) {
     EnqueueGroup body;
     body.group = publish.group.group;
     body.message = publish.message.text();
-    // The state would take what was passed on for done, since its sender had been answered.
-    if (!WorkerNodes::passed_on(publish)) body.source = publish.source;
+    body.source = publish.source;
     const uint64_t rest = (static_cast<uint64_t>(shard_.value()) << 32) | token;
     router_.submit(group_of(shard_), LaneClass::Publish, lane_token(LaneUser::Group, rest),
                    std::nullopt, body);
@@ -177,10 +176,10 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
     if (applied && !result->queued && !result->repeat) {
         // The last durable member left meanwhile: the others get it without a commit, unless there
         // is a new one by now.
+        touch(asked.publish.group.group);
         publish(asked.publish, state);
         return;
     }
-    if (applied) remember(asked.publish, hash64(asked.publish.group.group));
     if (asked.done) {
         router_.answer_hand_over(*asked.done);
         return;
@@ -216,9 +215,6 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     }
     // Those that wait go first.
     WaitingShared held = waiting(publish.message, message);
-    const bool named =
-        router_.nodes() != nullptr && publish.source && message.qos == mqtt::QoS::ExactlyOnce;
-    if (named) held.source = OutboxSource{publish.source->stream, publish.source->number, {}, {}};
     const bool sent = group.waiting.empty() && dispatch(group, held, message);
     if (!sent && answered) {
         if (group.waiting.size() >= options_.waiting_max ||
@@ -229,26 +225,7 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
         group.waiting.push_back(std::move(held));
         group.waiting_bytes += publish.message.size();
     }
-    if (named) remember(publish, group.hash);
     answer(publish, 1, mqtt::ReasonCode::Success);
-}
-
-void SharedLeader::remember(const GroupPublish& publish, uint64_t group) {
-    if (router_.nodes() == nullptr || !publish.source) return;
-    (void)repeats_.take(*publish.source, group);
-    recent_.add(*publish.source, group);
-}
-
-bool SharedLeader::repeated(const Group& group, const GroupPublish& publish,
-                            const ShardState& state) const {
-    if (!publish.source) return false;
-    if (WorkerNodes::passed_on(publish)) return recent_.contains(*publish.source, group.hash);
-    if (state.group_had(group.name, *publish.source)) return true;
-    if (router_.nodes() == nullptr) return false;
-    // What was forwarded of a loop that has ended is forgotten, and nobody waits for more.
-    const OutboxTarget& stream = publish.source->stream.target;
-    const bool ended = stream.kind == OutboxTargetKind::Publisher && router_.ended(stream.node);
-    return ended || repeats_.taken(*publish.source, group.hash);
 }
 
 WaitingShared SharedLeader::waiting(const SharedBytes& flat,
@@ -257,7 +234,7 @@ WaitingShared SharedLeader::waiting(const SharedBytes& flat,
     if (message.message_expiry_s) {
         expires_at = ClusterTime(clock_().value() + uint64_t{*message.message_expiry_s} * 1000);
     }
-    return {flat, expires_at, std::nullopt};
+    return {flat, expires_at};
 }
 
 void SharedLeader::wait_first(Group& group, WaitingShared message) {
@@ -298,7 +275,6 @@ bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
     }
     SharedFlight flight{&group, member->member, flat, held.expires_at,
                         std::min(message.qos, member->qos)};
-    flight.origin = held.source;
     if (flight.qos == mqtt::QoS::AtMostOnce) {
         group.dispatcher.unpick(member->member);
         if (router_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
@@ -402,7 +378,7 @@ void SharedLeader::ack(const SharedAck& ack) {
         done_(flight.source->stream.target, flight.source->number,
               again ? HandedOver::Returned : HandedOver::Taken);
     } else if (again) {
-        wait_first(*flight.group, {flight.message, flight.expires_at, flight.origin});
+        wait_first(*flight.group, {flight.message, flight.expires_at});
     }
     look_at(*flight.group);
 }
@@ -416,9 +392,6 @@ void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
         } else if (std::ranges::find(linked, node_of(of)) != linked.end()) {
             send(ticket, flight);
         }
-    }
-    for (const Incarnation of : repeats_.publishers()) {
-        if (router_.ended(of)) repeats_.forget_publishers(of, nullptr);
     }
     // The state forgets members of a node that has ended with its NodeDown, and tells nobody.
     for (const auto& [name, group] : groups_) {
@@ -439,7 +412,7 @@ void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
 void SharedLeader::member_ended(uint64_t ticket) {
     SharedFlight flight = flights_.land(ticket);
     if (!flight.source && flight.qos == mqtt::QoS::AtLeastOnce) {
-        wait_first(*flight.group, {std::move(flight.message), flight.expires_at, flight.origin});
+        wait_first(*flight.group, {std::move(flight.message), flight.expires_at});
     } else if (!flight.source) {
         ++dropped_;  // it may have been delivered [MQTT-4.8.2-5]
     }

@@ -6,8 +6,8 @@
 // goes to another member when the one it was given to ends without having acknowledged it. When the
 // last member of a group has left, so has every session it was for: what waits is dropped.
 //
-// What an owner or an outbox brings a second time goes to nobody again if it is of QoS 2, also when
-// the group has become one of the other kind in between.
+// Among other nodes QoS 2 is committed for any group: only the log can tell the next leader that
+// what an owner or an outbox brings a second time has gone to a member before.
 //
 // Among other nodes what a link may have lost is sent again, to be filtered at the member's loop;
 // when a node ends, what its connections had of QoS 1 goes to other members, while what they had of
@@ -31,11 +31,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "cluster/router/leader/recent_hand_overs.h"
 #include "cluster/router/leader/shared_flights.h"
 #include "cluster/router/traffic.h"
 #include "cluster/router/worker_router.h"
-#include "cluster/sessions/repeat_filter.h"
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
 
@@ -55,8 +53,6 @@ struct SharedLeaderOptions {
 struct WaitingShared {
     SharedBytes message;
     ClusterTime expires_at;  // 0: never
-    // Of QoS 2, among other nodes: the name by which its owner may bring it again.
-    std::optional<OutboxSource> source{};
 };
 
 // One group, as its leader sees it.
@@ -147,11 +143,6 @@ class SharedLeader {
     void load(Group& group, const ShardState& state);
     void commit(const GroupPublish& publish);
     void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message);
-    // Of an owner or outbox that comes again, although it was forwarded or queued.
-    [[nodiscard]] bool repeated(const Group& group, const GroupPublish& publish,
-                                const ShardState& state) const;
-    // It was forwarded or queued.
-    void remember(const GroupPublish& publish, uint64_t group);
     // To the member of a flight; also again.
     void send(uint64_t ticket, const SharedFlight& flight);
     void member_ended(uint64_t ticket);
@@ -190,8 +181,6 @@ class SharedLeader {
     std::map<std::string, std::unique_ptr<Group>, std::less<>> groups_;
     std::vector<Group*> touched_;
     SharedFlights flights_;
-    RepeatFilters repeats_;   // of what was forwarded; only among other nodes
-    RecentHandOvers recent_;  // the same, for what an earlier leader passes on
     std::map<ConnectionRef, std::vector<std::string>> no_room_;  // groups to give a credit back to
     std::unordered_map<uint32_t, Asked> asked_;
     uint32_t next_asked_ = 0;

@@ -167,8 +167,7 @@ void WorkerNodes::to_group(const GroupPublish& publish) {
 
 // Until it is answered, under a ticket of this worker.
 const GroupPublish& WorkerNodes::keep(const GroupPublish& publish) {
-    const uint64_t passed = publish.ticket == 0 ? kPassedBit : 0;
-    const uint64_t ticket = kGroupTicketBit | passed | next_ticket_++;
+    const uint64_t ticket = kGroupTicketBit | next_ticket_++;
     GroupSend& kept = groups_[ticket];
     kept.ticket = publish.ticket;
     kept.publish = publish;
@@ -176,10 +175,9 @@ const GroupPublish& WorkerNodes::keep(const GroupPublish& publish) {
     return kept.publish;
 }
 
-void WorkerNodes::pass_to_leader(const GroupRoute& group, const SharedBytes& message,
-                                 const std::optional<OutboxSource>& source) {
+void WorkerNodes::pass_to_leader(const GroupRoute& group, const SharedBytes& message) {
     const GroupPublish& sent =
-        keep({local_port(context_.outbound.self()), group, 0, message, source});
+        keep({local_port(context_.outbound.self()), group, 0, message, std::nullopt});
     // A leader that was not looked at yet is sent it by follow_leaders(), as is one to come.
     const GroupId leads = group_of(group.shard);
     if (context_.others.leaders.at(leads) != places_[leads.value()]) return;

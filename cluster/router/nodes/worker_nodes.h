@@ -84,13 +84,7 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     void to_group(const GroupPublish& publish);
     // What this node had taken for a shared group that it leads no more, for whoever does. Sent
     // again until it is answered; what finds no room or no member there is counted as refused.
-    // `source`: by which its owner may bring it there as well.
-    void pass_to_leader(const GroupRoute& group, const SharedBytes& message,
-                        const std::optional<OutboxSource>& source);
-    // Whether an earlier leader has sent it so.
-    [[nodiscard]] static bool passed_on(const GroupPublish& publish) {
-        return (publish.ticket & kPassedBit) != 0;
-    }
+    void pass_to_leader(const GroupRoute& group, const SharedBytes& message);
     // What its shared groups were sent and have not answered.
     struct Unanswered {
         std::size_t publishes = 0;
@@ -122,7 +116,6 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
 
   private:
     static constexpr uint64_t kGroupTicketBit = uint64_t{1} << 62U;
-    static constexpr uint64_t kPassedBit = uint64_t{1} << 61U;  // beside it
     static constexpr std::chrono::seconds kAnnounceEvery{1};
 
     struct GroupSend {

@@ -84,13 +84,6 @@ def deliveries(run):
     return found
 
 
-def forgetful(run):
-    """Groups of memory sessions whose leader, which alone knows what they had, may have changed."""
-    return {f"group {each.split('/', 2)[1]}" for one in run.of("subscribe")
-            for each in one.details["filters"]
-            if each.startswith(SHARE) and not one.details["durable"] and run.elections()}
-
-
 def told_wrong(run, one):
     """0x10 although somebody subscribes. Where a fault came in between it may be the answer to a
     repeat, which is no promise broken."""
@@ -131,13 +124,13 @@ def check_lost_sessions(run):
 
 def check_repetition(run):
     """M2: QoS 2, and QoS 0, is never delivered twice; nothing is delivered that was not sent."""
-    problems, unsure = [], forgetful(run)
+    problems = []
     wills = {one.details["will"]["payload"]: one.details["will"]["topic"]
              for one in run.of("connect") if one.details.get("will")}
     for holder, got in deliveries(run).items():
         live = [each for each in got if not each.retain]
         for payload, count in Counter(each.payload for each in live if each.qos != 1).items():
-            if count > 1 and holder not in unsure:
+            if count > 1:
                 problems.append(f"M2: {holder} got '{payload}' {count} times")
         for each in got:
             one = run.publishes.get(each.payload)

@@ -58,7 +58,6 @@ class Simulation {
     void play_epilogues();
     // Null: nobody who serves leads it.
     [[nodiscard]] Site* leader_of(GroupId group) const;
-    [[nodiscard]] Term group_term() const;
     void live();
 
     Stage stage_;
@@ -81,7 +80,7 @@ Simulation::Simulation(const Plan& plan, const Trace& trace)
                  Process* process = sites_[node]->process();
                  return process == nullptr ? nullptr : process->loops();
              }),
-      ledger_(stage_, plan.clients, [this] { return group_term(); }),
+      ledger_(stage_, plan.clients),
       access_(stage_, lines_,
               [this](const std::string& name, const std::string& text, const Work& answered) {
                   if (Site* site = leader_of(cluster::kMetaGroup))
@@ -197,17 +196,6 @@ Site* Simulation::leader_of(GroupId group) const {
         if (site.serves() && !stage_.asleep(node) && site.process()->leads(group)) return &site;
     }
     return nullptr;
-}
-
-Term Simulation::group_term() const {
-    const GroupId group = cluster::group_of(shard_of(kSharedGroup, stage_.plan.shards));
-    Term term;
-    for (const auto& site : sites_) {
-        if (site->process() == nullptr || !site->process()->leads(group)) continue;
-        if (term != Term()) return {};
-        term = site->process()->group(group)->term();
-    }
-    return term;
 }
 
 void Simulation::play_epilogues() {

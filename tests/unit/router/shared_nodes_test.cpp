@@ -95,56 +95,6 @@ TEST_CASE("What waits for members goes to the next leader, again until that has 
     CHECK(setup.node.router.nodes()->refused() == 1);
 }
 
-TEST_CASE("QoS 2 that waited at an earlier leader reaches a group once, whoever brings it",
-          "[R-5][MQTT-4.3.3-1]") {
-    const auto owned = [](uint64_t number, std::string_view payload, uint64_t settled = 0) {
-        GroupPublish publish;
-        publish.group = {ShardId(0), SharedRig::kGroup};
-        publish.ticket = number;
-        publish.message = SharedBytes(as_bytes(flat("t", payload, mqtt::QoS::ExactlyOnce)));
-        OutboxSource source;
-        source.stream = {ShardId(0), Generation(1), {OutboxTargetKind::Topic, ShardId(0), {}}};
-        source.number = OutboxNumber(number);
-        source.high = OutboxNumber(settled);
-        publish.source = source;
-        return publish;
-    };
-    SharedLeaderOptions options;
-    options.member_window = 1;
-    Others others;
-    others.peers.learn(kOther, kThere, kThere);
-    SharedRig earlier(options, &others.nodes);
-    earlier.connection(1);
-    earlier.leader.publish(owned(1, "given"), earlier.node.shard.state());
-    earlier.leader.publish(owned(2, "held"), earlier.node.shard.state());
-    earlier.leader.end();
-    others.leaders.learn(group_of(ShardId(0)), Term(2), kOther);
-    const auto sent = publishes(others, earlier.node);
-    REQUIRE(sent.size() == 1);
-
-    Others there;
-    SharedRig next({}, &there.nodes);
-    next.connection(2);
-    const auto take = [&next](const GroupPublish& publish) {
-        next.leader.publish(publish, next.node.shard.state());
-        return next.sent();
-    };
-    SECTION("its owner had no answer, and came first") {
-        CHECK(take(owned(2, "held")) == Texts{"2:held"});
-        CHECK(take(owned(3, "later", 2)) == Texts{"2:later"});
-        CHECK(take(sent.front()).empty());
-    }
-    SECTION("its owner had no answer, and comes last") {
-        CHECK(take(sent.front()) == Texts{"2:held"});
-        CHECK(take(owned(2, "held")).empty());
-    }
-    SECTION("its owner was answered, and waits for it no more") {
-        CHECK(take(owned(3, "later", 2)) == Texts{"2:later"});
-        CHECK(take(sent.front()) == Texts{"2:held"});
-        CHECK(take(sent.front()).empty());
-    }
-}
-
 TEST_CASE("QoS 2 that is handed over again reaches a group once, whichever kind it has become",
           "[R-5][MQTT-4.3.3-1]") {
     Others others;
@@ -167,13 +117,15 @@ TEST_CASE("QoS 2 that is handed over again reaches a group once, whichever kind 
         REQUIRE(setup.taken.size() == 1);
         CHECK(setup.taken.at(0).receivers == 1);
     };
-    SECTION("a durable member has joined") {
+    SECTION("it has connections only, and another leader") {
         setup.connection(1);
         setup.leader.publish(publish, setup.node.shard.state());
-        CHECK(setup.sent() == Texts{"1:m"});
-        setup.node.member(SharedRig::kFilter, durable, 1);
-        setup.leader.touch(SharedRig::kGroup);
-        setup.work();
+        CHECK(setup.sent().empty());
+        CHECK(setup.taken.empty());
+        setup.node.shard.apply(setup.node.shard.header(),
+                               EnqueueGroup{SharedRig::kGroup, message, source}, false);
+        CHECK(setup.node.shard.state().group(SharedRig::kGroup)->queued == 1);
+        setup.leader.end();
         again();
     }
     SECTION("the last durable member has left") {

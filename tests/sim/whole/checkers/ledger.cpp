@@ -21,7 +21,6 @@ MessageNo Ledger::publish(uint32_t client, uint32_t node, std::string_view topic
     message.topic = topic;
     message.qos = qos;
     message.sent = stage_.now();
-    if (topic == kSharedTopic) message.group_term = group_term_();
     messages_.push_back(std::move(message));
     return messages_.size();
 }
@@ -217,12 +216,9 @@ void Ledger::read_shared(uint32_t client, MessageNo number) {
                                    client, text_of(number)));
     }
     const std::optional<uint32_t> earlier = std::exchange(message.member, client);
-    const bool committed = std::exchange(message.member_durable, sessions_[client].durable);
     if (!earlier) return;
     if (*earlier != client) ++stage_.counts[Count::SharedHandedOn];
     if (message.qos != mqtt::QoS::ExactlyOnce) return;
-    const bool same_leader = message.group_term != Term() && message.group_term == group_term_();
-    if (!committed && !same_leader) return;
     stage_.violate(
         fmt::format("M2: members {} and {} both get {}", *earlier, client, text_of(number)));
 }

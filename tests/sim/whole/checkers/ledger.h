@@ -18,7 +18,6 @@
 //
 // The shared group counts as one session for M1 and M2, and has no order. It is owed what was sent
 // while a durable member stayed; QoS 2 only if all are durable, since it ends with its member.
-// What a leader passes on to a member in memory it knows alone: the next may pass it on again.
 //
 // *Thread*: one. *Owner*: the simulation. *Errors*: Stage::violate.
 #pragma once
@@ -49,11 +48,7 @@ inline constexpr std::string_view kSharedTopic = "s/0";
 
 class Ledger {
   public:
-    // The term in which the shard of the shared group is led; 0: by nobody, or by several.
-    using GroupTerm = std::function<Term()>;
-
-    Ledger(Stage& stage, uint32_t clients, GroupTerm group_term)
-        : stage_(stage), group_term_(std::move(group_term)), sessions_(clients) {}
+    Ledger(Stage& stage, uint32_t clients) : stage_(stage), sessions_(clients) {}
 
     // A client sends a message: its number.
     [[nodiscard]] MessageNo publish(uint32_t client, uint32_t node, std::string_view topic,
@@ -111,8 +106,6 @@ class Ledger {
         bool forbidden = false;            // it must not come
         bool came = false;                 // to anybody
         std::optional<uint32_t> member{};  // of the shared group, the last that got it
-        bool member_durable = false;
-        Term group_term{};  // when it was sent
     };
     struct Subscription {
         std::string filter;
@@ -147,7 +140,6 @@ class Ledger {
     void forbidden_came(MessageNo number);
 
     Stage& stage_;
-    const GroupTerm group_term_;
     std::vector<Message> messages_;             // the first is number 1
     std::vector<Session> sessions_;             // by client
     std::map<uint32_t, uint32_t> connections_;  // made so far, by client
