@@ -164,9 +164,9 @@ class AmongOthers(ClusterCase):
         reader.subscribe("salt/+", qos=1)
         with open(f"{self.folder}/users", encoding="utf-8") as known:
             before = known.read()
-        for node in self.nodes:
+        for number, node in enumerate(self.nodes, 1):
             self.write(users=before + hashed("eve", "e"))
-            self.assertEqual(ctl(node, "config", "reload", "--node", node.name)[0], 0)
+            self.assertEqual(ctl(node, "config", "reload", "--node", f"n{number}")[0], 0)
         for name in "abcdefgh":
             self.durable(first, name, username="eve", password=b"e",
                          will=delayed(f"salt/{name}")).disconnect(0x04)

@@ -292,8 +292,12 @@ class Alone(unittest.TestCase):
         with self.broker.client() as client:
             client.connect("c")
             client.publish("kept", "m" * 100_000, 1, retain=True)
-        made, = json.loads(ask(self.broker, "-o", "json", "raft", "snapshot")[1])["nodes"]
-        self.assertGreater(made["log_bytes_before"], made["log_bytes"] + 100_000)
+
+        def cut():
+            made, = json.loads(ask(self.broker, "-o", "json", "raft", "snapshot")[1])["nodes"]
+            return made["log_bytes_before"] > made["log_bytes"] + 100_000
+        # Bytes are counted off by the MiB: one entry that comes meanwhile keeps them all.
+        wait_until(cut, "the log is shorter")
 
     def test_options_metrics_methods_and_contexts_are_explained(self):
         for field, part in (("log.level", "Default: info. Changes with: config set."),
