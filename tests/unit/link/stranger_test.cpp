@@ -175,7 +175,8 @@ TEST_CASE("a greeting of another version is refused with the versions spoken", "
     REQUIRE(client.read(in));
     REQUIRE(in.has_refusal());
     CHECK(reason_of(in.refusal()) == LinkRefusal::Version);
-    CHECK(in.refusal().text().find("2 to 4") != std::string::npos);
+    CHECK(in.refusal().text().find(std::to_string(kVersionMax + 1) + " to " +
+                                   std::to_string(kVersionMax + 3)) != std::string::npos);
     CHECK(client.end() == grpc::StatusCode::FAILED_PRECONDITION);
     CHECK(port.node.metrics.value<Metric::LinkRefused>(LinkRefusal::Version) == 1);
     CHECK(port.node.recorder.heard().up.empty());

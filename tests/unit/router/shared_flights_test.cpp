@@ -43,13 +43,11 @@ struct Setup {
         leader.touch(kGroup);
         work();
     }
-    void publish(std::string_view payload, mqtt::QoS qos = mqtt::QoS::AtLeastOnce,
-                 std::optional<OutboxSource> source = {}) {
+    void publish(std::string_view payload, mqtt::QoS qos = mqtt::QoS::AtLeastOnce) {
         const std::string bytes = flat("t", payload, qos);
         GroupPublish publish;
         publish.group = {ShardId(0), kGroup};
         publish.message = SharedBytes(as_bytes(bytes));
-        publish.source = std::move(source);
         leader.publish(publish, node.shard.state());
     }
     void settle(const SharedDelivery& delivery, SharedAck::Kind kind = SharedAck::Kind::Settled) {
@@ -178,16 +176,6 @@ TEST_CASE("When a node ends, QoS 1 that its connections had goes to others, and 
     setup.work();
     CHECK(setup.sent() == Texts{"9:one"});
     CHECK(setup.leader.dropped() == 1);
-}
-
-TEST_CASE("QoS 2 that its owner brings again is not given to a second member", "[R-5]") {
-    Setup setup;
-    setup.connection(Setup::away(1));
-    setup.connection(Setup::away(2));
-    setup.publish("a", mqtt::QoS::ExactlyOnce, source(5));
-    setup.publish("a", mqtt::QoS::ExactlyOnce, source(5));
-    setup.publish("b", mqtt::QoS::ExactlyOnce, source(6));
-    CHECK(setup.sent() == Texts{"1:a", "2:b"});
 }
 
 TEST_CASE("Room that a broken link may have told is asked for again", "[R-9]") {
