@@ -26,16 +26,22 @@ class VerdictCache {
                            Decide decide) {
         if (topic.size() > kTopicBytesMax) return decide();
         if (lost_ >= places_.size() && places_.size() < kPlacesMax) grow();
+        const auto holds = [&](const Place& place) {
+            return place.client == client && place.kinds == kinds && place.topic == topic;
+        };
+        // What is read from a socket together mostly has one topic, and hashing it is half the
+        // cost.
+        if (const Place& last = places_[last_]; last.version == version_ && holds(last))
+            return last.allowed;
         const uint64_t hash = hash64(topic, client * kOdd + kinds);
         // Places are taken in this order and freed all at once, so a free one ends the search.
         std::size_t way = 0;
         for (; way < kWays; ++way) {
             const Place& place = at(hash, way);
             if (place.version != version_) break;
-            const bool known =
-                place.client == client && place.kinds == kinds && place.topic == topic;
-            if (known) [[likely]]
-                return place.allowed;
+            if (!holds(place)) continue;
+            last_ = static_cast<std::size_t>(&place - places_.data());
+            return place.allowed;
         }
         if (way == kWays) way = ++lost_ % kWays;
         Place& place = at(hash, way);
@@ -78,6 +84,7 @@ class VerdictCache {
     }
 
     std::vector<Place> places_;
+    std::size_t last_ = 0;  // the place that was found last
     std::size_t lost_ = 0;  // verdicts that others took the place of, since it last grew
     uint64_t version_ = 1;
 };
