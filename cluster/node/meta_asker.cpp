@@ -212,10 +212,9 @@ std::string MetaAsker::leaders_address() const {
 }
 
 // Whom it was sent to, then by turns the leader as far as it is known here, and any other node.
-std::string MetaAsker::next_address(Request& request) const {
+std::string MetaAsker::next_address(Request& request) {
     if (!request.redirect.empty()) return std::exchange(request.redirect, {});
-    const uint32_t turn = request.tries++;
-    if (turn % 2 == 0) {
+    if (request.tries++ % 2 == 0) {
         if (std::string leader = leaders_address(); !leader.empty()) return leader;
     }
     std::vector<std::string> others = elsewhere_;
@@ -226,7 +225,7 @@ std::string MetaAsker::next_address(Request& request) const {
         }
     }
     if (others.empty()) return {};
-    return others[turn % others.size()];
+    return others[others_asked_++ % others.size()];
 }
 
 void MetaAsker::arm() {

@@ -90,7 +90,7 @@ class MetaAsker {
     void replied(uint64_t token, const Result<std::string>& reply);
     // Host and port of the node that leads; empty: unknown, or this node.
     [[nodiscard]] std::string leaders_address() const;
-    [[nodiscard]] std::string next_address(Request& request) const;
+    [[nodiscard]] std::string next_address(Request& request);
     void finish(uint64_t token, const Result<MetaAnswer>& answer);
     void arm();
 
@@ -103,6 +103,8 @@ class MetaAsker {
     // The rest belongs to the worker.
     std::map<uint64_t, Request> requests_;  // by token
     std::map<uint64_t, Waiting> waiting_;   // of other nodes, by token
+    // Whose turn it is outlives a request, all of whose time one silent address may take.
+    std::size_t others_asked_ = 0;
     bool armed_ = false;
 };
 

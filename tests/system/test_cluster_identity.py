@@ -3,10 +3,12 @@
 
 import json
 import shutil
+import socket
 import unittest
 
 from lib.cluster_case import ClusterCase
 from lib.nodes import FORM_DEADLINE, MOVE_DEADLINE, Node, Nodes
+from lib.ports import free_port
 from lib.wait import wait_until
 
 DISK_UNUSABLE = 3
@@ -50,6 +52,18 @@ class FewNodes(unittest.TestCase):
         first.launch()
         nodes.await_ready()
         self.assertEqual([cluster_of(node) for node in nodes], [cluster, cluster])
+
+    def test_a_node_comes_back_with_a_new_address_although_its_first_seed_is_silent(self):
+        nodes = self.nodes(2)
+        first, moved = nodes
+        first.seeds, moved.seeds = [], first.seeds[:1]
+        nodes.start()
+        moved.kill()
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            moved.seeds.insert(0, f"127.0.0.1:{silent.getsockname()[1]}")
+            moved.link_port = free_port()
+            moved.launch()
+            nodes.await_ready(deadline=MOVE_DEADLINE)
 
     def test_a_seed_whose_name_stands_for_nothing_is_waited_for(self):
         node, = self.nodes(1)
