@@ -166,6 +166,7 @@ void LinkCore::on_resolved(NodeId node, std::vector<std::string> addresses) {
     if (peer == nullptr || stopping_) return;
     peer->resolving = false;
     if (addresses.empty()) {
+        metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
         log_.warn("no address of a member is known",
                   {{"node", node.value()}, {"name", peer->member.name}});
         return;
