@@ -155,22 +155,31 @@ void Bootstrap::answered(const std::string& address, const Standing& standing, T
     if (peers_.size() < 2 * kKnownMax || peers_.contains(address)) {
         peers_[address] = Peer{standing, now};
     }
-    if (in_cluster()) {
-        const bool foreign = standing.cluster_id != 0 &&
-                             standing.cluster_id != durable_.cluster_id && !given_up(standing);
-        const auto seeds = seed_addresses();
-        if (!foreign || std::ranges::find(seeds, address) == seeds.end()) return;
-        return refuse("this disk belongs to cluster " + std::to_string(durable_.cluster_id) +
-                          ", the seed " + address + " to cluster " +
-                          std::to_string(standing.cluster_id),
-                      out);
-    }
+    if (in_cluster()) return;
     for (const std::string& known : standing.known)
         note_address(known, now);
     if (standing.cluster_id == 0) note_address(standing.self.address, now);
     if (!writing_) follow_proposal(standing, out);
     if (!writing_) watch_own(address, standing, out);
     if (!writing_) consider(now, out);
+}
+
+std::optional<ForeignSeed> Bootstrap::foreign_seed() const {
+    ForeignSeed found;
+    for (const std::string& address : seed_addresses()) {
+        const auto peer = peers_.find(address);
+        if (peer == peers_.end() || !peer->second.standing) continue;
+        const Standing& seed = *peer->second.standing;
+        if (seed.cluster_id == 0 || given_up(seed) || seed.self.id == durable_.candidate) continue;
+        if (seed.cluster_id == durable_.cluster_id) {
+            found.contradicted = true;
+        } else {
+            found.what = "this disk belongs to cluster " + std::to_string(durable_.cluster_id) +
+                         ", the seed " + address + " to cluster " + std::to_string(seed.cluster_id);
+        }
+    }
+    if (found.what.empty()) return std::nullopt;
+    return found;
 }
 
 void Bootstrap::joined(uint64_t cluster_id, NodeId node, BootstrapActions& out) {

@@ -88,6 +88,13 @@ struct BootstrapActions {
     BootstrapOutcome outcome;
 };
 
+// A seed of another cluster than that of this node's disk.
+struct ForeignSeed {
+    std::string what;  // for the operator
+    // Another seed is of the disk's cluster: a name is wrong, not the disk, and the node goes on.
+    bool contradicted = false;
+};
+
 class Bootstrap {
   public:
     using Time = std::chrono::nanoseconds;
@@ -109,6 +116,8 @@ class Bootstrap {
                   BootstrapActions& out);
     void joined(uint64_t cluster_id, NodeId node, BootstrapActions& out);
 
+    // By the answers so far: to be asked when the seeds had their time. Requires: in_cluster().
+    [[nodiscard]] std::optional<ForeignSeed> foreign_seed() const;
     // What it waits for, for the log and readiness.
     [[nodiscard]] const std::string& waits_for() const { return waits_for_; }
     [[nodiscard]] bool in_cluster() const { return durable_.cluster_id != 0; }

@@ -44,7 +44,13 @@ Result<Arrival> BootstrapDriver::run() {
         resolve();
         bootstrap_.tick(now(), pending_);
         if (Status done = carry_out(lock); !done.ok()) return done.error();
-        if (auto arrived = arrival()) return *std::move(arrived);
+        std::optional<Arrival> arrived = arrival();
+        if (bootstrap_.in_cluster() && (arrived || settled())) {
+            const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
+            if (foreign && !foreign->contradicted) return Error{ErrorCode::Corrupt, foreign->what};
+            if (foreign && arrived) log_.warn("a seed is passed over", {{"why", foreign->what}});
+        }
+        if (arrived) return *std::move(arrived);
         tell_what_it_waits_for();
         changed_.wait_for(lock, kTurn);
     }
@@ -105,6 +111,8 @@ Status BootstrapDriver::take_outcome(BootstrapOutcome outcome) {
         return Error{disk ? ErrorCode::Corrupt : ErrorCode::InvalidArgument, refuse->why};
     }
     if (const auto* join = std::get_if<Join>(&outcome)) {
+        // The first to answer may be of another cluster than the rest.
+        if (admits_.empty()) settle_until_ = now() + options_.settle;
         admits_ = join->address;
         return {};
     }
@@ -176,7 +184,7 @@ bool BootstrapDriver::settled() const {
 }
 
 bool BootstrapDriver::wants_admission() const {
-    if (admitted_ || record_.founded || options_.has_meta) return false;
+    if (admitted_ || record_.founded || options_.has_meta || !settled()) return false;
     if (is<Resume>(outcome_)) return true;
     return is<std::monostate>(outcome_) && !admits_.empty();
 }

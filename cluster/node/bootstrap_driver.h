@@ -6,7 +6,8 @@
 //
 // Blocks the caller until then, or until stop(); what it waits for goes into the log and readiness.
 // Meanwhile and afterwards it answers what other nodes ask while they start. A node that is in a
-// cluster asks its seeds once whether they are of the same one, for at most `settle`.
+// cluster asks its seeds once whether they are of the same one, for at most `settle`; a newcomer
+// gives them as long to disagree before it asks to be admitted.
 //
 // Thread: run: one; on_question and the replies: the link thread; stop, waits_for: any.
 // Owner: NodeControl. The links are stopped before it is destroyed.

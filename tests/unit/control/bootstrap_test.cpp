@@ -202,8 +202,14 @@ TEST_CASE("A member among the seeds is joined, and the next start goes on in tha
     CHECK(std::get<Resume>(start.last.outcome).node == NodeId(4));
     start.hear(other("a", 7, 50));
     CHECK(std::holds_alternative<std::monostate>(start.last.outcome));
+    CHECK_FALSE(start.node->foreign_seed());
     start.hear(other("a", 7, 51));
-    CHECK(start.waits_for("refused: this disk belongs to cluster 50, the seed a to cluster 51"));
+    REQUIRE(start.node->foreign_seed());
+    CHECK(start.node->foreign_seed()->what ==
+          "this disk belongs to cluster 50, the seed a to cluster 51");
+    CHECK_FALSE(start.node->foreign_seed()->contradicted);
+    start.hear(other("b", 9, 50));
+    CHECK(start.node->foreign_seed()->contradicted);
 }
 
 TEST_CASE("Seeds of two clusters end an empty node") {

@@ -2,6 +2,7 @@
 #include "cluster/node/bootstrap_driver.h"
 
 #include <atomic>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -69,6 +70,9 @@ class Starter final : public link::LinkHandler {
     bool has_meta = false;
     // What it answers to those that want to join; nothing: that it cannot.
     std::atomic<const Admission*> admits{nullptr};
+    // Called when another node asks who this one is, before the answer. Set before any does.
+    std::function<void()> before_answer = [] {};
+    std::atomic<bool> asked_to_admit{false};
 
   private:
     void on_up(const link::StreamId&) noexcept override {}
@@ -76,7 +80,9 @@ class Starter final : public link::LinkHandler {
     void on_batch(const link::StreamId&, link::ReceivedBatch) noexcept override {}
     void on_question(const link::QuestionView& question, link::AnswerDoor door) noexcept override {
         BootstrapDriver* driver = driving_.load();
+        if (question.kind == kAdmissionQuestion) asked_to_admit = true;
         if (question.kind == kBootstrapQuestion && driver != nullptr) {
+            before_answer();
             driver->on_question(question.bytes, std::move(door));
         } else if (question.kind == kAdmissionQuestion && admits.load() != nullptr) {
             door.answer(encode(*admits.load()));
@@ -236,6 +242,40 @@ TEST_CASE("a node whose seed belongs to another cluster is refused with the reas
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == ErrorCode::Corrupt);
     CHECK(refused.error().message.find("this disk belongs to cluster") != std::string::npos);
+}
+
+TEST_CASE("a member goes on when one seed is of another cluster and one of its own", "[node]") {
+    Scene scene;
+    Starter& one = scene.add("n1");
+    Starter& two = scene.add("n2");
+    one.start(scene.addresses(), 2);
+    two.start(scene.addresses(), 2);
+    Starter& foreigner = scene.add("n3");
+    foreigner.start({}, 1);
+    for (Starter* each : {&one, &two, &foreigner})
+        REQUIRE(each->arrival().ok());
+    two.start({foreigner.address(), one.address()}, 2);
+    CHECK(two.arrival().ok());
+}
+
+TEST_CASE("a newcomer with seeds of two clusters does not join the one that answers first",
+          "[node]") {
+    std::atomic<int> rounds{0};
+    Scene scene;
+    Starter& fast = scene.add("n1");
+    Starter& slow = scene.add("n2");
+    Starter& newcomer = scene.add("n3");
+    fast.before_answer = [&] { ++rounds; };
+    slow.before_answer = [&] { (void)eventually([&] { return rounds >= 2; }); };
+    for (Starter* each : {&fast, &slow}) {
+        each->start({}, 1);
+        REQUIRE(each->arrival().ok());
+    }
+    newcomer.start({fast.address(), slow.address()}, 1);
+    const auto refused = newcomer.arrival();
+    REQUIRE_FALSE(refused.ok());
+    CHECK(refused.error().message.find("belong to two clusters") != std::string::npos);
+    CHECK_FALSE(fast.asked_to_admit);
 }
 
 TEST_CASE("a node that lost its copy of meta does not come back under its old name", "[node]") {
