@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Judges histories of chaos runs: check.py HISTORY...
+"""Judges histories of chaos runs: check.py [--strict] HISTORY...
 
 Prints what is wrong, then a line of figures for each. Exit status 0 only if nothing is.
 """
@@ -16,31 +16,31 @@ from judge import delivery, figures, reading, stories
 NEED_THE_END = (delivery.check_loss, stories.check_wills, stories.check_message_expiry)
 
 
-def judge(run):
+def judge(run, strict=False):
     """(problems, figures) of a run. What is missing is told only of one that came to its end."""
     checks = [*delivery.CHECKS, *stories.CHECKS, *figures.CHECKS]
     if not run.noted("end", "load"):
         checks = [each for each in checks if each not in NEED_THE_END]
     problems = [each for check in checks for each in check(run)]
-    late, told = figures.judge_gaps(run)
+    late, told = figures.judge_gaps(run, strict)
+    slow, rates = figures.judge_rate(run, strict)
     publishes = [each for each in run.of("publish") if each.details["qos"]]
     outcomes = Counter(each.outcome for each in publishes)
-    seconds = max(0.001, (run.end or 0) - (run.start or 0))
     told.update({"acknowledged": outcomes["ok"], "refused": outcomes["fail"],
                  "unanswered": outcomes["info"] + outcomes["open"], "delivered": len(run.seen),
-                 "publishes/s": round(len(run.of("publish")) / seconds),
                  "reads": sum(each.acknowledged for each in run.of("read")),
                  "wills": len({each.payload for each in run.seen if each.client == "wills"})})
-    return problems + late, told
+    return problems + late + slow, {**told, **rates}
 
 
 def main():
-    if len(sys.argv) < 2:
+    paths = [each for each in sys.argv[1:] if each != "--strict"]
+    if not paths:
         print(__doc__, file=sys.stderr)
         return 2
     status = 0
-    for path in sys.argv[1:]:
-        problems, told = judge(reading.read(path))
+    for path in paths:
+        problems, told = judge(reading.read(path), "--strict" in sys.argv)
         for each in problems[:40]:
             print(f"{path}: {each}")
         if len(problems) > 40:

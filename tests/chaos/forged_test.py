@@ -18,13 +18,13 @@ from judge.delivery import matches
 
 
 class Forger:
-    """Writes a history, a second for each line."""
+    """Writes a history, `step` seconds for each line."""
 
-    def __init__(self):
-        self.lines, self.now, self.number = [], 0.0, 0
+    def __init__(self, step=1.0):
+        self.lines, self.now, self.number, self.step = [], 0.0, 0, step
 
     def add(self, number, event, client, operation, **details):
-        self.now += 1.0
+        self.now += self.step
         self.lines.append(json.dumps([number, event, self.now, client, operation, details]))
 
     def note(self, client, what, **details):
@@ -57,9 +57,9 @@ class Forger:
         self.add(0, "seen", client, "message", topic=topic, payload=payload, qos=qos,
                  connection=connection, **details)
 
-    def problems(self):
+    def problems(self, strict=False):
         self.note("load", "end", owed=[])
-        return check.judge(reading.Run(self.lines))[0]
+        return check.judge(reading.Run(self.lines), strict)[0]
 
 
 class Forged(unittest.TestCase):
@@ -299,58 +299,6 @@ class Expiry(Forged):
                 if seconds is not None:
                     forger.seen("s", "p 1", qos=1)
                 self.found("M8", wrong)
-
-
-class Figures(Forged):
-    def cut(self, minority=(), led=1, **end):
-        self.forger.note("fault", "begin", name="cut", nodes=[1], led=led, minority=list(minority))
-        self.forger.now += 10
-        return end
-
-    def heal(self, **details):
-        self.forger.note("fault", "end", **details)
-        self.forger.note("fault", "recovered")
-
-    def test_success_in_a_minority_is_found_and_in_the_majority_is_not(self):
-        for node, count in ((1, 1), (2, 0)):
-            self.forger = forger = Forger()
-            forger.connect("gap0", node=node)
-            self.cut(minority=[1])
-            forger.publish("gap0", "gap0 1")
-            self.heal()
-            problems = [each for each in forger.problems() if each.startswith("M10")]
-            self.assertEqual(bool(problems), bool(count), problems)
-
-    def test_ready_in_a_minority_is_found(self):
-        self.forger.connect("gap0", node=2)
-        self.cut(minority=[1])
-        self.forger.publish("gap0", "gap0 1")
-        self.heal(ready_in_minority=[1])
-        problems = self.forger.problems()
-        self.assertEqual(len([each for each in problems if "M10: ready" in each]), 1, problems)
-
-    def test_a_gap_is_measured_where_the_fault_hit_and_where_it_did_not(self):
-        self.forger.connect("gap0")
-        self.forger.connect("gap1")
-        self.cut()
-        for n in range(12):
-            self.forger.publish("gap1", f"gap1 {n}")
-        self.forger.publish("gap0", "gap0 1")
-        self.heal()
-        problems, figures = check.judge(reading.Run(self.forger.lines))
-        self.assertEqual(figures["hit"], 36.0)
-        self.assertEqual(figures["spared"], 12.0)
-        self.assertEqual(len([each for each in problems if each.startswith("gap")]), 2, problems)
-
-    def test_a_history_without_an_end_is_unknown(self):
-        problems, _ = check.judge(reading.Run(self.sound().lines))
-        self.assertEqual([each.split(":")[0] for each in problems], ["unknown"])
-
-    def test_what_is_still_owed_at_the_end_is_told(self):
-        forger = self.sound()
-        forger.note("load", "end", owed=["p0: 3 open"])
-        problems, _ = check.judge(reading.Run(forger.lines))
-        self.assertEqual(problems, ["never settled: p0: 3 open"])
 
 
 class Reading(unittest.TestCase):

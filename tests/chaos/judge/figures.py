@@ -1,17 +1,18 @@
 """M10 and availability: what a minority answered, and for how long nothing was acknowledged."""
 
-from collections import defaultdict
+from itertools import pairwise
 
 # How long a node that lost the others may go on: its leases run out (3 s and drift).
 MINORITY_GRACE = 4.0
-# The promises are 3 s where the fault hits and 0.2 s elsewhere. Other work on the machine takes its
-# share, so that only far above them is a failure; the figures are in the report.
-HIT_SECONDS_MAX = 12.0
-SPARED_SECONDS_MAX = 3.0
+# What a run that is not strict allows, which shares its machine with other work.
+HIT_SECONDS_MAX = 6.0
+SPARED_SECONDS_MAX = 1.0
+# A publish for a session in memory waits until its node has it or is down.
+STRANDED_SECONDS_MAX = 8.0
 # Where something waits for a processor for more than this share of the time, the gaps are mostly
 # the machine's: three times as much is allowed.
 BUSY, BUSY_FACTOR = 0.6, 3.0
-PROBE = "gap"
+PROBE, STRANDED = "gap", "stranded"
 
 
 def check_minority(run):
@@ -41,40 +42,67 @@ def check_minority(run):
     return problems
 
 
+def window(run):
+    """Gaps count from the first fault to the load's end: the way back of leaders is part of it."""
+    return run.faults[0].start, run.moment("drain", run.faults[-1].recovered or run.end)
+
+
 def gaps(run):
-    """probe -> its longest time without an acknowledgement, from the first fault's beginning on."""
-    answers = defaultdict(list)
+    """probe -> its longest time without an acknowledgement."""
+    start, end = window(run)
+    answers = {one.client: [start, end] for one in run.of("connect")
+               if one.client.startswith((PROBE, STRANDED))}
     for one in run.of("publish"):
-        if one.acknowledged and one.client.startswith(PROBE):
+        if one.acknowledged and one.client in answers and start < one.end < end:
             answers[one.client].append(one.end)
-    start, end = run.faults[0].start, run.faults[-1].recovered or run.end
-    found = {}
-    for probe, times in answers.items():
-        inside = sorted(max(start, min(end, when)) for when in times)
-        edges = [start, *inside, end]
-        found[probe] = max(after - before for before, after in zip(edges, edges[1:]))
-    return found
+    return {probe: max(after - before for before, after in pairwise(sorted(times)))
+            for probe, times in answers.items()}
 
 
-def judge_gaps(run):
-    """(problems, figures). As many shards may be hit as the fault's nodes led groups."""
+def judge_gaps(run, strict=False):
+    """(problems, figures). A shard is hit if a node of the fault led it. `strict`: what is promised
+    for the fault has to hold, however busy the machine was."""
     if not run.faults:
         return [], {}
-    found = sorted(gaps(run).values(), reverse=True)
-    led = min(run.faults[0].details.get("led", len(found)), len(found))
-    hit, spared = found[:led], found[led:]
-    details = run.faults[0].details
-    pressure, bounds, problems = details.get("pressure", 0.0), details.get("bounds", {}), []
-    figures = {"hit": round(max(hit, default=0.0), 3), "shards hit at most": led,
-               "spared": round(max(spared, default=0.0), 3), "processor wanted": pressure}
-    factor = BUSY_FACTOR if pressure > BUSY else 1.0
-    if hit and hit[0] > factor * bounds.get("hit", HIT_SECONDS_MAX):
-        problems.append(f"gap: {hit[0]:.1f} s without an acknowledgement where the fault hit")
-    if spared and spared[0] > factor * bounds.get("spared", SPARED_SECONDS_MAX):
-        problems.append(f"gap: {spared[0]:.1f} s without an acknowledgement where it did not")
-    if not found:
-        problems.append("gap: no probe was ever acknowledged")
-    return problems, figures
+    found, details = gaps(run), run.faults[0].details
+    hit = {f"{PROBE}{shard}" for fault in run.faults for shard in fault.hit}
+    pressure, figures = details.get("pressure", 0.0), {}
+    bounds = {"hit": HIT_SECONDS_MAX, "spared": SPARED_SECONDS_MAX, **details.get("bounds", {})}
+    bounds[STRANDED] = max(bounds["hit"], STRANDED_SECONDS_MAX)
+    if strict:
+        bounds.update(details.get("promised", {}))
+    factor = BUSY_FACTOR if pressure > BUSY and not strict else 1.0
+    problems = [] if found else ["gap: there was no probe"]
+    for kind, probes in (("hit", found.keys() & hit), ("spared", found.keys() - hit - {STRANDED}),
+                         (STRANDED, found.keys() & {STRANDED})):
+        if not probes:
+            continue
+        worst = max(sorted(probes), key=found.get)
+        figures[kind] = round(found[worst], 3)
+        if found[worst] > factor * bounds[kind]:
+            problems.append(f"gap: {kind}: {worst} had no acknowledgement for "
+                            f"{found[worst]:.3f} s, of {factor * bounds[kind]:g}")
+    start, end = window(run)
+    late = [each["seconds"] for when, _, each in run.noted("late", "load") if start < when < end]
+    return problems, {**figures, "clients late": max(late, default=0.0),
+                      "processor wanted": pressure}
+
+
+def judge_rate(run, strict=False):
+    """(problems, figures): publishes a second before the fault, and all along. A strict run proves
+    nothing if the fault met less load than was asked for."""
+    def rate(start, end):
+        sent = sum(start <= one.start < end for one in run.of("publish"))
+        return round(sent / max(0.001, end - start))
+    begun = run.noted("begin", "load")
+    if not begun or not run.faults:
+        return [], {}
+    (start, _, asked), = begun
+    before = rate(start, run.faults[0].start)
+    problems = []
+    if strict and before < asked["rate"]:
+        problems.append(f"unknown: {before} publishes a second, {asked['rate']} were asked for")
+    return problems, {"publishes/s before": before, "publishes/s": rate(start, window(run)[1])}
 
 
 def not_reached(run):
@@ -85,7 +113,7 @@ def not_reached(run):
               ("unsubscribe", None)}
     out = [f"unknown: no {kind} was ever acknowledged (QoS {qos})"
            for kind, qos in sorted(wanted - done, key=str)]
-    for client in ("wills", "fights", "plus", "member", "memory", "napper", "pool"):
+    for client in ("wills", "fights", "plus", "member", "memory", "napper", "pool", "castaway"):
         if not any(each.client.startswith(client) for each in run.seen):
             out.append(f"unknown: {client} never had a message")
     holders = {each.client for each in run.of("connect") if each.details["session"] == "tk0"}

@@ -5,6 +5,7 @@ judged whole or not at all.
 """
 
 import json
+from collections import defaultdict
 
 
 class Operation:
@@ -35,13 +36,14 @@ class Fault:
     def __init__(self, details, start):
         self.name, self.nodes, self.start, self.end = details["name"], details["nodes"], start, None
         self.minority, self.recovered = details.get("minority", []), None
-        self.details = dict(details)
+        self.hit, self.details = details.get("hit", []), dict(details)
 
 
 class Run:
     def __init__(self, lines):
         self.operations, self.seen, self.notes, self.faults = {}, [], [], []
         self.start = self.end = None
+        self.by_kind = defaultdict(list)
         for at, line in enumerate(lines, 1):
             if line.strip():
                 self.take(at, json.loads(line))
@@ -57,6 +59,7 @@ class Run:
             if number in self.operations:
                 raise ValueError(f"line {at}: operation {number} begins twice")
             self.operations[number] = Operation(number, client, operation, details, when)
+            self.by_kind[operation].append(self.operations[number])
         elif event in ("ok", "fail", "info"):
             one = self.operations.get(number)
             if one is None or one.outcome != "open":
@@ -76,15 +79,22 @@ class Run:
             return
         if what == "begin":
             self.faults.append(Fault(details, when))
-        elif what == "end":
-            self.faults[-1].end = when
-            self.faults[-1].details.update(details)
-        elif what == "recovered":
-            self.faults[-1].recovered = when
-            self.faults[-1].details.update(details)
+        elif what == "again":
+            self.faults[-1].hit += details["hit"]
+        for fault in self.faults:
+            if what == "end" and details.get("name", fault.name) == fault.name:
+                fault.end = when
+                fault.details.update(details)
+            elif what == "recovered" and fault.recovered is None:
+                fault.recovered = when
+                fault.details.update(details)
 
     def of(self, kind):
-        return [each for each in self.operations.values() if each.kind == kind]
+        return self.by_kind[kind]
+
+    def moment(self, what, otherwise):
+        """When the load noted that."""
+        return next((when for when, _, _ in self.noted(what, "load")), otherwise)
 
     def noted(self, what, who=None):
         return [(when, client, details) for when, client, kind, details in self.notes

@@ -1,4 +1,4 @@
-"""Every single fault, by name: what it does, to how many nodes, and in which setting.
+"""Faults of processes, networks, disks and clocks: what each does, to whom, in which setting.
 Long, because it is one list.
 
 Each is one function of a scene. `AMONG` names the eight that run with each change.
@@ -12,6 +12,11 @@ from lab.network import ANY, NotInjected
 
 AMONG = ("kill", "pause", "cut-links", "cut-deaf", "power-all", "disk-full", "slow-disk",
          "relay-stall")
+# What a strict run plays unless it is told otherwise.
+STRICT = ("kill", "pause", "cut-whole", "cut-links", "cut-deaf", "cut-bridge", "rolling")
+# Seconds without an acknowledged publish that are promised: what a strict run is judged by.
+FAIL_OVER = {"hit": 3.0, "spared": 0.2}
+HAND_OVER = {"hit": 1.0, "spared": 0.2}
 
 
 @dataclasses.dataclass
@@ -23,7 +28,11 @@ class Fault:
     hits: int = 1       # how many of them are hit
     on_volatile: bool = False
     relayed: bool = False
+    named: bool = False      # nodes know each other by names
+    certified: bool = False  # links have mutual TLS
+    joining: int = 0         # nodes that come later, and take the victims' place
     bounds: dict = dataclasses.field(default_factory=dict)
+    promised: dict = dataclasses.field(default_factory=dict)
 
 
 FAULTS = {}
@@ -38,7 +47,7 @@ def fault(name, about, **setting):
 
 # processes
 
-@fault("kill", "SIGKILL; started again 5 s later")
+@fault("kill", "SIGKILL; started again 5 s later", promised=FAIL_OVER)
 def kill(scene):
     node, = scene.victims
     scene.begin()
@@ -66,7 +75,7 @@ def kill_two(scene):
     scene.end()
 
 
-@fault("stop", "SIGTERM: drained, exit 0; started again")
+@fault("stop", "SIGTERM: drained, exit 0; started again", promised=HAND_OVER)
 def stop(scene):
     node, = scene.victims
     scene.begin()
@@ -77,7 +86,7 @@ def stop(scene):
     scene.end(status=status)
 
 
-@fault("rolling", "SIGTERM and a start of each node in turn", hits=3)
+@fault("rolling", "SIGTERM and a start of each node in turn", hits=3, promised=HAND_OVER)
 def rolling(scene):
     scene.begin()
     for node in scene.victims:
@@ -88,12 +97,12 @@ def rolling(scene):
     scene.end()
 
 
-@fault("pause", "SIGSTOP for 12 s")
+@fault("pause", "SIGSTOP for 12 s", promised=FAIL_OVER)
 def pause(scene):
     paused(scene, 12.0)
 
 
-@fault("pause-long", "SIGSTOP for 60 s")
+@fault("pause-long", "SIGSTOP for 60 s", promised=FAIL_OVER)
 def pause_long(scene):
     paused(scene, 60.0)
 
@@ -128,7 +137,8 @@ def healed(scene):
     scene.end()
 
 
-@fault("cut-whole", "one node reaches nobody, neither nodes nor clients, for 12 s")
+@fault("cut-whole", "one node reaches nobody, neither nodes nor clients, for 12 s",
+       promised=FAIL_OVER)
 def cut_whole(scene):
     node, = scene.victims
     scene.begin()
@@ -137,7 +147,8 @@ def cut_whole(scene):
     healed(scene)
 
 
-@fault("cut-links", "one node is cut from the others, not from clients, for 12 s")
+@fault("cut-links", "one node is cut from the others, not from clients, for 12 s",
+       promised=FAIL_OVER)
 def cut_links(scene):
     cut_off(scene, scene.victims)
 
@@ -158,7 +169,7 @@ def cut_off(scene, minority):
     scene.end(ready_in_minority=ready)
 
 
-@fault("cut-reset", "the links of one node are refused with a reset for 10 s")
+@fault("cut-reset", "the links of one node are refused with a reset for 10 s", promised=FAIL_OVER)
 def cut_reset(scene):
     node, = scene.victims
     scene.begin()
@@ -167,7 +178,7 @@ def cut_reset(scene):
     healed(scene)
 
 
-@fault("cut-deaf", "one node sends to the others and hears nothing for 12 s")
+@fault("cut-deaf", "one node sends to the others and hears nothing for 12 s", promised=FAIL_OVER)
 def cut_deaf(scene):
     node, = scene.victims
     scene.begin()
@@ -176,7 +187,8 @@ def cut_deaf(scene):
     healed(scene)
 
 
-@fault("cut-bridge", "two nodes do not reach each other, the third reaches both, for 12 s", hits=2)
+@fault("cut-bridge", "two nodes do not reach each other, the third reaches both, for 12 s", hits=2,
+       promised=FAIL_OVER)
 def cut_bridge(scene):
     one, other = scene.victims
     scene.begin()
@@ -186,9 +198,10 @@ def cut_bridge(scene):
 
 
 @fault("cut-tables", "who leads `meta` and who leads `wildcards` do not reach each other, for 12 s",
-       hits=3)
+       hits=3, promised=FAIL_OVER)
 def cut_tables(scene):
     scene.victims = one, other = leaders_of_tables(scene)
+    scene.survey()
     scene.begin()
     scene.net.cut(one.number, [other.number])
     scene.hold(12.0)
@@ -208,6 +221,30 @@ def leaders_of_tables(scene):
             scene.members[one - 1].resume()
         scene.hold(1.0)
     raise NotInjected("one node leads both tables, again and again")
+
+
+@fault("cut-ring", "each of five reaches its two neighbours only, for 12 s", count=5, hits=5,
+       bounds=AWAY)
+def cut_ring(scene):
+    ring = scene.numbers(scene.rng.sample(scene.victims, 5))
+    scene.begin(ring=ring)
+    for at, number in enumerate(ring):
+        scene.net.cut(number, [ring[(at + 2) % 5]])
+    scene.hold(12.0)
+    healed(scene)
+
+
+# TCP waits ever longer, and where the node leads a table the leases of all others come late.
+@fault("loss", "one node loses 20 % of the packets of its links, each way, for 12 s",
+       bounds={"hit": 12.0, "spared": 3.0})
+def loss(scene):
+    node, = scene.victims
+    scene.begin()
+    for other in scene.rest:
+        scene.net.lose(node.number, other.number, 20)
+        scene.net.lose(other.number, node.number, 20)
+    scene.hold(12.0)
+    healed(scene)
 
 
 @fault("cut-clients", "no client reaches one node, its links are whole, for 12 s")

@@ -3,14 +3,15 @@
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import urllib.error
 import urllib.request
 
-from lab import network
+from lab import dns, network
 from lib import broker, volatile
-from lib.nodes import CTL, Node
+from lib.nodes import Node
 from lib.wait import wait_until
 
 MQTT, LINK, METRICS = 1883, 7400, 9641
@@ -22,40 +23,57 @@ FENCED = re.compile(r"fenced|has ended this start")
 
 
 class Member(Node):
-    """`volatile`: on a disk that forgets what was not synced, and obeys."""
+    """`setting` is the fault of the run, which says what kind of nodes it needs."""
 
-    def __init__(self, net, number, options, on_volatile=False, relayed=False):
+    def __init__(self, net, number, options, setting):
         super().__init__(number, options)
-        self.net, self.on_volatile, self.relayed = net, on_volatile, relayed
-        self.address = network.address(number)
+        self.net, self.setting = net, setting
+        self.address = self.link_address = network.address(number)
         self.faults = os.path.join(self.home, "faults")
         os.mkfifo(self.faults)
         os.mkdir(self.data_dir)
         network.run("mount", "-t", "tmpfs", "-o", f"size={VOLUME_BYTES},mode=0700", "tmpfs",
                     self.data_dir)
         self.expected = set()  # exit statuses that the fault explains
-        self.ends = []
+        self.failures = []  # ends that nothing explains
 
     def command(self):
-        binary = volatile.BINARY if self.on_volatile else broker.BINARY
+        binary = volatile.BINARY if self.setting.on_volatile else broker.BINARY
         command = [binary, *super(Node, self).command()[1:]]
-        if self.on_volatile:
+        if self.setting.on_volatile:
             command = ["env", f"QUORATE_FAULTS={self.faults}", *command]
         offset = str(CLOCK_OFFSETS[(self.number - 1) % len(CLOCK_OFFSETS)])
         shifted = ["unshare", "--time", "--monotonic", offset, "--boottime", offset]
         return self.net.inside(self.number, [*shifted, *command])
 
     def all_options(self):
-        advertise = f"{network.HUB}:{LINK + self.number}" if self.relayed else ""
         return {**super().all_options(),
                 "listeners": [{"url": f"tcp://{self.address}:{MQTT}"}],
                 "metrics.listen": f"{self.address}:{METRICS}",
-                "cluster.listen": f"{self.address}:{LINK}", "cluster.advertise": advertise,
+                "cluster.listen": f"{self.link_address}:{LINK}", "cluster.advertise": self.seed(),
                 "cluster.seeds": self.seeds, "cluster.allow_plaintext": True,
                 "auth.allow_anonymous": True, **self.options}
 
     def seed(self):
-        return f"{network.HUB}:{LINK + self.number}" if self.relayed else f"{self.address}:{LINK}"
+        """How other nodes reach it."""
+        if self.setting.relayed:
+            return f"{network.HUB}:{LINK + self.number}"
+        return f"{dns.host(self.number) if self.setting.named else self.link_address}:{LINK}"
+
+    def move(self):
+        """From its next start on its links have another address. Clients find it as before."""
+        self.link_address = self.net.move(self.number, LINK)
+
+    def said(self, text):
+        """Whether its present start has logged that."""
+        return any(text in line for line in self.lines[self.mark:])
+
+    def ctl_command(self):
+        return self.net.inside(self.number, super().ctl_command())
+
+    def order(self, *arguments):
+        """What quoratectl prints; it has to succeed."""
+        return network.run(*self.ctl_command(), *arguments)
 
     def http(self, path, timeout=2):
         try:
@@ -66,15 +84,15 @@ class Member(Node):
             with error:
                 return error.code, error.read().decode()
 
-    def led(self):
-        """How many groups this node leads."""
-        return int(self.metric("quorate_raft_groups", role="leader"))
+    def view(self):
+        """The nodes and groups of the cluster, as this one knows them."""
+        return json.loads(self.http("/status.json", 5)[1])["cluster"]
 
     def leaders(self):
         """Group -> number of the node that leads it as far as this one knows; 0: none."""
-        asked = network.run(*self.net.inside(self.number, [
-            CTL, "--server", f"127.0.0.1:{self.admin_port}", "-o", "json", "raft", "groups"]))
-        return {each["name"]: each["leader"] for each in json.loads(asked)["groups"]}
+        view = self.view()
+        numbers = {each["id"]: int(each["name"][1:]) for each in view["nodes"]}
+        return {each["name"]: numbers.get(each["leader"], 0) for each in view["groups"]}
 
     def leader_changes(self):
         """How often its groups have had another leader since it started."""
@@ -97,13 +115,15 @@ class Member(Node):
         wait_until(lambda: any(f"injected: {line}" in each for each in self.lines[mark:]),
                    f"the fault '{line}'", 20)
 
-    def note_end(self, planned=None):
+    def note_end(self, *planned):
         """The process has ended: by a fault, as it should after one, or by a failure."""
         self.join()
         status = self.process.returncode
         fenced = any(FENCED.search(line) for line in self.lines[-40:])
-        explained = status == planned or (status == 1 and fenced) or status in self.expected
-        self.ends.append((status, explained))
+        explained = status in planned or (status == 1 and fenced) or status in self.expected
+        if not explained:
+            self.failures.append(f"node {self.number} ended with {status}: " +
+                                 " | ".join(self.lines[-4:]))
         return status, explained
 
     def fill(self, percent):
@@ -119,6 +139,11 @@ class Member(Node):
 
     def free(self):
         os.remove(os.path.join(self.data_dir, "ballast"))
+
+    def wipe(self):
+        """Its volume is empty."""
+        for each in os.scandir(self.data_dir):
+            (shutil.rmtree if each.is_dir() else os.remove)(each.path)
 
     def used_percent(self):
         state = os.statvfs(self.data_dir)

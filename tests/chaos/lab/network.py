@@ -45,7 +45,6 @@ def apart():
             "--propagation", "private"]
 
 
-
 def address(number):
     return f"{SUBNET}.{number}"
 
@@ -99,6 +98,21 @@ class Network:
             lines.append(f"add rule inet chaos out oifname eth0 {who and 'ip daddr ' + who} {kind} "
                          f"counter {verdict}")
         self.rules(number, "\n".join(lines))
+
+    def lose(self, number, peer, percent):
+        """So much of what `peer` sends does not arrive. At the receiver, because TCP is told of
+        what its own side drops."""
+        self.rules(number, f"add rule inet chaos in ip saddr {address(peer)} "
+                           f"numgen random mod 100 < {percent} counter drop")
+
+    def move(self, number, port):
+        """A further address for the node; at the old one that port is silent for good."""
+        moved = address(100 + number)
+        run("ip", "-n", f"n{number}", "address", "add", f"{moved}/24", "dev", "eth0")
+        self.rules(number, "add chain inet chaos left { type filter hook input priority 0; }\n"
+                           f"add rule inet chaos left ip daddr {address(number)} "
+                           f"tcp dport {port} drop")
+        return moved
 
     def cut_clients(self, number):
         """Whoever is at the hub reaches the node no more; its links are whole."""

@@ -1,13 +1,15 @@
 """One run of one fault: cluster, load, the fault and what the history has to know of it."""
 
+import copy
 import json
 import os
 import random
 import subprocess
 import sys
+import threading
 import time
 
-from lab import network
+from lab import dns, network
 from lab.members import OPTIONS, Members
 from lib.wait import let_pass, wait_until, wait_until_still
 from load.history import History
@@ -15,10 +17,12 @@ from load.history import History
 CHAOS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 LOAD = os.path.join(CHAOS, "load", "main.py")
 RELAY = os.path.join(CHAOS, "lab", "faultlink.py")
-RATE = int(os.environ.get("QUORATE_CHAOS_RATE", "800"))
+RATE = int(os.environ.get("QUORATE_CHAOS_RATE", "2000"))
 READY_SECONDS = 40
 # Until leaders are where they belong, and known to stay there. A busy machine takes its time.
-SPREAD_SECONDS, STILL_SECONDS = 60, 4.0
+SPREAD_SECONDS, STILL_SECONDS = 60, 1.5
+# Of load before the fault, and after it: leaders go back to a node when it has been fit for 5 s.
+BEFORE_SECONDS, AFTER_SECONDS = 3.0, 6.0
 DRAIN_SECONDS = 100
 
 
@@ -102,40 +106,68 @@ class Scene:
     def __init__(self, fault, seed, where):
         self.fault, self.where = fault, where
         self.rng = random.Random(f"{seed} {fault.name}")
-        self.members = Members(fault.count, fault.on_volatile, fault.relayed)
+        self.members = Members(fault)
         self.net = self.members.net
         numbers = list(range(1, fault.count + 1))
         chosen = sorted(self.rng.sample(numbers, fault.hits))
         self.victims = [self.members[number - 1] for number in chosen]
         self.rest = [node for node in self.members if node not in self.victims]
         self.relay = Relay(fault.count) if fault.relayed else None
-        self.history = History(os.path.join(where, "history.jsonl"))
-        self.bounds, self.pressure = dict(fault.bounds), Pressure()
-        self.changes = []
-        self.plan = {"seed": self.rng.randrange(1 << 30), "rate": RATE,
-                     "shards": OPTIONS["cluster.shards"],
-                     "stable": [node.number for node in self.rest or self.members],
-                     "addresses": {str(node.number): self.door(node) for node in self.members}}
+        records = {dns.host(node.number): node.address for node in self.members}
+        self.dns = dns.NameServer(records, where) if fault.named else None
+        self.history, self.noting = History(os.path.join(where, "history.jsonl")), threading.Lock()
+        self.bounds, self.promised = fault.bounds, fault.promised
+        self.shards, self.leaders, self.changes = list(range(OPTIONS["cluster.shards"])), {}, []
 
-    def door(self, node):
-        """Where clients reach it."""
-        return (network.HUB, 1883 + node.number) if self.relay else (node.address, 1883)
+    def part(self, fault, victim):
+        """The scene as one fault of a pair sees it, which may be played on another thread."""
+        part = copy.copy(self)
+        part.fault, part.victims, part.rest = fault, [victim], self.members.others(victim)
+        part.rng = random.Random(self.rng.random())
+        return part
+
+    def plan(self):
+        """What `load/main.py` has to know."""
+        spared = [each for each in self.shards if each not in self.hit()]
+        return {"seed": self.rng.randrange(1 << 30), "rate": RATE, "shards": len(self.shards),
+                "stable": self.numbers(self.rest or self.members),
+                "lasting": self.numbers(self.rest if self.fault.joining else self.members),
+                "stranded": {"node": self.victims[0].number, "shard": (spared or self.shards)[0]},
+                "addresses": {str(n): self.door(n) for n in range(1, self.net.count + 1)}}
+
+    def door(self, number):
+        """Where clients reach a node."""
+        return (network.HUB, 1883 + number) if self.relay else (network.address(number), 1883)
 
     def numbers(self, nodes):
         return [node.number for node in nodes]
 
     def note(self, what, **details):
-        self.history.note("fault", what, **details)
-        self.history.flush()
+        with self.noting:
+            self.history.note("fault", what, **details)
+            self.history.flush()
 
-    def begin(self, minority=(), **details):
-        led = sum(node.led() for node in self.victims)
-        self.pressure = Pressure()
-        self.note("begin", name=self.fault.name, nodes=self.numbers(self.victims), led=led,
-                  minority=self.numbers(minority), bounds=self.bounds, **details)
+    def survey(self):
+        """Finds out who leads what."""
+        self.leaders = (self.rest or self.members)[0].leaders()
+
+    def hit(self):
+        """The shards that victims led at the last survey."""
+        return [shard for shard in self.shards
+                if self.leaders[f"shard-{shard}"] in self.numbers(self.victims)]
+
+    def begin(self, minority=(), hit=None, **details):
+        self.note("begin", name=self.fault.name, nodes=self.numbers(self.victims),
+                  hit=hit or self.hit(), leaders=self.leaders, minority=self.numbers(minority),
+                  bounds=self.bounds, promised=self.promised, wall=time.time(), **details)
+
+    def again(self):
+        """The fault is about to strike once more: what its victims lead by now is hit too."""
+        self.survey()
+        self.note("again", hit=self.hit())
 
     def end(self, **details):
-        self.note("end", **details)
+        self.note("end", name=self.fault.name, **details)
 
     @staticmethod
     def hold(seconds):
@@ -145,20 +177,16 @@ class Scene:
         """Which of them say that they serve clients."""
         return [node.number for node in nodes if node.is_running() and node.readiness()[0]]
 
-    def led(self):
-        return [node.led() for node in self.members]
-
     def leader_changes(self):
         return [node.leader_changes() for node in self.members]
 
     def spread(self):
         """A fault of a node that leads nothing would prove little."""
-        share = OPTIONS["cluster.shards"] // len(self.members)
-        wait_until(lambda: min(self.led()) >= share,
-                   lambda: f"every node leads its share: {self.led()}", SPREAD_SECONDS)
+        self.members.await_whole()
         wait_until_still(self.leader_changes, "leaders stay where they are", STILL_SECONDS,
                          SPREAD_SECONDS)
         self.changes = self.leader_changes()
+        self.survey()
 
     # the run
 
@@ -167,14 +195,16 @@ class Scene:
         try:
             self.members.start()
             self.spread()
-            load = Load(self.plan, self.where)
+            load = Load(self.plan(), self.where)
             load.expect("ready", READY_SECONDS)
-            self.hold(4.0)
+            self.hold(BEFORE_SECONDS)
+            self.survey()
+            pressure = Pressure()
             self.fault.inject(self)
             self.members.await_up()
-            self.note("recovered", pressure=self.pressure.share(),
+            self.note("recovered", pressure=pressure.share(),
                       elections=self.leader_changes() != self.changes)
-            self.hold(5.0)
+            self.hold(AFTER_SECONDS)
             load.drain()
             return self.members.failures()
         finally:
@@ -182,7 +212,7 @@ class Scene:
             self.members.stop()
 
     def keep_logs(self):
-        for node in self.members:
+        for node in self.members.everybody():
             with open(os.path.join(self.where, f"n{node.number}.log"), "w",
                       encoding="utf-8") as out:
                 out.write(node.output() + "\n")

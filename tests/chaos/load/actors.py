@@ -1,39 +1,47 @@
 """Who publishes and who reads. Everything they do and are told goes into the history."""
 
 from lib import mqtt_wire as wire
-from load.client import Client
+from load.client import Client, acknowledgement
 
 OK_BELOW = 0x80
+# A fast publisher sends what has become due in one write, about so often; and makes up for so long
+# a delay at most.
+BURST_SECONDS, CATCH_UP_SECONDS = 0.03, 0.25
 
 
 class Publisher(Client):
     """Sends numbered messages to its topics in turn, `rate` a second, `window` of them open. What
     a durable one has not had acknowledged is sent again; what a memory session had is lost."""
 
-    def __init__(self, world, name, topics, qos, rate, window=20, retain=False,
+    def __init__(self, world, name, topics, qos, rate, window=64, retain=False,
                  message_expiry=None, **options):
         super().__init__(world, name, **options)
         self.message_expiry = message_expiry
         self.topics, self.qos, self.window, self.retain = topics, qos, window, retain
         self.pause = 1.0 / rate if rate else None
         self.sequence, self.last_id, self.paced = 0, 0, 0
+        self.due = 0.0  # of the next message
         self.pending = {}  # packet id -> [number in the history, topic, payload, released]
 
     def on_up(self):
         for packet_id, (_, topic, payload, released) in list(self.pending.items()):
             if released:
-                self.send(wire.acknowledge(wire.PUBREL, packet_id, version=self.version))
+                self.send(acknowledgement(wire.PUBREL, packet_id))
             else:
                 self.write(topic, payload, packet_id, True)
-        self.paced += 1
-        self.tick(self.paced)
+        self.paced, self.due = self.paced + 1, self.loop.now()
+        self.loop.after(0, lambda paced=self.paced: self.tick(paced))
 
     def tick(self, paced):
-        if paced != self.paced or not self.up or self.pause is None:
+        if paced != self.paced or not self.up or self.pause is None or self.world.draining:
             return
-        if not self.world.draining and len(self.pending) < self.window:
-            self.publish()
-        self.loop.after(self.pause, lambda: self.tick(paced))
+        now = self.loop.now()
+        self.due = max(self.due, now - CATCH_UP_SECONDS)
+        count = min(int((now - self.due) / self.pause + 1), self.window - len(self.pending))
+        self.due += count * self.pause
+        self.together(lambda _: self.publish(), range(count))
+        burst = now + BURST_SECONDS * self.loop.rng.uniform(0.5, 1.5)
+        self.loop.at(max(self.due, burst), lambda: self.tick(paced))
 
     def publish(self, topic=None):
         """The next message; its number in the history."""
@@ -79,7 +87,7 @@ class Publisher(Client):
                                 connection=self.serial)
         if packet.kind == wire.PUBREC:
             entry[3] = True
-            self.send(wire.acknowledge(wire.PUBREL, packet.packet_id, version=self.version))
+            self.send(acknowledgement(wire.PUBREL, packet.packet_id))
             return
         del self.pending[packet.packet_id]
         self.answered(number, True)
@@ -99,6 +107,7 @@ class Probe(Publisher):
     """One message at a time, the next soon after the answer: what the gaps are measured by."""
 
     PAUSE = 0.02
+    BACK_OFF = (0.01, 0.03)  # a gap is to be the cluster's
 
     def on_up(self):
         self.following()
@@ -132,7 +141,7 @@ class Subscriber(Client):
             self.on_publish(packet)
         elif packet.kind == wire.PUBREL:
             self.unfinished.discard(packet.packet_id)
-            self.send(wire.acknowledge(wire.PUBCOMP, packet.packet_id, version=self.version))
+            self.send(acknowledgement(wire.PUBCOMP, packet.packet_id))
         elif packet.kind == wire.SUBACK:
             self.on_suback(packet)
         else:
@@ -155,7 +164,7 @@ class Subscriber(Client):
             self.unfinished.add(packet.packet_id)
         if packet.qos:
             kind = wire.PUBACK if packet.qos == 1 else wire.PUBREC
-            self.send(wire.acknowledge(kind, packet.packet_id, version=self.version))
+            self.send(acknowledgement(kind, packet.packet_id))
 
     def on_down(self):
         if self.asking:
@@ -164,6 +173,17 @@ class Subscriber(Client):
         if not self.durable:
             self.subscribed = False
             self.unfinished.clear()
+
+
+class Stranded(Subscriber):
+    """A session in memory that begins on the node that will be hit."""
+
+    def __init__(self, world, name, topic, node):
+        super().__init__(world, name, [topic], qos=1, durable=False, nodes=[node])
+
+    def on_down(self):
+        super().on_down()
+        self.nodes = self.world.plan["stable"]
 
 
 class Reader(Client):
@@ -202,7 +222,7 @@ class Reader(Client):
         if packet.kind == wire.SUBACK and max(packet.codes) >= OK_BELOW:
             self.finish("fail", code=max(packet.codes))
         elif packet.kind == wire.PUBLISH and packet.qos:
-            self.send(wire.acknowledge(wire.PUBACK, packet.packet_id, version=self.version))
+            self.send(acknowledgement(wire.PUBACK, packet.packet_id))
         if packet.kind == wire.PUBLISH and packet.retain and self.reading:
             self.read_at_drain += self.world.draining
             self.finish("ok", value=packet.payload.decode())

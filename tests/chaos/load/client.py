@@ -5,6 +5,7 @@ Subclasses do the work: `on_up`, `on_packet`, `on_down`. Each connection has a n
 """
 
 import errno
+import functools
 import selectors
 import socket
 import struct
@@ -16,15 +17,29 @@ KEEP_ALIVE = 4
 PING_SECONDS = 1.0
 SILENT_SECONDS = 3.0  # of a connection that owes an answer: it is given up
 CONNECT_SECONDS = 3.0
-BACK_OFF = (0.05, 0.25)
 BACK_OFF_MAX = 1.0
 EXPIRY = 3600
+
+
+@functools.lru_cache(maxsize=1 << 18)
+def acknowledgement(kind, packet_id):
+    """Success, the same in all versions. Like what follows it is made once for all clients."""
+    return wire.acknowledge(kind, packet_id)
+
+
+@functools.lru_cache(maxsize=1 << 18)
+def parse_short(data, version):
+    return wire.parse(data, version)
 
 
 def packets(buffer, version):
     """(parsed packets, rest) of what was read."""
     found, at, end = [], 0, len(buffer)
     while end - at >= 2:
+        if buffer[at + 1] == 2 and end - at >= 4:
+            found.append(parse_short(buffer[at:at + 4], version))
+            at += 4
+            continue
         head = at + 1
         while head < end and buffer[head] & 0x80:
             head += 1
@@ -41,6 +56,8 @@ def packets(buffer, version):
 class Client:
     """`world` has loop, history, addresses by node number, and the state of the run."""
 
+    BACK_OFF = (0.05, 0.25)
+
     def __init__(self, world, name, version=5, durable=True, nodes=None, client_id=None):
         self.world, self.name, self.version, self.durable = world, name, version, durable
         self.client_id, self.will = client_id or name, None  # `name`: who it is in the history
@@ -50,6 +67,7 @@ class Client:
         self.buffer, self.out, self.heard, self.asked = b"", bytearray(), 0.0, None
         self.failures, self.connecting, self.had_session, self.ended = 0, 0, False, False
         self.expiry = EXPIRY if durable else 0
+        self.gathered = None  # what is sent during `together`
 
     # what subclasses do
 
@@ -129,7 +147,7 @@ class Client:
             self.on_down()
         if not self.ended:
             self.failures += 1
-            pause = min(BACK_OFF_MAX, self.loop.rng.uniform(*BACK_OFF) * self.failures)
+            pause = min(BACK_OFF_MAX, self.loop.rng.uniform(*self.BACK_OFF) * self.failures)
             self.loop.after(pause, self.open)
 
     def end(self):
@@ -148,8 +166,21 @@ class Client:
 
     # bytes
 
+    def together(self, act, items):
+        """Does `act` with each item while the connection lasts; what it sends is one write."""
+        sock, self.gathered = self.sock, []
+        for item in items:
+            if self.sock is sock:
+                act(item)
+        gathered, self.gathered = self.gathered, None
+        if gathered and self.sock is sock:
+            self.send(b"".join(gathered))
+
     def send(self, data):
         if not self.sock:
+            return
+        if self.gathered is not None:
+            self.gathered.append(data)
             return
         if not self.out:
             try:
@@ -196,11 +227,7 @@ class Client:
             return
         self.heard, self.asked = self.loop.now(), None
         found, self.buffer = packets(self.buffer + data, self.version)
-        serial = self.serial
-        for packet in found:
-            if not self.sock or self.serial != serial:
-                return
-            self.take(packet)
+        self.together(self.take, found)
 
     def take(self, packet):
         if packet.kind == wire.CONNACK:

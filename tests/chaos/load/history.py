@@ -12,8 +12,10 @@ its time. A program that reads it judges; the one that writes it does not.
 import json
 import os
 import time
+from json.encoder import encode_basestring_ascii as quoted
 
 FLUSH_BYTES = 1 << 16
+ENCODE = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
 
 class History:
@@ -23,9 +25,12 @@ class History:
         self.file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         self.lines, self.size, self.last = [], 0, 0
 
-    def write(self, number, event, client, operation, details, when=None):
-        line = json.dumps([number, event, round(when or time.monotonic(), 6), client, operation,
-                           details], separators=(",", ":"))
+    def write(self, number, event, client, operation, details):
+        self.write_encoded(number, event, client, operation, ENCODE(details))
+
+    def write_encoded(self, number, event, client, operation, details):
+        now = time.monotonic()
+        line = f'[{number},"{event}",{now:.6f},{quoted(client)},"{operation}",{details}]'
         self.lines.append(line)
         self.size += len(line)
         if self.size > FLUSH_BYTES:
@@ -40,11 +45,12 @@ class History:
         self.write(number, event, client, operation, details)
 
     def seen(self, client, packet, connection):
-        details = {"topic": packet.topic, "payload": packet.payload.decode("utf-8", "replace"),
-                   "qos": packet.qos, "connection": connection}
-        if packet.retain:
-            details["retain"] = True
-        self.write(0, "seen", client, "message", details)
+        """Most lines are these: by hand they cost a third."""
+        payload = quoted(packet.payload.decode("utf-8", "replace"))
+        retain = ',"retain":true' if packet.retain else ""
+        self.write_encoded(0, "seen", client, "message",
+                           f'{{"topic":{quoted(packet.topic)},"payload":{payload},'
+                           f'"qos":{packet.qos},"connection":{connection}{retain}}}')
 
     def note(self, client, what, **details):
         self.write(0, "note", client, what, details)

@@ -1,21 +1,24 @@
 #!/usr/bin/python3
 """The load of a chaos run: main.py PLAN.json HISTORY
 
-PLAN has seed, addresses by node number, the nodes that the fault will spare (`stable`), the number
-of shards and the publishes a second. Says "ready" when every client is up and subscribed, ends the
-load on "drain" and says "done" when all that was owed has come or ever will.
+PLAN has seed, addresses by node number, the nodes that the fault will spare (`stable`) and that are
+members all along (`lasting`), node and shard of the `stranded` session, the number of shards and
+the publishes a second. Says "ready" when every client is up and subscribed, ends the load on
+"drain" and says "done" when all that was owed has come or ever will.
 """
 
 import ctypes
+import gc
 import json
 import os
 import selectors
 import sys
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.dirname(HERE), os.path.join(HERE, "..", "..", "system")]
 # pylint: disable=wrong-import-position
-from load.actors import Probe, Publisher, Reader, Subscriber
+from load.actors import Probe, Publisher, Reader, Stranded, Subscriber
 from load.history import History
 from load.loop import Loop
 from load.scenes import Contender, Doorkeeper, DoorProbe, Mortal, Napper, Sleeper
@@ -25,6 +28,7 @@ DRAIN_SECONDS_MIN = 3.0
 DRAIN_SECONDS_MAX = 60.0
 TOPICS = 8
 READS_AT_DRAIN = 2
+PULSE_SECONDS = 0.02
 
 
 def shard_of(text, shards):
@@ -56,6 +60,7 @@ class World:
     def build(self):
         rate, stable = self.plan["rate"], self.plan["stable"]
         topics = [f"c/{n}" for n in range(TOPICS)]
+        homes = [[node] if node in self.plan["lasting"] else None for node in self.addresses]
         # Publishers: QoS, version, durable, share of the rate.
         kinds = ((1, 5, True, 0.15), (1, 4, True, 0.1), (1, 5, False, 0.15), (2, 5, True, 0.15),
                  (2, 4, True, 0.1), (2, 5, False, 0.15), (0, 5, False, 0.1), (0, 4, False, 0.1))
@@ -73,7 +78,7 @@ class World:
             Subscriber(self, "wills", ["w/+"]), Subscriber(self, "fights", ["k/#"], version=4)]
         self.subscribers += [Subscriber(self, f"member{n}", ["$share/g/c/+"]) for n in range(3)]
         self.subscribers += [Subscriber(self, f"pool{n}", ["$share/m/c/4"], durable=False,
-                                        nodes=[node]) for n, node in enumerate(self.addresses)]
+                                        nodes=home) for n, home in enumerate(homes)]
         self.build_probes(stable)
         doors = [DoorProbe(self, f"door{n}", n) for n in self.addresses]
         self.others += doors
@@ -87,8 +92,8 @@ class World:
         self.publishers.append(Publisher(self, "hasty", ["x/0"], 1, 4, durable=False,
                                          message_expiry=4))
         self.others += [Contender(self, "tk0"), Contender(self, "tk1", durable=True)]
-        self.readers = [Reader(self, f"reader{n}", ["r/0", "r/1"], nodes=[node])
-                        for n, node in enumerate(self.addresses)]
+        self.readers = [Reader(self, f"reader{n}", ["r/0", "r/1"], nodes=home)
+                        for n, home in enumerate(homes)]
 
     def build_probes(self, stable):
         """For each shard a topic, and a durable session that the same shard holds: what its leader
@@ -100,6 +105,11 @@ class World:
                 self, named_for(shard, shards, "taker{}"), [topic], qos=1, nodes=stable))
             self.publishers.append(Probe(self, f"gap{shard}", [topic], 1, 0, durable=False,
                                          window=1, nodes=stable))
+        stranded = self.plan["stranded"]
+        topic = named_for(stranded["shard"], shards, "s/{}")
+        self.subscribers.append(Stranded(self, "castaway", topic, stranded["node"]))
+        self.publishers.append(Probe(self, "stranded", [topic], 1, 0, durable=False, window=1,
+                                     nodes=stable))
 
     def start(self):
         self.loop.poll.register(sys.stdin, selectors.EVENT_READ, self.on_command)
@@ -113,6 +123,13 @@ class World:
         self.history.flush()
         self.loop.after(0.5, self.flush)
 
+    def pulse(self, due):
+        """Notes when the clients themselves were late: that much of a gap is not the cluster's."""
+        now = self.loop.now()
+        if now - due > PULSE_SECONDS:
+            self.history.note("load", "late", seconds=round(now - due, 3))
+        self.loop.after(PULSE_SECONDS, lambda: self.pulse(now + PULSE_SECONDS))
+
     def when_subscribed(self):
         if not all(each.subscribed for each in self.subscribers):
             self.loop.after(0.05, self.when_subscribed)
@@ -121,12 +138,15 @@ class World:
             each.start()
         # A register has a value from the start.
         self.loop.after(0.5, lambda: [each.start() for each in self.readers])
+        self.history.note("load", "begin", rate=self.plan["rate"])
+        self.pulse(self.loop.now())
         print("ready", flush=True)
 
     def on_command(self, _events):
         line = sys.stdin.readline().strip()
         if line == "drain":
             self.draining, self.drained_at = True, self.loop.now()
+            self.history.note("load", "drain", processor_seconds=round(time.process_time(), 1))
             self.loop.after(DRAIN_SECONDS_MIN, self.look)
         elif not line:
             self.loop.done = True
@@ -159,6 +179,7 @@ def main():
         plan = json.load(source)
     world = World(plan, sys.argv[2])
     world.build()
+    gc.disable()  # its pauses would count as gaps, and a run ends within minutes
     world.start()
 
 

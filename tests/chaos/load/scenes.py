@@ -85,14 +85,16 @@ class Napper(Subscriber):
     def open(self, node=None):
         if self.sock or self.ended:
             return
-        if self.subscribed and not self.world.draining and not self.rested:
-            self.rested = True
-            self.loop.after(self.loop.rng.choice((1.0, 10.0)), self.open)
+        if self.subscribed and not self.world.draining and self.loop.now() < self.wake_at:
+            self.loop.after(0.2, self.open)
             return
-        self.rested = False
         super().open(node)
 
-    rested = False
+    wake_at = 0.0
+
+    def on_down(self):
+        super().on_down()
+        self.wake_at = self.loop.now() + self.loop.rng.choice((1.0, 10.0))
 
     def on_up(self):
         super().on_up()

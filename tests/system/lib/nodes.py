@@ -37,10 +37,12 @@ class Node(Broker):
             return False, str(error)
         return status == 200, body.strip()
 
+    def ctl_command(self):
+        return [CTL, "--server", f"127.0.0.1:{self.admin_port}"]
 
     def ctl(self, *arguments, timeout=120):
         """quoratectl, asking this node: (exit code, what it printed, what it complained of)."""
-        done = subprocess.run([CTL, "--server", f"127.0.0.1:{self.admin_port}", *arguments],
+        done = subprocess.run([*self.ctl_command(), *arguments],
                               capture_output=True, text=True, timeout=timeout, check=False,
                               stdin=subprocess.DEVNULL)
         return done.returncode, done.stdout, done.stderr
