@@ -83,7 +83,9 @@ void ShardState::Impl::on(const OutboxDone& body) {
 // again after a change of owner was written before, and perhaps overwritten since; that it is
 // a duplicate tells the owner that it may have been sent on as well. What no loop waits for any
 // more may never have been written, and then nobody may see it (G4): it has no subscribers.
-bool ShardState::Impl::take_retained(OutboxSource source, const RetainResult& repeat) {
+// What found no room stays refused, also when there is room by now: a later one may be written.
+bool ShardState::Impl::take_retained(OutboxSource source, bool room) {
+    const RetainResult repeat;
     const OutboxTarget& stream = source.stream.target;
     if (stream.kind != OutboxTargetKind::Publisher) {
         source.stream.target.kind = OutboxTargetKind::Retained;
@@ -98,7 +100,12 @@ bool ShardState::Impl::take_retained(OutboxSource source, const RetainResult& re
         answer(AnswerCode::Duplicate, repeat);
         return false;
     }
-    return take_from_outbox(source, repeat, RepeatFilters::kRetained);
+    const RepeatFilters::Place refused = RepeatFilters::place_of("");  // no group has that name
+    if (repeats_.taken(source, refused)) {
+        answer(AnswerCode::LimitExceeded, RetainResult{mqtt::ReasonCode::QuotaExceeded});
+        return false;
+    }
+    return take_from_outbox(source, repeat, room ? RepeatFilters::kRetained : refused);
 }
 
 void ShardState::Impl::on(const Retain& body) {
@@ -108,7 +115,8 @@ void ShardState::Impl::on(const Retain& body) {
         return;
     }
     RetainResult result;
-    if (body.source && !take_retained(*body.source, result)) return;
+    const bool room = view->payload.empty() || retained_.has_room(view->topic, body.message.size());
+    if (body.source && !take_retained(*body.source, room)) return;
     // What an outbox owes goes to its subscribers all the same, and then nobody may be told of an
     // older value any more (G4).
     const bool owed = body.source && body.source->stream.target.kind != OutboxTargetKind::Publisher;

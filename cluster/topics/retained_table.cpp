@@ -35,23 +35,24 @@ RetainedTable::~RetainedTable() {
         count(retained, -1);
 }
 
+bool RetainedTable::has_room(std::string_view topic, std::size_t bytes) const {
+    const auto found = topics_.find(topic);
+    if (found == topics_.end())
+        return topics_.size() < limits_.topics_max && bytes_ + bytes <= limits_.bytes_max;
+    return bytes <= found->second.bytes ||
+           bytes_ - found->second.bytes + bytes <= limits_.bytes_max;
+}
+
 bool RetainedTable::put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
                         storage::StateBatch& batch) {
-    const auto bytes = static_cast<uint32_t>(message.size());
-    const auto found = topics_.find(view.topic);
-    const uint64_t others = bytes_ - (found == topics_.end() ? 0 : found->second.bytes);
-    const bool is_new = found == topics_.end();
-    if (is_new && topics_.size() >= limits_.topics_max) return false;
-    const bool grows = is_new || bytes > found->second.bytes;
-    if (grows && others + bytes > limits_.bytes_max) return false;
-
+    if (!has_room(view.topic, message.size())) return false;
     Retained retained;
-    retained.bytes = bytes;
+    retained.bytes = static_cast<uint32_t>(message.size());
     retained.user = mqtt::publishing_user(view.publisher);
     if (view.message_expiry_s) {
         retained.expires_at = ClusterTime(now.value() + uint64_t{*view.message_expiry_s} * 1000);
     }
-    if (!is_new) forget(found);
+    if (const auto found = topics_.find(view.topic); found != topics_.end()) forget(found);
     add(view.topic, retained);
     batch.put_with(StateKey(Family::Retained).last_text(view.topic).view(), [&](RecordWriter& out) {
         out.u8(kVersion);

@@ -45,6 +45,8 @@ class RetainedTable {
     RetainedTable(const RetainedTable&) = delete;
     RetainedTable& operator=(const RetainedTable&) = delete;
 
+    // Whether put() would take a message of so many bytes.
+    [[nodiscard]] bool has_room(std::string_view topic, std::size_t bytes) const;
     // Stores or replaces; `message` decodes to `view`, whose payload is not empty. False: at a
     // limit, nothing changed (a replacement that does not grow beyond it is allowed).
     bool put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,

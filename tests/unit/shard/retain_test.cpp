@@ -96,6 +96,29 @@ TEST_CASE("What a loop brings again is retained once, in whatever order it came"
     CHECK(payload(shard, "a") == "newer");
 }
 
+TEST_CASE("What a limit has refused is refused again when its loop brings it again", "[G4][G10]") {
+    ShardOptions options;
+    options.retained_bytes_max = 300;
+    Harness shard(options);
+    const auto bring = [&](uint64_t number, const std::string& message) {
+        OutboxSource item = source(number);
+        item.stream.target = {OutboxTargetKind::Publisher, ShardId(0),
+                              make_incarnation(NodeId(2), 1), LoopId(1)};
+        apply(shard, Retain{message, item});
+        return std::get<RetainResult>(shard.actions.answers.at(0).result).code;
+    };
+    const std::string large(200, 'x');
+    CHECK(bring(1, flat("a", large)) == mqtt::ReasonCode::Success);
+    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
+    // Now there is room, and a newer value.
+    CHECK(bring(3, flat("a", "")) == mqtt::ReasonCode::Success);
+    CHECK(bring(4, flat("b", "newer")) == mqtt::ReasonCode::Success);
+    shard.restart();
+    CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(payload(shard, "b") == "newer");
+}
+
 TEST_CASE("What no loop waits for any more is neither retained nor for anybody", "[R-2][G4]") {
     Harness shard;
     const auto bring = [&](uint64_t number, uint64_t done) {
