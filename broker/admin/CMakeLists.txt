@@ -5,10 +5,10 @@ configure_file(status_html.cpp.in status_html.cpp @ONLY)
 
 quorate_library(quorate_admin
     SOURCES admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp http_endpoint.cpp metrics_text.cpp node_asker.cpp node_views.cpp
-            services/bounded_port.cpp services/hash_samples.cpp services/leader_moves.cpp services/node_service.cpp
+            services/hash_samples.cpp services/leader_moves.cpp services/node_service.cpp
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
             services/shard_service.cpp status_page.cpp topic_views.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
-    DEPS quorate_router quorate_auth quorate_base
+    DEPS quorate_router quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core quorate_beast nlohmann_json::nlohmann_json
                  quorate_wire OpenSSL::Crypto)

@@ -17,12 +17,12 @@
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
-#include "broker/admin/services/bounded_port.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
+#include "cluster/link/bounded_port.h"
 
 namespace quorate::broker {
 namespace {
@@ -377,7 +377,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     AdminAccess access;
     std::unique_ptr<grpc::Server> server;
-    std::optional<BoundedPort> listener;
+    std::optional<link::BoundedPort> listener;
     uint16_t port = 0;
 
   private:

@@ -215,6 +215,11 @@ void LinkCore::refused_by_peer(LinkRefusal reason) {
 }
 
 void LinkCore::refresh_metrics() {
+    if (const uint64_t closed = transport_.port().take_closed(); closed > 0) {
+        metrics_.add<Metric::LinkRefused>(LinkRefusal::Limit, closed);
+        log_.warn("too many connections of strangers, the oldest were closed",
+                  {{"closed", closed}});
+    }
     std::array<uint64_t, kTrafficClasses> queued{};
     for (auto& [node, peer] : peers_) {
         for (std::size_t i = 0; i < kTrafficClasses; ++i) {

@@ -85,8 +85,8 @@ class LinkCore {
     void received(const StreamId& from, ReceivedBatch batch, std::size_t bytes);
     // `theirs`: the time of day at the far end, see FromAcceptor.
     void round_trip(const OutgoingStream& stream, std::chrono::nanoseconds time, uint64_t theirs);
-    // Something came from that start of the node.
-    void alive(const PeerId& peer);
+    // Something came by that stream.
+    void alive(const StreamId& stream);
     void refused(LinkRefusal reason);
     void refused_by_peer(LinkRefusal reason);
     // This start of the node was refused for good, by whom it had dialed.
@@ -127,6 +127,8 @@ class LinkCore {
         std::atomic<int32_t> contact_streams{0};
         std::atomic<bool> contact_closed{false};
         std::atomic<int64_t> contact_at{0};
+        // The same by class and direction.
+        std::array<std::array<std::atomic<int64_t>, 2>, kTrafficClasses> stream_at{};
         std::vector<std::string> addresses;  // numeric
         TimePoint resolve_at{};
         bool resolving = false;

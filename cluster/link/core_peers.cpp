@@ -182,6 +182,10 @@ void LinkCore::hear(Peer& peer, Incarnation incarnation) {
     peer.heard = incarnation;
     peer.contact_streams.store(0);
     peer.contact_at.store(nanoseconds_now());
+    for (auto& directions : peer.stream_at) {
+        for (auto& at : directions)
+            at.store(peer.contact_at.load());
+    }
     peer.contact_of.store(incarnation.value());
     peer.epochs_heard = {};
     end_starts(peer, Incarnation(), incarnation);
@@ -223,18 +227,30 @@ void LinkCore::stream_ended(Peer& peer, Incarnation incarnation, LinkEnd reason)
     if (closed) peer.contact_at.store(nanoseconds_now());
 }
 
-void LinkCore::alive(const PeerId& from) {
-    Peer* peer = find(from.node);
-    if (peer == nullptr || from.incarnation == Incarnation()) return;
-    if (from.incarnation == peer->heard) peer->contact_at.store(nanoseconds_now());
+void LinkCore::alive(const StreamId& stream) {
+    Peer* peer = find(stream.peer.node);
+    const Incarnation from = stream.peer.incarnation;
+    if (peer == nullptr || from == Incarnation() || from != peer->heard) return;
+    const int64_t now = nanoseconds_now();
+    peer->contact_at.store(now, std::memory_order_relaxed);
+    peer->stream_at[index_of(stream.traffic)][static_cast<std::size_t>(stream.direction)].store(
+        now, std::memory_order_relaxed);
 }
 
 std::optional<LinkContact> LinkCore::contact(NodeId node, Incarnation incarnation) const {
     const std::shared_lock lock(peers_mutex_);
     const Peer* peer = find(node);
     if (peer == nullptr || peer->contact_of.load() != incarnation.value()) return std::nullopt;
-    const std::chrono::nanoseconds ago(nanoseconds_now() - peer->contact_at.load());
+    const int64_t now = nanoseconds_now();
+    std::chrono::nanoseconds ago(now - peer->contact_at.load());
     const bool connected = peer->contact_streams.load() > 0;
+    // It lives, and is as well within reach as by the worst of the streams that clients wait for.
+    if (connected && ago < options_.ping_interval * 3 / 2) {
+        for (const TrafficClass traffic : {TrafficClass::Consensus, TrafficClass::Publishes}) {
+            for (const auto& at : peer->stream_at[index_of(traffic)])
+                ago = std::max(ago, std::chrono::nanoseconds(now - at.load()));
+        }
+    }
     return LinkContact{connected, !connected && peer->contact_closed.load(), ago};
 }
 

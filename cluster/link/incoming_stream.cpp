@@ -102,7 +102,7 @@ void IncomingStream::on_read(bool ok) {
     if (state_ == State::Greeting) {
         on_greeting();
     } else if (state_ == State::Up) {
-        core_.alive(id_.peer);
+        core_.alive(id_);
         if (!on_message()) return;
     }
     if (state_ != State::Up) return;
@@ -127,6 +127,7 @@ void IncomingStream::on_greeting() {
         refuse(verdict, hello);
         return;
     }
+    core_.transport().port().vouch_for(wire_->context.peer());
     id_ = {hello.peer, hello.traffic, Direction::In, hello.epoch};
     const std::size_t window = core_.window_bytes(hello.traffic);
     receipt_step_ = std::max<uint64_t>(1, window / kReceiptsPerWindow);

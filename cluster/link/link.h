@@ -137,7 +137,7 @@ struct LinkState {
 struct LinkContact {
     bool connected = false;           // a stream of it is up, in either direction
     bool closed = false;              // it closed the last one itself, as a process does that ends
-    std::chrono::nanoseconds ago{0};  // since something of it was heard, a ping at least
+    std::chrono::nanoseconds ago{0};  // of silence: its own, or one stream's while others are heard
 };
 
 struct Target {

@@ -173,7 +173,7 @@ void OutgoingStream::on_receipt() {
     }
     heard_ = std::chrono::steady_clock::now();
     taken_bytes_ = in.taken_bytes();
-    core_.alive({route_.node, peer_});
+    core_.alive(id());
     const uint64_t now = nanoseconds(heard_);
     if (in.pong() != 0 && in.pong() <= now) {
         core_.round_trip(*this, std::chrono::nanoseconds(now - in.pong()), in.time());

@@ -78,6 +78,7 @@ struct Transport::Impl {
     std::shared_ptr<grpc::ChannelCredentials> client{};
     v1::Link::AsyncService service{};
     std::unique_ptr<grpc::Server> running{};
+    BoundedPort port{kStrangersMax};
 };
 
 void silence_grpc() {
@@ -136,9 +137,10 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
 
 Result<Transport::Listening> Transport::listen() {
     Listening out;
-    int port = 0;
     grpc::ServerBuilder builder;
-    builder.AddListeningPort(impl_->listen, impl_->server, &port);
+    const Error taken{ErrorCode::Io, "links: cannot listen on " + impl_->listen +
+                                         "; it is in use, or not an address of this machine"};
+    if (!impl_->port.listen(impl_->server, impl_->listen, builder)) return taken;
     builder.RegisterService(&impl_->service);
     builder.SetMaxReceiveMessageSize(kMessageMax);
     builder.SetMaxSendMessageSize(kMessageMax);
@@ -146,24 +148,27 @@ Result<Transport::Listening> Transport::listen() {
     builder.AddChannelArgument(GRPC_ARG_MAX_CONCURRENT_STREAMS, kStreamsMax);
     builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 5000);
     builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleConnectionMs);
-    // Two nodes on one port must be an error, not a lottery.
-    builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
     out.queue = builder.AddCompletionQueue();
     impl_->running = builder.BuildAndStart();
-    if (impl_->running == nullptr || port == 0) {
+    if (impl_->running == nullptr) {
         out.queue->Shutdown();
         void* tag = nullptr;
         bool ok = false;
         while (out.queue->Next(&tag, &ok)) {
         }
-        return Error{ErrorCode::Io, "links: cannot listen on " + impl_->listen +
-                                        "; it is in use, or not an address of this machine"};
+        return taken;
     }
-    out.port = static_cast<uint16_t>(port);
+    impl_->port.start();
+    out.port = impl_->port.port();
     return out;
 }
 
+BoundedPort& Transport::port() {
+    return impl_->port;
+}
+
 void Transport::close() {
+    impl_->port.stop();
     if (impl_->running != nullptr) impl_->running->Shutdown(std::chrono::system_clock::now());
 }
 

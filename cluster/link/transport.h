@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "cluster/link/bounded_port.h"
 #include "cluster/link/link.h"
 #include "cluster/link/wire/handshake.h"
 #include "proto/base/result.h"
@@ -34,6 +35,9 @@ namespace quorate::link {
 // certificate names is judged with the greeting (handshake.h), because only that says who is meant.
 class Transport {
   public:
+    // Connections on which no member has greeted.
+    static constexpr std::size_t kStrangersMax = 64;
+
     // Checks the files and the address. Errors: InvalidArgument, with the file and what is wrong.
     [[nodiscard]] static Result<std::unique_ptr<Transport>> create(const LinkOptions& options);
     ~Transport();
@@ -48,6 +52,8 @@ class Transport {
     [[nodiscard]] Result<Listening> listen();
     // Cancels what has arrived and waits for it, while another thread drains the queue.
     void close();
+    // What accepts its connections.
+    [[nodiscard]] BoundedPort& port();
 
     // Asks for the next stream or question; the tag comes out of the queue with it.
     using ConnectStream = grpc::ServerAsyncReaderWriter<v1::FromAcceptor, v1::FromDialer>;

@@ -53,7 +53,7 @@ HealthServer::~HealthServer() {
 
 Status HealthServer::open(const std::string& listen) {
     grpc::ServerBuilder builder;
-    port_ = std::make_unique<BoundedPort>(kConnectionsMax);
+    port_ = std::make_unique<link::BoundedPort>(kConnectionsMax);
     builder.RegisterService(service_.get());
     builder.SetMaxReceiveMessageSize(kRequestBytesMax);
     builder.SetResourceQuota(

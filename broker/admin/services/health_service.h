@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/admin/services/bounded_port.h"
+#include "cluster/link/bounded_port.h"
 #include "proto/base/result.h"
 
 namespace grpc {
@@ -46,7 +46,7 @@ class HealthServer {
   private:
     std::unique_ptr<grpc::Service> service_;
     std::unique_ptr<grpc::Server> server_;
-    std::unique_ptr<BoundedPort> port_;
+    std::unique_ptr<link::BoundedPort> port_;
 };
 
 }  // namespace quorate::broker

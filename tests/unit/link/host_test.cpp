@@ -89,6 +89,26 @@ TEST_CASE("what is known of a start of a node: that it lives, and that it closed
     }));
 }
 
+TEST_CASE("a node counts as silent while one of its streams is, whatever the others hear",
+          "[link]") {
+    TestNode one(1);
+    TestNode two(2);
+    Member elsewhere = two.member();
+    elsewhere.addresses = {"127.0.0.1:1"};
+    one.host().set_members({elsewhere});
+    two.knows({&one});
+    REQUIRE(two.wait_up(one));
+    REQUIRE(one.recorder.wait([](const auto& heard) { return !heard.up.empty(); }));
+    const Incarnation start = one.recorder.heard().up.front().peer.incarnation;
+    const auto silent = [&] {
+        return one.host().contact(two.id(), start).value().ago > std::chrono::seconds(1);
+    };
+    CHECK(eventually(silent));
+    CHECK(one.host().contact(two.id(), start)->connected);
+    one.knows({&two});
+    CHECK(eventually([&] { return !silent(); }));
+}
+
 TEST_CASE("three nodes have six ways between them", "[link]") {
     TestNode one(1);
     TestNode two(2);

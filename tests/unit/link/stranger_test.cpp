@@ -276,6 +276,33 @@ TEST_CASE("streams that have not greeted are limited", "[link]") {
     CHECK(eventually([&] { return RawClient(port.node.address()).greet(); }));
 }
 
+TEST_CASE("connections of strangers are limited, and push out none of a member", "[link]") {
+    TestNode one(1);
+    TestNode two(2);
+    one.knows({&two});
+    two.knows({&one});
+    REQUIRE(two.wait_up(one));
+    sockaddr_in at{};
+    at.sin_family = AF_INET;
+    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    at.sin_port = htons(one.host().port());
+    constexpr int kTooMany = 10;
+    std::vector<pollfd> strangers(Transport::kStrangersMax + kTooMany);
+    for (pollfd& each : strangers) {
+        each = {::socket(AF_INET, SOCK_STREAM, 0), POLLRDHUP, 0};
+        REQUIRE(::connect(each.fd, reinterpret_cast<const sockaddr*>(&at), sizeof(at)) == 0);
+    }
+    CHECK(one.wait_count(Metric::LinkRefused, label(LinkRefusal::Limit), kTooMany));
+    CHECK(eventually([&] { return ::poll(strangers.data(), kTooMany, 0) == kTooMany; }));
+    CHECK(one.recorder.heard().down.empty());
+    TestNode three(3);
+    one.knows({&two, &three});
+    three.knows({&one});
+    CHECK(three.wait_up(one));
+    for (const pollfd& each : strangers)
+        ::close(each.fd);
+}
+
 TEST_CASE("a peer that accepts and says nothing is given up and tried again", "[link]") {
     const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in at{};

@@ -1,7 +1,8 @@
-#include "broker/admin/services/bounded_port.h"
+#include "cluster/link/bounded_port.h"
 
+#include <array>
 #include <chrono>
-#include <vector>
+#include <utility>
 
 #include <fcntl.h>
 #include <grpcpp/server_builder.h>
@@ -12,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-namespace quorate::broker {
+namespace quorate::link {
 namespace {
 
 // Without room: gRPC gets the time to let go of what was closed.
@@ -22,15 +23,39 @@ void set_option(int socket, int level, int name, int value) {
     (void)::setsockopt(socket, level, name, &value, sizeof(value));
 }
 
+// Without brackets and scope, and IPv4 as such also where a socket of IPv6 has taken it.
+std::string plain_name(std::string_view host, std::string_view port) {
+    for (const std::string_view prefix : {"ipv4:", "ipv6:", "%5B", "[", "::ffff:"}) {
+        if (host.starts_with(prefix)) host.remove_prefix(prefix.size());
+    }
+    return std::string(host.substr(0, host.find_first_of("%]"))).append(":").append(port);
+}
+
+std::string peer_of(int socket) {
+    sockaddr_in6 room{};
+    socklen_t size = sizeof(room);
+    auto* address = static_cast<sockaddr*>(static_cast<void*>(&room));
+    std::array<char, NI_MAXHOST> host{};
+    std::array<char, NI_MAXSERV> port{};
+    if (::getpeername(socket, address, &size) != 0) return "";
+    (void)::getnameinfo(address, size, host.data(), NI_MAXHOST, port.data(), NI_MAXSERV,
+                        NI_NUMERICHOST | NI_NUMERICSERV);
+    return plain_name(host.data(), port.data());
+}
+
 }  // namespace
 
 BoundedPort::BoundedPort(std::size_t connections_max) : connections_max_(connections_max) {}
 
 BoundedPort::~BoundedPort() {
+    stop();
+}
+
+void BoundedPort::stop() {
     if (socket_ < 0) return;
     ::shutdown(socket_, SHUT_RDWR);
     if (thread_.joinable()) thread_.join();
-    ::close(socket_);
+    ::close(std::exchange(socket_, -1));
 }
 
 // style-exempt(shared_ptr): what gRPC takes.
@@ -68,10 +93,47 @@ void BoundedPort::start() {
     thread_ = std::thread([this] { run(); });
 }
 
+void BoundedPort::vouch_for(std::string_view peer) {
+    const std::size_t colon = peer.rfind(':');
+    const std::string name = plain_name(peer.substr(0, colon), peer.substr(colon + 1));
+    const std::lock_guard lock(mutex_);
+    std::erase_if(strangers_, [&](const Stranger& each) { return each.peer == name; });
+}
+
+// False: there was room.
+bool BoundedPort::make_room() {
+    const std::lock_guard lock(mutex_);
+    if (strangers_.size() < connections_max_) return false;
+    ::shutdown(strangers_.front().socket, SHUT_RDWR);
+    strangers_.erase(strangers_.begin());
+    ++closed_;
+    return true;
+}
+
+int BoundedPort::accept_one() {
+    const int accepted = ::accept4(socket_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
+    connection.listener_fd = socket_;
+    connection.fd = ::fcntl(accepted, F_DUPFD_CLOEXEC, 0);
+    if (connection.fd < 0) {
+        if (accepted >= 0) ::close(accepted);
+        return -1;
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        strangers_.push_back({accepted, peer_of(accepted)});
+    }
+    acceptor_->HandleNewConnection(&connection);
+    return accepted;
+}
+
 // gRPC does not say when a connection has ended: a second descriptor of each does.
 void BoundedPort::run() noexcept {
     std::vector<pollfd> watched{{socket_, POLLIN, 0}};
-    const auto end = [](const pollfd& connection) {
+    const auto end = [this](const pollfd& connection) {
+        const std::lock_guard lock(mutex_);
+        std::erase_if(strangers_,
+                      [&](const Stranger& each) { return each.socket == connection.fd; });
         ::shutdown(connection.fd, SHUT_RDWR);
         ::close(connection.fd);
     };
@@ -83,25 +145,15 @@ void BoundedPort::run() noexcept {
             return over;
         });
         if (watched.front().revents != POLLIN) continue;
-        if (watched.size() > connections_max_) {
-            end(watched[1]);
-            watched.erase(watched.begin() + 1);
+        if (make_room()) std::this_thread::sleep_for(kPause);
+        if (const int accepted = accept_one(); accepted >= 0) {
+            watched.push_back({accepted, POLLRDHUP, 0});
+        } else {
             std::this_thread::sleep_for(kPause);
         }
-        const int accepted = ::accept4(socket_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
-        connection.listener_fd = socket_;
-        connection.fd = ::fcntl(accepted, F_DUPFD_CLOEXEC, 0);
-        if (connection.fd < 0) {
-            if (accepted >= 0) ::close(accepted);
-            std::this_thread::sleep_for(kPause);
-            continue;
-        }
-        watched.push_back({accepted, POLLRDHUP, 0});
-        acceptor_->HandleNewConnection(&connection);
     }
     for (std::size_t at = 1; at < watched.size(); ++at)
         ::close(watched[at].fd);
 }
 
-}  // namespace quorate::broker
+}  // namespace quorate::link

@@ -2,16 +2,21 @@
 //
 // gRPC accepts without limit, so strangers could take the descriptors that the stores need, which
 // ends the node. Beyond the bound the oldest connection is closed: silent ones lock nobody out.
+// Those that its owner has vouched for neither count nor are closed.
 //
-// Thread: its owner's, and one of its own that accepts. Owner: whoever has the server; destroyed
+// Thread: its owner's, and one of its own that accepts. Owner: whoever has the server; stopped
 // before that is shut down. Errors: listen() answers false.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <string_view>
 #include <thread>
+#include <vector>
 
 namespace grpc {
 class ServerBuilder;
@@ -21,7 +26,7 @@ class ExternalConnectionAcceptor;
 }
 }  // namespace grpc
 
-namespace quorate::broker {
+namespace quorate::link {
 
 class BoundedPort {
   public:
@@ -38,14 +43,31 @@ class BoundedPort {
     // Requires: it listens, and the builder's server runs.
     void start();
     [[nodiscard]] uint16_t port() const;
+    // `peer`: the far end of a connection, as gRPC names it. Thread: any.
+    void vouch_for(std::string_view peer);
+    // How many were closed for want of room since the last call. Thread: any.
+    [[nodiscard]] uint64_t take_closed() { return closed_.exchange(0); }
+    // Accepts no more; its connections stay. Later calls do nothing.
+    void stop();
 
   private:
+    struct Stranger {
+        int socket = -1;
+        std::string peer;  // host:port
+    };
+
     void run() noexcept;
+    [[nodiscard]] bool make_room();
+    // Its descriptor; negative: none.
+    [[nodiscard]] int accept_one();
 
     const std::size_t connections_max_;
     int socket_ = -1;
     std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> acceptor_;
+    std::atomic<uint64_t> closed_{0};
+    std::mutex mutex_;
+    std::vector<Stranger> strangers_;  // the oldest first; guarded by mutex_
     std::thread thread_;
 };
 
-}  // namespace quorate::broker
+}  // namespace quorate::link
