@@ -50,4 +50,11 @@ uint32_t priority_of(Fitness fitness) {
     return 0;
 }
 
+Fitness fitness_of(uint32_t priority) {
+    for (const Fitness each : {Fitness::Fit, Fitness::Doubtful, Fitness::Unfit}) {
+        if (priority >= priority_of(each)) return each;
+    }
+    return Fitness::Leaving;
+}
+
 }  // namespace quorate::cluster

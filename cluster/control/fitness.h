@@ -54,5 +54,7 @@ struct NodeCondition {
 
 // The priority of its replicas: what leaders hear of it. That of a fit one is kNormalPriority.
 [[nodiscard]] uint32_t priority_of(Fitness fitness);
+// The way back.
+[[nodiscard]] Fitness fitness_of(uint32_t priority);
 
 }  // namespace quorate::cluster

@@ -8,7 +8,9 @@ bool is_down(const TableGranter::Report& report, const NodeContact& contact,
              const LivenessTimes& times) {
     const bool long_silent = report.silent && contact.known_for >= times.silent;
     if (!contact.heard) return long_silent;
-    if (contact.closed && contact.ago >= times.gone) return true;
+    if (contact.closed && contact.ago >= times.gone && contact.witness != Fitness::Fit) return true;
+    const bool asks = report.incarnation != Incarnation() && report.unheard < times.missed;
+    if (!asks && contact.ago >= times.missed && contact.witness >= Fitness::Unfit) return true;
     if (long_silent && contact.ago >= times.silent) return true;
     return report.unheard >= times.stuck && contact.known_for >= times.stuck;
 }

@@ -9,6 +9,16 @@
 // node's workers, the other does not. A process that has ended closes its links at once, so that
 // nobody has to wait for a lease; what it may still do under one is fenced.
 //
+// What only this leader misses may be a fault of the way between the two. The other voters are
+// witnesses, by their fitness: who is fit hears every node, and is handed `meta` in time. Where all
+// are unfit they miss it too, and it is ended when its lease has run out by its own count, without
+// the margin for drift: publishes for its memory sessions wait for that. Nothing is *made* any
+// sooner by it.
+//
+// A node whose disk stalls goes on asking for leases, and is at most suspended. One whose worker
+// stands still does not answer, though its links do: it can neither let go of a session nor take a
+// copy, so it is ended, after as long as a loop may stand still.
+//
 // How it is driven: `incarnations_down` by the runner of `meta` while it leads, once a tick, with
 // TableGranter::report(); what it answers is proposed, again until it is applied. NodeView by each
 // node: `contact` whenever its replica of `meta` hears its leader, or leads and has passed a round
@@ -25,6 +35,7 @@
 #include <span>
 #include <vector>
 
+#include "cluster/control/fitness.h"
 #include "cluster/lease/lease.h"
 #include "cluster/lease/table_granter.h"
 #include "cluster/meta/meta_state.h"
@@ -40,10 +51,13 @@ struct NodeContact {
     std::chrono::nanoseconds ago{0};  // since the links heard it last
     // Since this leader has seen that start. What the reports say may be older.
     std::chrono::nanoseconds known_for = std::chrono::hours(1);
+    // The best of the other voters of `meta` that this leader hears; Unfit when there is none.
+    Fitness witness = Fitness::Doubtful;
 };
 
 struct LivenessTimes {
     std::chrono::nanoseconds gone = std::chrono::milliseconds(1500);  // closed, not opened again
+    std::chrono::nanoseconds missed = LeaseTimes().held();            // by the witnesses too
     std::chrono::nanoseconds silent = LeaseTimes().owed();
     std::chrono::nanoseconds stuck =
         std::chrono::seconds(10);  // its links live, its workers do not

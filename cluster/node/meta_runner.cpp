@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/meta/replica_id.h"
+
 namespace quorate::cluster {
 namespace {
 
-constexpr std::chrono::milliseconds kTick{100};
+constexpr std::chrono::milliseconds kTick{50};
 constexpr std::chrono::seconds kAgain{1};
 // Far above what may be asked and not answered.
 constexpr std::size_t kChangesMax = 1024;
@@ -256,6 +258,7 @@ void MetaRunner::end_incarnations(Time now) {
                    {"incarnation", down.incarnation.value()},
                    {"connected", links.connected},
                    {"closed", links.closed},
+                   {"witness", to_string(links.witness)},
                    {"links_heard", links.heard},
                    {"links_ago_ms", links.ago / std::chrono::milliseconds(1)}});
         propose_own(down);
@@ -266,6 +269,12 @@ NodeContact MetaRunner::contact_of(NodeId node, Incarnation incarnation, Time no
     NodeContact out;
     if (const auto seen = started_.find(node); seen != started_.end()) {
         out.known_for = now - seen->second.second;
+    }
+    out.witness = Fitness::Unfit;
+    for (const GroupFollower& other : group_->followers()) {
+        if (other.replica == group_->self() || node_of(other.replica) == node) continue;
+        if (other.recently_active && group_->configuration().votes(other.replica))
+            out.witness = std::min(out.witness, fitness_of(other.priority));
     }
     if (!contacts_) return out;
     if (const auto links = contacts_(node, incarnation)) {

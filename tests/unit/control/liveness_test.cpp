@@ -61,6 +61,14 @@ TEST_CASE("The links say who has ended, and who is only slow", "[R-10]") {
     // Its streams ended because nothing was heard: for a lease, as if there were any.
     CHECK_FALSE(down(milliseconds(3'200), {true, false, false, milliseconds(3'200), since}));
     CHECK(down(milliseconds(3'300), {true, false, false, milliseconds(3'300), since}));
+    // Another voter hears it: only the way from here was reset.
+    CHECK_FALSE(down(seconds(3), {true, false, true, seconds(3), since, Fitness::Fit}));
+    // Nobody hears it, and it has not asked this leader for a lease that could still run.
+    CHECK(down(seconds(1), {true, true, false, milliseconds(2'700), since, Fitness::Unfit}));
+    CHECK_FALSE(down(seconds(1), {true, true, false, milliseconds(2'600), since, Fitness::Unfit}));
+    report.incarnation = make_incarnation(NodeId(2), 1);
+    CHECK(down(milliseconds(2'700), {true, true, false, seconds(3), since, Fitness::Unfit}));
+    CHECK_FALSE(down(milliseconds(2'600), {true, true, false, seconds(3), since, Fitness::Unfit}));
     // Its worker is late, its links are not.
     CHECK_FALSE(down(milliseconds(9'900), {true, true, false, milliseconds(200), since}));
     CHECK(down(milliseconds(10'000), {true, true, false, milliseconds(200), since}));
