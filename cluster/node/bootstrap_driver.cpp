@@ -201,7 +201,7 @@ void BootstrapDriver::ask_admission() {
         admits_ = seeds[admission_turn_++ % seeds.size()];
     }
     const AdmissionRequest request{record_.bootstrap.candidate, options_.bootstrap.name,
-                                   options_.bootstrap.address};
+                                   options_.bootstrap.address, options_.feature_level};
     const Status asked = links_.ask({admits_, kAdmissionQuestion, kAdmissionDeadline},
                                     encode(request), [this](const Result<std::string>& reply) {
                                         const Lock lock(mutex_);

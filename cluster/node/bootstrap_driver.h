@@ -56,6 +56,7 @@ class BootstrapDriver {
         bool has_meta = false;  // a copy of `meta` is on this disk
         uint64_t seed = 0;
         std::chrono::milliseconds settle{1000};
+        uint32_t feature_level = kFeatureLevel;  // that this node offers
     };
 
     BootstrapDriver(Options options, NodeFile file, std::optional<NodeRecord> record,

@@ -66,6 +66,7 @@ Result<Identity> NodeControl::enter() {
     options.bootstrap = options_.bootstrap;
     options.has_meta = on_disk(kMetaGroup);
     options.seed = options_.seed;
+    options.feature_level = options_.feature_level;
     {
         const std::lock_guard lock(mutex_);
         driver_ = std::make_unique<BootstrapDriver>(std::move(options), file_, std::move(*record),

@@ -269,6 +269,13 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
     if (request->name.empty()) {
         return door.answer(Error{ErrorCode::Unavailable, "no start of a node that is known here"});
     }
+    if (request->feature_level < view.state->cluster().feature_level) {
+        log_.warn("a node that is too old is not admitted",
+                  {{"name", request->name}, {"feature_level", request->feature_level}});
+        Admission refusal;
+        refusal.code = MetaCode::TooOld;
+        return door.answer(encode(refusal));
+    }
     {
         const std::lock_guard lock(mutex_);
         const bool full = newcomers_.size() >= kNewcomersMax;

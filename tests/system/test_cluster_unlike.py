@@ -91,6 +91,14 @@ class Unlike(CtlCase):
         self.start_upgraded(old)
         self.assertEqual(self.asked("session", "show", name, node=2)["queued"], 0)
 
+        self.nodes.options = {**self.nodes.options, LEVEL: 1}
+        late = self.nodes.add()
+        wait_until(lambda: not late.is_running(), "a newcomer is refused", FORM_DEADLINE)
+        late.join()
+        self.nodes.drop(late)
+        self.assertIn("does not admit this node: the cluster uses features", late.output())
+        self.assertEqual(len(self.asked("node", "list")["nodes"]), 3)
+
     def start_upgraded(self, node):
         del node.options[LEVEL]
         node.launch()
