@@ -371,6 +371,9 @@ class Commands {
                 *std::visit([&](auto* to) { return argument(made, each, *to); }, each.to);
             if (*each.type != '\0') option.type_name(each.type);
             if (option.get_positional()) option.required();
+            // 0 stands for "not said", which for a token or a ban is for ever.
+            if (std::string_view(each.name) == "--for")
+                option.check(CLI::Range(1U, UINT32_MAX).description(""));
         }
         if (row.watch == Watch::Yes) watched(made);
         if (destroys(row.verb)) made.add_flag("--yes", request_.yes, "Do not ask");

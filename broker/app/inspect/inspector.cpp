@@ -115,8 +115,6 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
                                           question.subscriptions(), kWithin);
         case v1::NodeQuestion::kOwn:
             return answer_of_node(parts_.cluster, parts_.own, question.own());
-        case v1::NodeQuestion::kKnowsPurge:
-            return std::string();
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }

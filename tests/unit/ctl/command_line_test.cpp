@@ -106,6 +106,8 @@ TEST_CASE("what is not understood is a usage error on standard error", "[ctl]") 
              {"config", "set", "log.level"},
              {"config", "set", "log.level="},
              {"token", "issue", "ci", "--quiet"},
+             {"token", "issue", "ci", "--for", "0"},
+             {"client", "ban", "pump", "--for", "0"},
              {"node", "list", "--timeout", "0"},
              {"cluster", "wait", "--for", "nodes="},
              {"cluster", "wait", "--for", "nodes=3x"},
