@@ -55,6 +55,11 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "owner paused between lease check and send",
     "partitions",
     "incarnations ended while their process ran",
+    "nodes joined",
+    "nodes drained",
+    "nodes decommissioned",
+    "nodes replaced",
+    "copies removed",
     "copies found asleep",
 };
 

@@ -59,6 +59,11 @@ enum class Count : uint8_t {
     OwnerPaused,
     Partitions,
     Fenced,
+    Joined,
+    Drained,
+    Decommissioned,
+    Replaced,
+    CopiesRemoved,
     GroupsAsleep,
 };
 constexpr uint32_t kCounts = static_cast<uint32_t>(Count::GroupsAsleep) + 1;

@@ -30,7 +30,9 @@ class Faults {
     void pause();
     void partition();
     void break_link();
-    [[nodiscard]] uint32_t any_node() { return random_below(stage_.plan.nodes); }
+    [[nodiscard]] uint32_t any_node() {
+        return stage_.present_from(random_below(stage_.plan.nodes));
+    }
     [[nodiscard]] uint32_t random_below(uint32_t end) {
         return static_cast<uint32_t>(random_.below(end));
     }

@@ -60,6 +60,25 @@ void draw_features(Plan& plan) {
     plan.wrap = plan.seed % 200 == 20;
 }
 
+void draw_changes(Plan& plan) {
+    Random random = named_random(plan.seed, "changes");
+    uint32_t members = plan.nodes;
+    while (plan.changes.size() < 4) {
+        const Change change =
+            one_of(random, {Change::Join, Change::Drain, Change::Decommission, Change::Replace});
+        if (change == Change::Join || change == Change::Replace) {
+            if (plan.nodes == kNodesMax) continue;
+            ++plan.nodes;
+            ++plan.newcomers;
+            if (change == Change::Join) ++members;
+        } else if (change == Change::Decommission) {
+            if (members == plan.factor) continue;
+            --members;
+        }
+        plan.changes.push_back(change);
+    }
+}
+
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
     plan.expiry = plan.wrap = false;
@@ -106,20 +125,22 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     draw_faults(plan, random);
     draw_features(plan);
     if (mistake != Mistake::None) make_room_for_mistake(plan);
+    if (mistake == Mistake::None && seed % 4 == 1) draw_changes(plan);
     return plan;
 }
 
 std::string describe(const Plan& plan) {
     static constexpr const char* kMembers[] = {"none", "durable", "in memory", "both"};
     return fmt::format(
-        "seed {}: {} nodes, {} workers, {} loops, {} shards, {} clients, {} topics, {} retained, "
+        "seed {}: {} nodes, {} of them later, {} workers, {} loops, {} shards, {} clients, {} "
+        "topics, {} retained, "
         "members {}, rules {}, wills {}, takeovers {}, window {}, "
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
         "{} up to {}, break every {} us",
-        plan.seed, plan.nodes, plan.workers, plan.loops, plan.shards, plan.clients, plan.topics,
-        plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules, plan.wills,
-        plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
+        plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
+        plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
+        plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
         plan.partition_every_us, plan.partition_max_us, plan.break_every_us);

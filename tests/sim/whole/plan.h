@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "tests/sim/kernel/event_queue.h"
 
@@ -44,13 +45,18 @@ constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::RulesAnsweredEarly
 // Which clients are members of the shared group.
 enum class Members : uint8_t { None, Durable, InMemory, Both };
 
+// What an operator does to the cluster.
+enum class Change : uint8_t { Join, Drain, Decommission, Replace };
+
 struct Plan {
     uint64_t seed = 1;
     Mistake mistake = Mistake::None;
     uint32_t seconds = 30;  // of the first phase
 
-    uint32_t nodes = 3;
-    uint32_t factor = 3;  // replicas of a shard
+    uint32_t nodes = 3;           // that there will ever be
+    uint32_t newcomers = 0;       // the last of them, which are no founders
+    std::vector<Change> changes;  // one after the other
+    uint32_t factor = 3;          // replicas of a shard
     uint32_t workers = 1;
     uint32_t loops = 1;
     uint32_t shards = 2;
@@ -87,6 +93,8 @@ struct Plan {
     Micros partition_every_us = 0;
     Micros partition_max_us = 0;
     Micros break_every_us = 0;
+
+    [[nodiscard]] uint32_t founders() const { return nodes - newcomers; }
 };
 
 [[nodiscard]] Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake = Mistake::None);

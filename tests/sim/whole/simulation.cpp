@@ -10,6 +10,7 @@
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
+#include "tests/sim/whole/changes.h"
 #include "tests/sim/whole/checkers/access.h"
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
@@ -69,6 +70,7 @@ class Simulation {
     std::vector<std::unique_ptr<SimClient>> clients_;
     AccessCheck access_;
     Faults faults_;
+    Changes changes_;
 };
 
 Simulation::Simulation(const Plan& plan, const Trace& trace)
@@ -86,7 +88,8 @@ Simulation::Simulation(const Plan& plan, const Trace& trace)
                   if (Site* site = leader_of(cluster::kMetaGroup))
                       site->process()->put_rules(name, text, answered);
               }),
-      faults_(stage_, links_, sites_) {
+      faults_(stage_, links_, sites_),
+      changes_(stage_, sites_) {
     for (uint32_t node = 0; node < plan.nodes; ++node) {
         sites_.push_back(std::make_unique<Site>(
             Site::World{stage_, links_, *logger_, node,
@@ -111,7 +114,7 @@ void Simulation::run_until(Micros time) {
 }
 
 bool Simulation::clients_settled() const {
-    return access_.over() &&
+    return access_.over() && changes_.unfinished().empty() &&
            std::ranges::all_of(clients_, [](const auto& each) { return each->settled(); });
 }
 
@@ -124,7 +127,7 @@ std::string Simulation::unfinished() const {
     for (const auto& client : clients_) {
         if (!client->settled()) what += client->describe() + "; ";
     }
-    return what + ledger_.owed();
+    return what + changes_.unfinished() + ledger_.owed();
 }
 
 bool Simulation::reach(bool (Simulation::*goal)() const, const char* what) {
@@ -164,7 +167,9 @@ void Simulation::live() {
 
 std::string Simulation::left_over() const {
     std::vector<Process*> nodes;
-    for (const auto& site : sites_) {
+    for (uint32_t node = 0; node < sites_.size(); ++node) {
+        if (!stage_.present(node)) continue;
+        const auto& site = sites_[node];
         if (!site->serves()) return "a node that does not serve";
         nodes.push_back(site->process());
     }

@@ -9,7 +9,16 @@
 
 namespace quorate::sim::whole {
 
-Stage::Stage(const Plan& drawn, Trace to) : plan(drawn), trace_(std::move(to)) {}
+Stage::Stage(const Plan& drawn, Trace to) : plan(drawn), trace_(std::move(to)) {
+    for (uint32_t node = 0; node < plan.founders(); ++node)
+        present_[node] = true;
+}
+
+uint32_t Stage::present_from(uint32_t node) const {
+    while (!present_[node])
+        node = (node + 1) % plan.nodes;
+    return node;
+}
 
 void Stage::step() {
     ASSERT(!queue_.empty(), "clocks never stop");

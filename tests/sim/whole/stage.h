@@ -50,6 +50,12 @@ class Stage {
     void stand_still(uint32_t node, Micros until);
     [[nodiscard]] bool asleep(uint32_t node) const { return asleep_until_[node] > now_; }
 
+    // Whether its machine exists: not before it joins, nor after it has left or was lost.
+    void set_present(uint32_t node, bool present) { present_[node] = present; }
+    [[nodiscard]] bool present(uint32_t node) const { return present_[node]; }
+    // That node, or the next one that is present.
+    [[nodiscard]] uint32_t present_from(uint32_t node) const;
+
     // The cluster has ended that start of the node.
     void incarnation_ended(uint32_t node, Incarnation incarnation) {
         if (incarnation <= ended_[node]) return;
@@ -109,6 +115,7 @@ class Stage {
     uint64_t steps_ = 0;
     uint64_t hash_ = 0;
     uint64_t last_life_ = 0;
+    std::array<bool, kNodesMax> present_{};
     std::array<uint64_t, kNodesMax> lives_{};
     std::array<Micros, kNodesMax> asleep_until_{};
     std::array<std::vector<Event>, kNodesMax> parked_;  // in the order in which it came

@@ -43,7 +43,7 @@ void Guest::connect(uint32_t node, uint32_t session_expiry_s, std::optional<Will
 void Guest::open() {
     input_.clear();
     sent_ = 0;
-    line_ = lines_.open(*this, node_);
+    line_ = lines_.open(*this, stage_.present_from(node_));
     mqtt::Connect packet;
     packet.version = kVersion;
     packet.clean_start = false;

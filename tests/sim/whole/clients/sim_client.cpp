@@ -118,7 +118,7 @@ void SimClient::act_connected() {
 
 void SimClient::connect() {
     if (stage_.now() < since_) return;
-    node_ = nodes_[random_.below(nodes_.size())];
+    node_ = stage_.present_from(nodes_[random_.below(nodes_.size())]);
     state_ = State::Connecting;
     since_ = stage_.now();
     input_.clear();

@@ -71,7 +71,8 @@ void Links::attempt(uint32_t from, uint32_t to) {
                       ends_[to]->incarnation() != Incarnation();
     if (!both) return;  // `joined` comes
     const bool answers = !stage_.asleep(from) && !stage_.asleep(to) && connected(from, to);
-    if (!answers || ends_[from]->refuses(ends_[to]->incarnation())) return dial(from, to);
+    if (!answers || on.dead_since != 0 || ends_[from]->refuses(ends_[to]->incarnation()))
+        return dial(from, to);
     if (ends_[to]->refuses(ends_[from]->incarnation())) {
         stage_.after(2 * delay(), from, [this, from] { ends_[from]->told_to_end(); });
         return dial(from, to);
@@ -159,7 +160,9 @@ void Links::send(uint32_t from, uint32_t to, Work arrives) {
     if (wires_.send(from, to, stage_.now(), arrivals) == 0) return;
     stage_.after(arrivals[0].time - stage_.now(), to,
                  [this, from, to, number = arrivals[0].number, work = std::move(arrives)] {
-                     if (wires_.arrives(from, to, number)) work();
+                     if (!wires_.arrives(from, to, number)) return;
+                     note_contact(to, from, false);
+                     work();
                  });
 }
 
@@ -196,6 +199,20 @@ void Links::cut(uint32_t from, uint32_t to) {
     tell_who_is_alone();
 }
 
+void Links::reset_both(uint32_t one, uint32_t other) {
+    note_contact(one, other, true);
+    note_contact(other, one, true);
+    cut_both(one, other);
+    break_link(one, other);
+    break_link(other, one);
+}
+
+void Links::cut_publishes(uint32_t from, uint32_t to) {
+    stream(from, to).dead_since = stage_.now();
+    end(from, to);
+    dial(from, to);
+}
+
 void Links::tell_who_is_alone() {
     for (uint32_t node = 0; node < stage_.plan.nodes; ++node) {
         bool alone = true;
@@ -211,7 +228,7 @@ void Links::heal() {
     for (uint32_t from = 0; from < stage_.plan.nodes; ++from) {
         for (uint32_t to = 0; to < stage_.plan.nodes; ++to) {
             Stream& on = stream(from, to);
-            on.cut_since = 0;
+            on.cut_since = on.dead_since = 0;
             if (!on.up) continue;
             // Sent once more by TCP: numbers of copies that still fly are passed by.
             for (const Flight& flight : on.under_way)
@@ -229,7 +246,11 @@ void Links::note_contact(uint32_t at, uint32_t of, bool closed) {
 std::optional<link::LinkContact> Links::contact(uint32_t at, uint32_t of, Incarnation start) const {
     const Contact& known = contacts_[at * kNodesMax + of];
     if (known.start != start) return std::nullopt;
-    const auto ago = std::chrono::microseconds(stage_.now() - known.at);
+    Micros heard = known.at;
+    for (const uint32_t way : {at * kNodesMax + of, of * kNodesMax + at}) {
+        if (streams_[way].dead_since != 0) heard = std::min(heard, streams_[way].dead_since);
+    }
+    const auto ago = std::chrono::microseconds(stage_.now() - heard);
     return link::LinkContact{!known.closed && ago < std::chrono::microseconds(kSilence_us),
                              known.closed, ago};
 }

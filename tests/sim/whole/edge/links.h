@@ -60,6 +60,10 @@ class Links {
         cut(one, other);
         cut(other, one);
     }
+    // As cut_both(), and each takes the other's connections for closed, as after RST.
+    void reset_both(uint32_t one, uint32_t other);
+    // That one stream alone.
+    void cut_publishes(uint32_t from, uint32_t to);
     void heal();
     [[nodiscard]] bool connected(uint32_t one, uint32_t other) const {
         return wires_.connected(one, other) && wires_.connected(other, one);
@@ -84,7 +88,8 @@ class Links {
         std::deque<Flight> under_way;  // in order
         uint64_t next_flight = 0;
         Micros last_arrival = 0;
-        Micros cut_since = 0;  // 0: not cut
+        Micros cut_since = 0;   // 0: not cut
+        Micros dead_since = 0;  // by cut_publishes(); 0: it is not
     };
 
     // What a node knows of the last start of another.

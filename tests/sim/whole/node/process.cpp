@@ -77,10 +77,11 @@ Process::Process(World world)
     meta_lease_.on_made = [this](LogIndex index) { meta_.made(index); };
     make_threads();
     make_machines();
-    form();
+    if (!world_.origin.admission) form();
     open_groups();
     office_.connect(static_cast<cluster::ItemDoor&>(*this));
     keep_house();
+    look_around();
     questions_.ask(cluster::StartNode{self(), fmt::format("node-{}:7400", world_.node + 1)}, 0,
                    [this](const cluster::MetaAnswer& answer) {
                        if (answer.code != cluster::MetaCode::Applied) return;
@@ -154,7 +155,7 @@ void Process::make_machines() {
 void Process::form() {
     const Plan& plan = world_.stage.plan;
     std::vector<std::string> names;
-    for (uint32_t i = 0; i < plan.nodes; ++i)
+    for (uint32_t i = 0; i < plan.founders(); ++i)
         names.push_back(fmt::format("node-{}:7400", i + 1));
     cluster::FormCluster form;
     form.cluster_id = kClusterId;
@@ -162,52 +163,8 @@ void Process::form() {
     form.replication_factor = plan.factor;
     for (const std::string& name : names)
         form.nodes.push_back({std::string_view(name).substr(0, name.find(':')), name});
-    form.groups = cluster::founding_groups(plan.nodes, plan.factor, layout_.shards);
+    form.groups = cluster::founding_groups(plan.founders(), plan.factor, layout_.shards);
     meta_.set_formation(form);
-}
-
-// Those on the disk know themselves who takes part; the others are founded.
-void Process::open_groups() {
-    const ReplicaId first = cluster::replica_id(self(), cluster::kFoundingReplica);
-    const Plan& plan = world_.stage.plan;
-    for (const cluster::FoundingGroup& each :
-         cluster::founding_groups(plan.nodes, plan.factor, layout_.shards)) {
-        raft::Configuration configuration;
-        for (const NodeId node : each.voters)
-            configuration.voters.push_back(cluster::replica_id(node, cluster::kFoundingReplica));
-        for (const NodeId node : each.learners)
-            configuration.learners.push_back(cluster::replica_id(node, cluster::kFoundingReplica));
-        std::ranges::sort(configuration.voters);
-        std::ranges::sort(configuration.learners);
-        if (!configuration.contains(first)) continue;
-        if (each.group == kMetaGroup && !configuration.votes(first))
-            ++world_.stage.counts[Count::Learners];
-        cluster::GroupOptions options;
-        options.set_group(each.group);
-        options.self = first;
-        options.configuration = configuration;
-        options.seed = random_.next();
-        options.hand_over_rounds = 0;
-        const auto added = worker_of(each.group).runner().add(options, machine(each.group));
-        ASSERT(added.ok(), "memory does not fail");
-        if ((*added)->health() != cluster::GroupHealth::Sound) {
-            world_.stage.violate("R6: a copy of a group is not sound: " + (*added)->failure());
-        }
-        worker_of(each.group).post_reserved([this, id = each.group] { group_here(id); });
-    }
-}
-
-void Process::group_here(GroupId id) {
-    cluster::Group* here = group(id);
-    stewards_.at(id)->set_group(here);
-    if (id == kMetaGroup) {
-        meta_.begin(worker_of(id), *here, true);
-        meta_lease_.set_group(here);
-        if (here->leading()) meta_lease_.lead(here->term(), here->term_start());
-        return;
-    }
-    if (id == kWildcardsGroup) wildcards_lease_.set_group(here);
-    static_cast<cluster::GroupRunnerBase&>(machine(id)).set_group(here);
 }
 
 cluster::StateMachine& Process::machine(GroupId group) {
@@ -315,6 +272,7 @@ void Process::look() {
     const cluster::MetaNode* own = meta.node(self());
     if (own == nullptr) return;
     learn_peers(meta);
+    if (incarnation_ != Incarnation() && own->running == incarnation_) keep_copies(meta);
     if (incarnation_ == Incarnation() || !meta.down(incarnation_)) return;
     if (incarnation_ >= make_incarnation(self(), own->next_incarnation)) return;
     fence();

@@ -6,7 +6,8 @@
 //                              Links ◄── PostOffice ◄───┘   └── Ingress ◄── Links
 //
 // What is wired by hand, because the product's own pieces block or own threads: ClusterNodes::enter
-// and join, NodeControl (its watch on `meta` and its fence), MetaAsker (Questions), GroupPost.
+// and join, NodeControl (its watch on `meta` and its fence), MetaAsker (Questions), CopyKeeper,
+// GroupPost.
 //
 // *Thread*: one. *Owner*: its Site. Its life has begun on the stage before it is made.
 #pragma once
@@ -17,11 +18,14 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "cluster/control/group_keeper.h"
 #include "cluster/group/group_post.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/node/admission.h"
 #include "cluster/node/meta_runner.h"
 #include "cluster/router/directory.h"
 #include "cluster/router/exchange.h"
@@ -49,10 +53,16 @@ class Process final : public LinkEnds,
                       private cluster::ItemDoor,
                       private cluster::TableLeases {
   public:
+    // What outlasts a process besides its stores, as the NodeFile does.
+    struct Origin {
+        std::optional<cluster::Admission> admission;  // none: a founder
+        bool founded = false;  // all copies that it began with were on the disk once
+    };
     struct World {
         Stage& stage;
         Links& links;
         NodeDisk& disk;
+        Origin& origin;
         NodeClock& clock;
         Logger& logger;
         uint32_t node = 0;
@@ -105,7 +115,12 @@ class Process final : public LinkEnds,
     void make_threads();
     void make_machines();
     void open_groups();
-    void group_here(GroupId id);
+    void open_group(GroupId id, ReplicaId replica, const raft::Configuration& configuration);
+    void group_here(GroupId id, cluster::Group* here);
+    [[nodiscard]] std::vector<GroupId> stored() const;
+    void keep_copies(const cluster::MetaState& meta);
+    void remove_copy(GroupId id);
+    void look_around();
     void form();
     void started(Incarnation incarnation);
     void tick(uint32_t worker);
@@ -160,6 +175,10 @@ class Process final : public LinkEnds,
     std::vector<std::unique_ptr<cluster::ShardRunner>> shards_;
     std::map<GroupId, std::unique_ptr<cluster::GroupSteward>> stewards_;
     std::map<GroupId, LogIndex> synced_;  // read before the last flush of the state
+    std::set<GroupId> removing_;
+    std::vector<ReplicaId> speakers_;  // of `meta`, as another node has named them
+    LogIndex speakers_as_of_;
+    uint32_t asked_ = 0;  // the node that was asked last
     std::unique_ptr<cluster::Ingress> ingress_;
     Incarnation incarnation_;
     LogIndex routes_counted_;  // of `wildcards`

@@ -15,7 +15,7 @@ Site::~Site() {
 }
 
 void Site::start() {
-    if (process_ != nullptr) return;
+    if (process_ != nullptr || !world_.stage.present(world_.node)) return;
     world_.stage.begin_life(world_.node);
     if (world_.stage.tracing()) world_.stage.note(fmt::format("node {} starts", world_.node + 1));
     const auto fenced = [this] {
@@ -26,9 +26,20 @@ void Site::start() {
         });
     };
     process_ = std::make_unique<Process>(
-        Process::World{world_.stage, world_.links, disk_, clock_, world_.logger, world_.node,
-                       world_.process_of, fenced, world_.loop_turned});
+        Process::World{world_.stage, world_.links, disk_, origin_, clock_, world_.logger,
+                       world_.node, world_.process_of, fenced, world_.loop_turned});
     world_.links.set_ends(world_.node, process_.get());
+}
+
+void Site::join(const cluster::Admission& admission) {
+    origin_.admission = admission;
+    world_.stage.set_present(world_.node, true);
+    start();
+}
+
+void Site::remove() {
+    world_.stage.set_present(world_.node, false);
+    crash(1, true);
 }
 
 void Site::crash(Micros down, bool power) {

@@ -32,6 +32,10 @@ class Site {
 
     // Begins a process on what the disk holds.
     void start();
+    // The node comes to be, with what a member has told it.
+    void join(const cluster::Admission& admission);
+    // It ends for good, with its disk.
+    void remove();
     // Ends it, as a power loss would when `power`, else as SIGKILL; another begins `down` later.
     void crash(Micros down, bool power);
 
@@ -47,6 +51,7 @@ class Site {
     Random random_;
     NodeClock clock_;
     NodeDisk disk_;
+    Process::Origin origin_;
     std::unique_ptr<Process> process_;
 };
 

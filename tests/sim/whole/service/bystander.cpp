@@ -46,11 +46,18 @@ std::unique_ptr<Logger> open_logger() {
 }  // namespace
 
 Bystander::Bystander(uint64_t seed)
-    : stage_(plan_of(seed), to_standard_error()), logger_(open_logger()), links_(stage_) {
+    : stage_(plan_of(seed), to_standard_error()),
+      logger_(open_logger()),
+      links_(stage_),
+      lines_(stage_, [this](uint32_t node) {
+          return sites_[node]->serves() ? sites_[node]->process()->loops() : nullptr;
+      }) {
     for (uint32_t node = 0; node < stage_.plan.nodes; ++node) {
-        sites_.push_back(std::make_unique<Site>(Site::World{
-            stage_, links_, *logger_, node,
-            [this](uint32_t other) { return sites_[other]->process(); }, [](uint32_t) {}, [] {}}));
+        sites_.push_back(std::make_unique<Site>(
+            Site::World{stage_, links_, *logger_, node,
+                        [this](uint32_t other) { return sites_[other]->process(); },
+                        [this, node](uint32_t loop) { lines_.drain(node, loop); },
+                        [this, node] { lines_.node_gone(node); }}));
         stage_.after(1 + node, [this, node] { sites_[node]->start(); });
     }
     watch();

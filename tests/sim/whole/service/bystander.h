@@ -1,5 +1,5 @@
-// A cluster without clients, whose shards are written to all the time, and how long each of them is
-// without service while something is done to it.
+// A cluster without clients of its own, whose shards are written to all the time, and how long each
+// of them is without service while something is done to it.
 //
 // A shard is served while a node leads it that holds both table leases, is awake, reaches a
 // majority, and has a disk that writes. *Thread*: one. *Owner*: a test.
@@ -12,6 +12,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "proto/base/log.h"
+#include "tests/sim/whole/clients/lines.h"
 #include "tests/sim/whole/edge/links.h"
 #include "tests/sim/whole/faults.h"
 #include "tests/sim/whole/node/site.h"
@@ -37,6 +38,7 @@ class Bystander {
     }
 
     [[nodiscard]] Links& links() { return links_; }
+    [[nodiscard]] Lines& lines() { return lines_; }
     [[nodiscard]] Stage& stage() { return stage_; }
     [[nodiscard]] Site& site(uint32_t node) { return *sites_[node]; }
     // Who leads it and may act for it; kNobody: nobody.
@@ -70,6 +72,7 @@ class Bystander {
     std::unique_ptr<Logger> logger_;
     Links links_;
     Sites sites_;
+    Lines lines_;
     std::set<uint32_t> slow_;
     std::map<GroupId, Gap> gaps_;
     Micros write_at_ = 0;

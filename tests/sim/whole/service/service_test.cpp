@@ -1,6 +1,9 @@
 // For how long shards stand still when something happens, without the machine's share in it.
 #include <set>
+#include <string>
+#include <vector>
 
+#include "tests/sim/whole/clients/guest.h"
 #include "tests/sim/whole/service/bystander.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/rounds.h"
@@ -26,11 +29,21 @@ bool all_led_by(const Bystander& cluster, uint32_t node) {
     return cluster.led_by(node).size() == cluster.shards().size();
 }
 
+std::vector<std::string> two_topics_of(GroupId shard, uint32_t shards) {
+    std::vector<std::string> out;
+    for (uint32_t i = 0; out.size() < 2; ++i) {
+        const std::string topic = std::to_string(i);
+        if (cluster::group_of(cluster::shard_of_topic(topic, {shards, 0})) == shard)
+            out.push_back(topic);
+    }
+    return out;
+}
+
 }  // namespace
 
 TEST_CASE("two nodes that do not reach each other leave what they lead to one that reaches both",
           "[R-10]") {
-    for (uint64_t seed = 1; seed <= test::rounds(12); ++seed) {
+    for (uint64_t seed = 1; seed <= test::rounds(18); ++seed) {
         INFO("seed " << seed);
         Bystander cluster(seed);
         const auto one = static_cast<uint32_t>(seed % 3);
@@ -41,7 +54,11 @@ TEST_CASE("two nodes that do not reach each other leave what they lead to one th
         cluster.pass(5 * kSecond_us);
         cluster.watch();
         const Micros cut_at = cluster.stage().now();
-        cluster.links().cut_both(one, other);
+        const uint64_t how = seed / 2 % 4;
+        if (how == 0) cluster.links().cut_both(one, other);
+        if (how == 1) cluster.links().reset_both(one, other);
+        if (how == 2) cluster.links().cut_publishes(one, other);
+        if (how == 3) cluster.links().cut_publishes(other, one);
         // Clients of one reach the shards of the other no sooner than that.
         REQUIRE(cluster.pass_until([&] { return all_led_by(cluster, between); }));
         CHECK(cluster.stage().now() - cut_at <= kHit_us);
@@ -111,5 +128,67 @@ TEST_CASE("a leader whose disk is slow hands over, and gets nothing back while i
         cluster.pass(5 * kSecond_us);
         check_gaps(cluster, hit);
         REQUIRE(cluster.pass_until([&] { return cluster.led_by(one).size() == 2; }));
+    }
+}
+
+TEST_CASE("a node whose disk stalls for half a minute is not ended, and keeps its clients",
+          "[R-10]") {
+    for (uint64_t seed = 1; seed <= test::rounds(6); ++seed) {
+        INFO("seed " << seed);
+        Bystander cluster(seed);
+        REQUIRE(cluster.hand_to(kMetaGroup, static_cast<uint32_t>(seed % 2)));
+        Guest client(cluster.stage(), cluster.lines(), "client");
+        client.connect(0, 0);
+        client.subscribe("t");
+        cluster.pass(5 * kSecond_us);
+        REQUIRE(client.idle());
+        cluster.slow_disk(0, 30 * kSecond_us);
+        cluster.pass(29 * kSecond_us);
+        cluster.slow_disk(0, 0);
+        cluster.pass(5 * kSecond_us);
+        CHECK(cluster.stage().counts[Count::Fenced] == 0);
+        // Its subscription would have ended with its connection.
+        client.publish("t", "m", 60);
+        CHECK(cluster.pass_until([&] { return client.heard("m") != nullptr; }));
+    }
+}
+
+TEST_CASE(
+    "a publish for a memory session of a silent node waits 3 s at most, and holds up no other",
+    "[R-1][R-2]") {
+    for (uint64_t seed = 1; seed <= test::rounds(24); ++seed) {
+        INFO("seed " << seed);
+        Bystander cluster(seed);
+        Stage& stage = cluster.stage();
+        REQUIRE(cluster.hand_to(kMetaGroup, static_cast<uint32_t>(seed % 3)));
+        const auto topics = two_topics_of(*cluster.led_by(1).begin(), stage.plan.shards);
+        Guest reader(stage, cluster.lines(), "reader");
+        Guest waiting(stage, cluster.lines(), "waiting");
+        Guest spared(stage, cluster.lines(), "spared");
+        reader.connect(0, 0);
+        reader.subscribe(topics[0]);
+        // On the one loop of their node, and so in one stream.
+        waiting.connect(2, 0);
+        spared.connect(2, 0);
+        spared.subscribe(topics[1]);
+        cluster.pass(5 * kSecond_us + seed * 17'000);
+        const Micros hit_at = stage.now();
+        if (seed % 2 == 0) {
+            stage.stand_still(0, hit_at + 60 * kSecond_us);
+        } else {
+            cluster.links().cut_both(0, 1);
+            cluster.links().cut_both(0, 2);
+        }
+        waiting.publish(topics[0], "m", 60);
+        while (!waiting.idle()) {
+            const Micros sent_at = stage.now();
+            spared.publish(topics[1], "m", 60);
+            REQUIRE(cluster.pass_until([&] { return spared.idle(); }));
+            REQUIRE(stage.now() - sent_at <= kSpared_us);
+            REQUIRE(stage.now() - hit_at <= kHit_us);
+        }
+        CHECK(waiting.granted() == 1);
+        // G7: its sessions may go on elsewhere from now on.
+        CHECK_FALSE(cluster.site(0).process()->leases_valid());
     }
 }
