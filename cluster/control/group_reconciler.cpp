@@ -101,19 +101,21 @@ class Reconciler {
         return change(target_);
     }
 
-    // A node without a copy must not go on with a lease that nobody counts.
+    // A node without a copy must not go on with a lease that nobody counts. All who go are named
+    // until the last lease has run out: who is not gets leases again.
     [[nodiscard]] GroupStep change(const raft::Configuration& to) const {
         if (shard_of_group(view_.group).has_value()) return ChangeConfiguration{to};
         StopLeases stop;
+        bool leased = false;
         now().for_each([&](ReplicaId id) {
             const NodeId node = node_of(id);
             bool stays = false;
             to.for_each([&](ReplicaId other) { stays = stays || node_of(other) == node; });
-            if (!stays && std::ranges::binary_search(view_.leased, node)) {
-                stop.nodes.push_back(node);
-            }
+            if (stays) return;
+            stop.nodes.push_back(node);
+            leased = leased || std::ranges::binary_search(view_.leased, node);
         });
-        if (stop.nodes.empty() || mutated(ControlMutant::LeaseIgnored)) {
+        if (!leased || mutated(ControlMutant::LeaseIgnored)) {
             return ChangeConfiguration{to};
         }
         return stop;

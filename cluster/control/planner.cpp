@@ -38,6 +38,18 @@ bool everywhere(GroupId id) {
     return !shard_of_group(id).has_value();
 }
 
+// To the learners of `meta`. Who may come to lead `wildcards` must hear what is wanted of it, or
+// that group would stay as it is for ever.
+void add_voters_of_wildcards(const MetaState& state, const Nodes& voters, Nodes& learners) {
+    const MetaGroup& wildcards = *state.group(kWildcardsGroup);
+    for (const auto& [id, node] : state.nodes()) {
+        const bool votes = has(nodes_of(wildcards.voters), id) ||
+                           wildcards.configured.votes(wildcards.configured_on(id));
+        if (votes && !has(voters, id) && !has(learners, id)) learners.push_back(id);
+    }
+    std::ranges::sort(learners);
+}
+
 }  // namespace
 
 void Planner::begin() {
@@ -247,6 +259,7 @@ std::vector<MetaCommandBody> Planner::plan(const MetaState& state, std::chrono::
     for (auto& [id, draft] : drafts_) {
         const MetaGroup& group = *state.group(id);
         if (everywhere(id)) draft.learners = learners_everywhere(draft.voters);
+        if (id == kMetaGroup) add_voters_of_wildcards(state, draft.voters, draft.learners);
         if (draft.voters == nodes_of(group.voters) && draft.learners == nodes_of(group.learners)) {
             continue;
         }

@@ -5,12 +5,36 @@
 #include "cluster/control/placement.h"
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
+#include "storage/keys.h"
 #include "tests/sim/whole/node/process.h"
 
 namespace quorate::sim::whole {
 
 using cluster::kMetaGroup;
 using cluster::kWildcardsGroup;
+
+namespace {
+
+// What an interrupted snapshot or removal has left: as RocksEngine::remove_unnamed_generations.
+void remove_unnamed_generations(NodeDisk& disk, const std::vector<GroupId>& named) {
+    std::set<std::pair<GroupId, Generation>> found;
+    const Status scanned = disk.state().scan("", "", [&](std::string_view key, std::string_view) {
+        storage::KeyReader reader(key);
+        const GroupId group(reader.u32());
+        found.emplace(group, Generation(reader.u32()));
+        return true;
+    });
+    ASSERT(scanned.ok(), "memory does not fail");
+    for (const auto& [group, generation] : found) {
+        if (std::ranges::count(named, group) > 0 &&
+            disk.log().meta(group)->generation == generation)
+            continue;
+        const Status dropped = disk.state().drop(storage::state_prefix(group, generation));
+        ASSERT(dropped.ok() && disk.state().flush().ok(), "memory does not fail");
+    }
+}
+
+}  // namespace
 
 std::vector<GroupId> Process::stored() const {
     const auto groups = world_.disk.log().groups();
@@ -23,6 +47,7 @@ void Process::open_groups() {
     const ReplicaId first = cluster::replica_id(self(), cluster::kFoundingReplica);
     for (const GroupId id : stored())
         open_group(id, first, {{first}});
+    remove_unnamed_generations(world_.disk, stored());
     if (world_.origin.founded) return;
     if (const auto& admission = world_.origin.admission)
         return open_group(kMetaGroup, admission->replica, admission->configuration);
