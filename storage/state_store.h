@@ -123,8 +123,8 @@ class StateStore {
 
     virtual ~StateStore() = default;
 
-    // All changes or none become visible, and, at some later flush, durable together. The batch is
-    // not durable when this returns.
+    // Of each group all changes or none become visible, and, at some later flush, durable together.
+    // The batch is not durable when this returns.
     [[nodiscard]] virtual Status write(const StateBatch& batch) = 0;
 
     // Removes all keys that begin with `prefix`. Requires: nobody reads them any more, nor writes

@@ -22,7 +22,7 @@
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
-#include "cluster/link/bounded_port.h"
+#include "cluster/link/system/bounded_port.h"
 
 namespace quorate::broker {
 namespace {

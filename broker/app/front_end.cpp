@@ -86,7 +86,8 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         free_identifier(client, publish);
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }
-    if (!port_->may_accept()) [[unlikely]]
+    if (!leased_) leased_ = port_->may_accept();
+    if (!leased_) [[unlikely]]
         return without_lease(client, publish);
     // A client that always waits for something would carry that one wait for ever.
     if (client.held_ && now_ - client.waits_since(now_) >= options_.publish_timeout)
@@ -147,6 +148,7 @@ void FrontEnd::on_open(Connection& connection) {
 
 std::size_t FrontEnd::on_bytes(Connection& connection, ByteView bytes) {
     auto& client = *static_cast<Client*>(connection.user());
+    leased_ = false;
     const std::size_t consumed = client.channel().on_bytes(now_, bytes);
     if (client.counted_unauthenticated_) [[unlikely]] {
         hold_unauthenticated(client, bytes.size() - consumed + client.channel().handshake_bytes());

@@ -395,6 +395,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     };
     std::vector<Ending> ending_;          // at the end of the turn
     std::optional<LoopTime> away_since_;  // this node lacks a lease
+    bool leased_ = false;                 // it had both after the bytes at hand were read
     LocalSubscriptions local_;
     std::unique_ptr<cluster::LoopPort> port_;
     std::unique_ptr<PublishDesk> publishes_;

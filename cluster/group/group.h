@@ -61,6 +61,7 @@ struct GroupOptions {
     void set_group(GroupId group) {
         id = group;
         tell_commits = followers_are_read(group);
+        narrow_rounds = !followers_are_read(group);
         if (!followers_are_read(group)) return;
         election_ticks = kTableElectionTicks;
         quiesce_rounds = 0;  // asked for leases all the time
@@ -81,7 +82,8 @@ struct GroupOptions {
     uint32_t hand_over_rounds = 10;
     // See RaftOptions. No group sleeps whose sink does not know the nodes of replicas.
     uint32_t quiesce_rounds = 3;
-    bool tell_commits = true;  // see RaftOptions
+    bool tell_commits = true;  // both: see RaftOptions
+    bool narrow_rounds = false;
     // A longer log is cut although a replica still needs it: it then gets a snapshot.
     uint64_t log_bytes_max = uint64_t{256} << 20;
     raft::SnapshotLimits snapshot;
@@ -282,6 +284,9 @@ class Group {
     // Its followers hear of it, also if it slept. Requires: it leads.
     void wake();
     [[nodiscard]] bool needs_ticks() const;
+    // As RaftNode's.
+    [[nodiscard]] raft::ReadId narrow_round() const;
+    void widen_round();
     // Seals the gathered commands (unless `hold`) and takes Ready: fills `batch`, sends, keeps what
     // waits for the disk. True when `batch` now holds a write of this group.
     bool collect(storage::LogBatch& batch, bool hold);

@@ -71,7 +71,7 @@ void GroupPost::disconnect() {
 void GroupPost::offer(const link::Target& to, const std::string& item) {
     link::LinkHost* links = links_.load(std::memory_order_acquire);
     if (links == nullptr) return;
-    if (links->offer(to, as_bytes(item)) != link::Offer::Taken) {
+    if (links->gather(to, as_bytes(item)) != link::Offer::Taken) {
         dropped_.fetch_add(1, std::memory_order_relaxed);
     }
 }
@@ -86,6 +86,10 @@ void GroupPost::send_beats(NodeId to, const Beats& beats) {
     std::string bytes = begin_item(kBeats);
     encode(bytes, beats);
     offer({to, TrafficClass::Consensus}, bytes);
+}
+
+void GroupPost::flush() {
+    if (link::LinkHost* links = links_.load(std::memory_order_acquire)) links->flush();
 }
 
 void GroupPost::arrived(NodeId from, const link::ReceivedBatch& batch) {

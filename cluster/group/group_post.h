@@ -4,7 +4,7 @@
 //   step
 //
 // The heartbeats of all groups of a worker to one node are one item (heartbeats.h), all else an
-// item each; what is offered while a write of the link is under way leaves in one batch. A batch
+// item each; all that a turn of the worker has for that node leaves in one batch. A batch
 // that arrives is handed to each worker it concerns once, and decoded there.
 //
 // Whatever does not fit is dropped, which Raft bears: an item that its link refuses, a batch whose
@@ -52,6 +52,7 @@ class GroupPost final : public MessageSink {
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override { return node_of_(replica); }
     void send_beats(NodeId to, const Beats& beats) override;
+    void flush() override;
 
     // An item of a link begins with kRaftMessage. Hands the batch to the workers it is for; those
     // skip what is not theirs.

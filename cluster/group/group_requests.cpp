@@ -73,6 +73,15 @@ Status Group::read(std::function<void(bool)> done) {
     return {};
 }
 
+raft::ReadId Group::narrow_round() const {
+    return health() == GroupHealth::Sound ? raft_->narrow_round() : raft::ReadId();
+}
+
+void Group::widen_round() {
+    raft_->widen_round();
+    touch();
+}
+
 void Group::take_reads(const raft::Ready& ready) {
     confirmed_reads_.insert(confirmed_reads_.end(), ready.reads.begin(), ready.reads.end());
     for (const raft::ReadId failed : ready.reads_failed) {

@@ -7,6 +7,12 @@
 #include "storage/keys.h"
 
 namespace quorate::cluster {
+namespace {
+
+// After so long a round asks all voters: what it costs a shard when a follower falls silent.
+constexpr std::chrono::milliseconds kNarrowRound{10};
+
+}  // namespace
 
 GroupRunner::GroupRunner(GroupContext context, storage::LogSink& sink, GroupRunnerOptions options)
     : context_(context),
@@ -95,6 +101,7 @@ bool GroupRunner::turn() {
     figures_ = TurnFigures{};
     counters_.commits.clear();
     run_ticks();
+    widen_rounds();
     if (heartbeats_ && heartbeats_->take_speak()) {
         for (auto& [id, group] : groups_) {
             if (group->leading()) group->wake();
@@ -104,6 +111,7 @@ bool GroupRunner::turn() {
     write_log();
     if (heartbeats_) heartbeats_->flush();
     apply();
+    if (heartbeats_) heartbeats_->flush();
     turn_.clear();
     return !touched_.empty();
 }
@@ -119,6 +127,16 @@ void GroupRunner::run_ticks() {
     }
 }
 
+void GroupRunner::widen_rounds() {
+    for (; !narrow_rounds_.empty(); narrow_rounds_.pop_front()) {
+        const NarrowRound& oldest = narrow_rounds_.front();
+        Group* group = find(oldest.group);
+        if (group == nullptr || group->narrow_round() != oldest.round) continue;
+        if (context_.clock.now() < oldest.until) return;
+        group->widen_round();
+    }
+}
+
 void GroupRunner::write_log() {
     // What other leaders send is written as it comes, so on a slow disk there is always some under
     // way: what is led here must not wait for that.
@@ -128,7 +146,10 @@ void GroupRunner::write_log() {
     bool proposes = false;
     for (Group* group : turn_) {
         const bool pending = group->has_pending();
+        const raft::ReadId round = group->narrow_round();
         if (group->collect(request.batch, hold)) writers.push_back(group);
+        if (const raft::ReadId begun = group->narrow_round(); begun > round)
+            narrow_rounds_.push_back({group->id(), begun, context_.clock.now() + kNarrowRound});
         proposes = proposes || (pending && !group->has_pending());
         if (hold && group->has_pending() &&
             std::find(held_.begin(), held_.end(), group) == held_.end()) {
@@ -203,7 +224,7 @@ bool GroupRunner::any_needs_ticks() const {
 
 std::optional<std::chrono::nanoseconds> GroupRunner::next_tick() const {
     if (!any_needs_ticks()) return std::nullopt;
-    return next_tick_;
+    return narrow_rounds_.empty() ? next_tick_ : std::min(next_tick_, narrow_rounds_.front().until);
 }
 
 }  // namespace quorate::cluster

@@ -93,7 +93,7 @@ class GroupRunner {
         if (heartbeats_) heartbeats_->heard(from, beats);
     }
 
-    // When the next tick is due; nothing while no group needs ticks.
+    // When a turn is due although nothing happens; nothing while no group needs ticks.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> next_tick() const;
     [[nodiscard]] std::size_t requests_in_flight() const { return requests_.size(); }
     [[nodiscard]] const TurnFigures& figures() const { return figures_; }
@@ -101,6 +101,7 @@ class GroupRunner {
 
   private:
     void run_ticks();
+    void widen_rounds();
     void write_log();
     [[nodiscard]] bool any_needs_ticks() const;
     void apply();
@@ -110,6 +111,11 @@ class GroupRunner {
         std::vector<Group*> writers;   // whose appends it carries
         std::vector<GroupId> removed;  // and of which nothing is left in the log
         bool proposes = false;         // new commands are among it
+    };
+    struct NarrowRound {
+        GroupId group;
+        raft::ReadId round;
+        std::chrono::nanoseconds until{};
     };
     struct Removal {
         std::unique_ptr<Group> group;  // null: was not open
@@ -123,14 +129,15 @@ class GroupRunner {
     GroupRunnerOptions options_;
     std::map<GroupId, std::unique_ptr<Group>> groups_;
     std::chrono::nanoseconds next_tick_{};
-    std::vector<Group*> touched_;          // to be looked at in the next turn
-    std::vector<Group*> turn_;             // of this turn
-    std::vector<Group*> held_;             // with commands that wait until the disk is done
-    std::map<GroupId, LogIndex> cuts_;     // synced, to be cut in the next turn
-    std::deque<Request> requests_;         // under way,
-    std::size_t proposing_ = 0;            // and how many of them propose
-    std::map<GroupId, Removal> removals_;  // until nothing is left of them
-    std::vector<GroupId> to_remove_;       // with the next write
+    std::vector<Group*> touched_;            // to be looked at in the next turn
+    std::vector<Group*> turn_;               // of this turn
+    std::vector<Group*> held_;               // with commands that wait until the disk is done
+    std::map<GroupId, LogIndex> cuts_;       // synced, to be cut in the next turn
+    std::deque<Request> requests_;           // under way,
+    std::size_t proposing_ = 0;              // and how many of them propose
+    std::map<GroupId, Removal> removals_;    // until nothing is left of them
+    std::vector<GroupId> to_remove_;         // with the next write
+    std::deque<NarrowRound> narrow_rounds_;  // of the last milliseconds, the oldest first
     storage::StateBatch state_batch_;
     TurnFigures figures_;
     GroupCounters counters_;

@@ -91,6 +91,7 @@ void Heartbeats::flush() {
         out_.send_beats(node, Beats{worker_, workers_, std::exchange(peer.gathered, {}), stopped_});
         peer.unsent = 0;
     }
+    out_.flush();
 }
 
 void Heartbeats::heard(NodeId from, const Beats& beats) {

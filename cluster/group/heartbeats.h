@@ -60,6 +60,8 @@ class MessageSink {
     // group sleeps.
     [[nodiscard]] virtual NodeId node_of(ReplicaId /*replica*/) const { return {}; }
     virtual void send_beats(NodeId /*to*/, const Beats& /*beats*/) {}
+    // What was sent may wait until this is called: at the end of each turn at the latest.
+    virtual void flush() {}
 };
 
 // *Thread*: the worker's. *Owner*: its GroupRunner; the sink outlives it. Bounded by the nodes that
@@ -75,7 +77,7 @@ class Heartbeats final : public MessageSink {
     Heartbeats(MessageSink& out, WorkerId worker, uint16_t workers, uint32_t life)
         : out_(out), worker_(worker), workers_(workers), stopped_(life) {}
 
-    // Heartbeats and answers to them wait for `flush`, all else leaves at once.
+    // Heartbeats and answers to them wait for `flush`, all else is passed on at once.
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override { return out_.node_of(replica); }
 
@@ -86,7 +88,7 @@ class Heartbeats final : public MessageSink {
     // has stopped: kStopped, for a tick.
     [[nodiscard]] uint32_t unheard(GroupId group, ReplicaId replica);
     // Sends what was gathered, and what is due to those that rely on this worker.
-    void flush();
+    void flush() override;
     void heard(NodeId from, const Beats& beats);
     // A group that led here has stopped. The others shall speak, or theirs would be taken for it.
     void leader_stopped() {

@@ -117,6 +117,28 @@ void CompletionLoop::schedule(TimePoint at) {
     if (at < impl_->next_time) impl_->next_time = at;
 }
 
+// gRPC keeps the first completion that a thread causes for that thread, if it is asked to.
+std::optional<bool> CompletionLoop::run_here(Operation& operation,
+                                             const std::function<void(void*)>& begin) {
+    grpc_completion_queue* queue = impl_->queue->cq();
+    grpc_completion_queue_thread_local_cache_init(queue);
+    begin(operation.tag());
+    void* tag = nullptr;
+    int succeeded = 0;
+    if (grpc_completion_queue_thread_local_cache_flush(queue, &tag, &succeeded) == 0) return {};
+    bool ok = succeeded != 0;
+    if (!static_cast<grpc::internal::CompletionQueueTag*>(tag)->FinalizeResult(&tag, &ok))
+        return {};
+    if (tag == &operation) {
+        operation.open_ = false;
+        return ok;
+    }
+    // Work of the connection's other operations may have run here too.
+    ASSERT(tag != nullptr, "the alarm completes where it is set");
+    door_.post_reserved([other = static_cast<Operation*>(tag), ok] { other->complete(ok); });
+    return {};
+}
+
 void CompletionLoop::finish() {
     if (std::exchange(impl_->finishing, true)) return;
     std::vector<Task> late;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "proto/base/task.h"
 
@@ -37,6 +38,7 @@ class Operation {
     void complete(bool ok) noexcept;
 
   private:
+    friend class CompletionLoop;
     Completion& owner_;
     const uint8_t kind_;
     bool open_ = false;
@@ -99,6 +101,11 @@ class CompletionLoop {
     void finish();
     // Link thread: on_time is called at or soon after `at`, if no earlier call is due.
     void schedule(TimePoint at);
+    // Another thread: `begin` starts the operation with the tag it is given. If it completes at
+    // once, the result is gRPC's `ok` and neither its owner nor the link thread hears of it.
+    // Otherwise nothing, and it completes on the link thread as all do.
+    [[nodiscard]] std::optional<bool> run_here(Operation& operation,
+                                               const std::function<void(void* tag)>& begin);
 
   private:
     struct Impl;

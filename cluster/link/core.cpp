@@ -14,8 +14,9 @@ constexpr std::chrono::seconds kMetricsInterval{1};
 
 }  // namespace
 
-LinkCore::Peer::Peer(const LinkOptions& options)
-    : lines{Line(options.queues[0]), Line(options.queues[1]), Line(options.queues[2])} {}
+LinkCore::Peer::Peer(CompletionLoop& loop, const LinkOptions& options)
+    : lines{Line(loop, options.queues[0]), Line(loop, options.queues[1]),
+            Line(loop, options.queues[2])} {}
 
 LinkCore::LinkCore(const Parts& parts)
     : options_(parts.options),
@@ -31,11 +32,27 @@ LinkCore::LinkCore(const Parts& parts)
 
 LinkCore::~LinkCore() = default;
 
-SendQueue::Outcome LinkCore::offer(const Target& target, ByteView first, ByteView second) {
+Offer LinkCore::gather(const Target& target, ByteView first, ByteView second) {
     const std::shared_lock lock(peers_mutex_);
-    const auto found = peers_.find(target.node);
-    if (found == peers_.end()) return {};
-    return found->second->lines[index_of(target.traffic)].queue.offer(target.epoch, first, second);
+    Peer* peer = find(target.node);
+    if (peer == nullptr) return Offer::Down;
+    Line& line = peer->lines[index_of(target.traffic)];
+    const Offer offer = line.queue.offer(target.epoch, first, second);
+    if (!line.gathered.load()) line.gathered.store(true);
+    if (!gathered_.load()) gathered_.store(true);
+    return offer;
+}
+
+void LinkCore::flush() {
+    const auto take = [](std::atomic<bool>& flag) { return flag.load() && flag.exchange(false); };
+    if (!take(gathered_)) return;
+    if (peers_wanted_.load()) return loop_.door().wake();
+    const std::shared_lock lock(peers_mutex_);
+    for (auto& [node, peer] : peers_) {
+        for (Line& line : peer->lines) {
+            if (take(line.gathered)) line.writer.write_here();
+        }
+    }
 }
 
 void LinkCore::start() {
@@ -175,13 +192,6 @@ Hello LinkCore::hello(TrafficClass traffic, StreamEpoch epoch) const {
     return out;
 }
 
-void LinkCore::sent(NodeId to, TrafficClass traffic, uint32_t items, std::size_t bytes) {
-    if (Peer* peer = find(to)) peer->lines[index_of(traffic)].bytes_out += bytes;
-    metrics_.add<Metric::LinkItemsSent>(traffic, items);
-    metrics_.add<Metric::LinkBytesSent>(traffic, bytes);
-    metrics_.add<Metric::LinkBatchesSent>(traffic);
-}
-
 void LinkCore::lost(TrafficClass traffic, uint32_t items) {
     metrics_.add<Metric::LinkLost>(traffic, items);
 }
@@ -223,9 +233,16 @@ void LinkCore::refresh_metrics() {
     std::array<uint64_t, kTrafficClasses> queued{};
     for (auto& [node, peer] : peers_) {
         for (std::size_t i = 0; i < kTrafficClasses; ++i) {
-            const SendQueue::Figures figures = peer->lines[i].queue.figures();
+            Line& line = peer->lines[i];
+            const auto traffic = static_cast<TrafficClass>(i);
+            const SendQueue::Figures figures = line.queue.figures();
             queued[i] += figures.bytes;
-            metrics_.add<Metric::LinkFull>(static_cast<TrafficClass>(i), figures.full);
+            metrics_.add<Metric::LinkFull>(traffic, figures.full);
+            const StreamWriter::Sent sent = line.writer.take_sent();
+            line.bytes_out += sent.bytes;
+            metrics_.add<Metric::LinkItemsSent>(traffic, sent.items);
+            metrics_.add<Metric::LinkBytesSent>(traffic, sent.bytes);
+            metrics_.add<Metric::LinkBatchesSent>(traffic, sent.batches);
         }
     }
     std::array<uint64_t, kTrafficClasses> unread{};

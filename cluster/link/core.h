@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <shared_mutex>
 #include <string>
@@ -18,14 +19,14 @@
 #include "cluster/link/incoming_stream.h"
 #include "cluster/link/link.h"
 #include "cluster/link/outgoing_stream.h"
-#include "cluster/link/resolver.h"
+#include "cluster/link/system/resolver.h"
 #include "cluster/link/transport.h"
 #include "cluster/link/wire/handshake.h"
 #include "proto/base/environment.h"
 
 namespace quorate::link {
 
-// *Thread*: the link thread, but for offer() and contact(), which any may call. *Owner*: LinkHost.
+// *Thread*: the link thread, but any may call gather(), flush() and contact(). *Owner*: LinkHost.
 class LinkCore {
   public:
     using TimePoint = CompletionLoop::TimePoint;
@@ -43,7 +44,8 @@ class LinkCore {
     LinkCore(const LinkCore&) = delete;
     LinkCore& operator=(const LinkCore&) = delete;
 
-    [[nodiscard]] SendQueue::Outcome offer(const Target& target, ByteView first, ByteView second);
+    [[nodiscard]] Offer gather(const Target& target, ByteView first, ByteView second);
+    void flush();
 
     [[nodiscard]] std::optional<LinkContact> contact(NodeId node, Incarnation incarnation) const;
 
@@ -80,7 +82,6 @@ class LinkCore {
     void next_question();
     [[nodiscard]] std::size_t questions_under_way() const { return calls_.answering(); }
     void answer(uint64_t number, Result<std::string> result);
-    void sent(NodeId to, TrafficClass traffic, uint32_t items, std::size_t bytes);
     void lost(TrafficClass traffic, uint32_t items);
     void received(const StreamId& from, ReceivedBatch batch, std::size_t bytes);
     // `theirs`: the time of day at the far end, see FromAcceptor.
@@ -104,8 +105,10 @@ class LinkCore {
   private:
     // This node's way to a peer in one class.
     struct Line {
-        explicit Line(QueueLimits limits) : queue(limits) {}
+        Line(CompletionLoop& loop, QueueLimits limits) : queue(limits), writer(loop, queue) {}
         SendQueue queue;
+        StreamWriter writer;
+        std::atomic<bool> gathered{false};       // since the last flush()
         std::unique_ptr<OutgoingStream> stream;  // null: none, not even in the making
         TimePoint dial_at{};
         std::chrono::milliseconds backoff{0};
@@ -118,7 +121,7 @@ class LinkCore {
         std::string logged_failure;  // repeated ones are not logged
     };
     struct Peer {
-        explicit Peer(const LinkOptions& options);
+        Peer(CompletionLoop& loop, const LinkOptions& options);
         Member member;
         bool named = false;  // by the last set_members()
         Incarnation heard;
@@ -138,6 +141,7 @@ class LinkCore {
     };
 
     Peer* find(NodeId node) const;
+    [[nodiscard]] std::unique_lock<std::shared_mutex> own_peers();
     [[nodiscard]] Known known(const Peer& peer, TrafficClass traffic) const;
     void hear(Peer& peer, Incarnation incarnation);
     static void stream_began(Peer& peer, Incarnation incarnation);
@@ -169,7 +173,9 @@ class LinkCore {
     std::size_t lookups_ = 0;  // questions whose address is looked up
     TimePoint metrics_at_{};
 
-    mutable std::shared_mutex peers_mutex_;  // offer() shares it; changes of the map own it
+    std::atomic<bool> gathered_{false};      // for any line
+    std::atomic<bool> peers_wanted_{false};  // own_peers() waits
+    mutable std::shared_mutex peers_mutex_;  // other threads share it; changes of the map own it
     std::map<NodeId, std::unique_ptr<Peer>> peers_;
     std::vector<std::unique_ptr<IncomingStream>> incoming_;
     Calls calls_;

@@ -23,6 +23,14 @@ LinkCore::Peer* LinkCore::find(NodeId node) const {
     return found == peers_.end() ? nullptr : found->second.get();
 }
 
+// The lock prefers who shares it, and of many threads one is always writing.
+std::unique_lock<std::shared_mutex> LinkCore::own_peers() {
+    peers_wanted_.store(true);
+    std::unique_lock lock(peers_mutex_);
+    peers_wanted_.store(false);
+    return lock;
+}
+
 bool LinkCore::is_member(NodeId node) const {
     const Peer* peer = find(node);
     return peer != nullptr && peer->named;
@@ -93,9 +101,9 @@ void LinkCore::set_members(std::vector<Member> members) {
 void LinkCore::name_member(Member member, TimePoint now) {
     Peer* peer = find(member.node);
     if (peer == nullptr) {
-        auto fresh = std::make_unique<Peer>(options_);
+        auto fresh = std::make_unique<Peer>(loop_, options_);
         peer = fresh.get();
-        const std::unique_lock lock(peers_mutex_);
+        const auto lock = own_peers();
         peers_.emplace(member.node, std::move(fresh));
     }
     peer->named = true;
@@ -119,7 +127,8 @@ void LinkCore::remove_unnamed() {
     if (std::ranges::none_of(peers_, [&](const auto& entry) { return gone(*entry.second); })) {
         return;
     }
-    const std::unique_lock lock(peers_mutex_);
+    refresh_metrics();
+    const auto lock = own_peers();
     std::erase_if(peers_, [&](const auto& entry) { return gone(*entry.second); });
 }
 
@@ -148,7 +157,8 @@ void LinkCore::dial(Peer& peer, TrafficClass traffic, TimePoint now) {
     ++line.attempts;
     metrics_.add<Metric::LinkReconnects>(traffic);
     line.stream = std::make_unique<OutgoingStream>(
-        *this, line.queue, OutgoingStream::Route{peer.member.node, traffic, last_epoch_, address});
+        *this, line.queue, line.writer,
+        OutgoingStream::Route{peer.member.node, traffic, last_epoch_, address});
     line.stream->start(now);
 }
 

@@ -106,9 +106,17 @@ void LinkHost::when_ended(std::function<void(const std::string& why)> told) {
 }
 
 Offer LinkHost::offer(const Target& target, ByteView first, ByteView second) {
-    const SendQueue::Outcome outcome = impl_->core.offer(target, first, second);
-    if (outcome.wake) impl_->loop.door().wake();
-    return outcome.offer;
+    const Offer offered = gather(target, first, second);
+    if (offered == Offer::Taken) impl_->loop.door().wake();
+    return offered;
+}
+
+Offer LinkHost::gather(const Target& target, ByteView first, ByteView second) {
+    return impl_->core.gather(target, first, second);
+}
+
+void LinkHost::flush() {
+    impl_->core.flush();
 }
 
 Status LinkHost::ask(Question question, std::string bytes,

@@ -179,6 +179,12 @@ class LinkHost {
     // Queues one item, made of two parts that follow each other, and never waits. When full,
     // consensus items count as dropped (Raft sends them again); others are the caller's to keep.
     [[nodiscard]] Offer offer(const Target& target, ByteView first, ByteView second = {});
+    // The same for a thread that works in turns: the item may wait for its flush(), so that all of
+    // a turn leave in one message.
+    [[nodiscard]] Offer gather(const Target& target, ByteView first, ByteView second = {});
+    // Sends what was gathered. Where that is little and the stream idle it is written by the
+    // caller, which costs it a system call and never waits. Cheap when there is nothing.
+    void flush();
 
     // Asks whoever answers at an address, member or not. Not even tried when questions_max are
     // under way or the host has stopped; otherwise `reply` is called exactly once.

@@ -14,7 +14,7 @@ namespace quorate::link {
 
 namespace {
 
-enum Kind : uint8_t { kStart, kRead, kWrite, kFinish };
+enum Kind : uint8_t { kStart, kRead, kFinish };
 
 constexpr std::chrono::milliseconds kConnectsWithin{500};
 
@@ -28,20 +28,19 @@ uint64_t nanoseconds(CompletionLoop::TimePoint at) {
 struct OutgoingStream::Wire {
     grpc::ClientContext context;
     std::unique_ptr<v1::Link::Stub> stub;
-    std::unique_ptr<grpc::ClientAsyncReaderWriter<v1::FromDialer, v1::FromAcceptor>> stream;
-    v1::FromDialer out;  // reused, so that its memory is
+    std::unique_ptr<StreamWriter::Stream> stream;
     v1::FromAcceptor in;
     grpc::Status status;
 };
 
-OutgoingStream::OutgoingStream(LinkCore& core, SendQueue& queue, Route route)
+OutgoingStream::OutgoingStream(LinkCore& core, SendQueue& queue, StreamWriter& writer, Route route)
     : core_(core),
       queue_(queue),
+      writer_(writer),
       route_(std::move(route)),
       wire_(std::make_unique<Wire>()),
       start_(*this, kStart),
       read_(*this, kRead),
-      write_(*this, kWrite),
       finish_(*this, kFinish) {}
 
 OutgoingStream::~OutgoingStream() = default;
@@ -74,11 +73,6 @@ void OutgoingStream::on_completion(uint8_t kind, bool ok) noexcept {
         case kRead:
             on_read(ok);
             break;
-        case kWrite:
-            // The call has ended, and what may still be read says why: a read is always open.
-            broken_ = broken_ || !ok;
-            pump();
-            break;
         case kFinish:
             on_finished();
             return;
@@ -96,9 +90,9 @@ void OutgoingStream::on_started(bool ok) {
     state_ = State::Greeting;
     Hello hello = core_.hello(route_.traffic, route_.epoch);
     hello.wanted = route_.node;
-    encode(hello, *wire_->out.mutable_greeting());
-    wire_->stream->Write(wire_->out, write_.tag());
-    wire_->out.Clear();
+    v1::FromDialer greeting;
+    encode(hello, *greeting.mutable_greeting());
+    writer_.open(*wire_->stream, greeting);
     wire_->stream->Read(&wire_->in, read_.tag());
 }
 
@@ -150,7 +144,7 @@ void OutgoingStream::on_greeting() {
     }
     const TimePoint now = std::chrono::steady_clock::now();
     peer_ = hello.peer.incarnation;
-    window_bytes_ = std::min<uint64_t>(hello.window_bytes, core_.window_bytes(route_.traffic));
+    writer_.set_window(std::min<uint64_t>(hello.window_bytes, core_.window_bytes(route_.traffic)));
     state_ = State::Up;
     was_up_ = true;
     since_ = now;
@@ -164,15 +158,12 @@ void OutgoingStream::on_greeting() {
 
 void OutgoingStream::on_receipt() {
     const v1::FromAcceptor& in = wire_->in;
-    const bool nonsense = in.has_greeting() || in.has_refusal() ||
-                          in.taken_bytes() < taken_bytes_ || in.taken_bytes() > sent_bytes_;
-    if (nonsense) {
+    if (in.has_greeting() || in.has_refusal() || !writer_.receipt(in.taken_bytes())) {
         failure_ = "a receipt for what was not sent";
         end(LinkEnd::Malformed);
         return;
     }
     heard_ = std::chrono::steady_clock::now();
-    taken_bytes_ = in.taken_bytes();
     core_.alive(id());
     const uint64_t now = nanoseconds(heard_);
     if (in.pong() != 0 && in.pong() <= now) {
@@ -182,25 +173,8 @@ void OutgoingStream::on_receipt() {
 }
 
 void OutgoingStream::pump() {
-    if (state_ != State::Up || broken_ || write_.open()) return;
-    v1::FromDialer& out = wire_->out;
-    out.Clear();
-    if (ping_due_) {
-        ping_due_ = false;
-        out.set_ping(nanoseconds(std::chrono::steady_clock::now()));
-    }
-    uint32_t items = 0;
-    if (unreceipted() < window_bytes_) items = queue_.take(*out.mutable_data());
-    if (items == 0 && out.ping() == 0) return;
-    grpc::WriteOptions options;
-    if (items > 0) {
-        out.set_sequence(++sequence_);
-        out.set_items(items);
-        sent_bytes_ += out.data().size();
-        core_.sent(route_.node, route_.traffic, items, out.data().size());
-        if (unreceipted() < window_bytes_ && !queue_.empty()) options.set_buffer_hint();
-    }
-    wire_->stream->Write(out, options, write_.tag());
+    writer_.pump();
+    finish_if_quiet();
 }
 
 OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
@@ -225,7 +199,7 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
             }
             if (now >= next_ping_) {
                 next_ping_ = now + options.ping_interval;
-                ping_due_ = true;
+                writer_.ping();
                 pump();
             }
             return std::min(limit, next_ping_);
@@ -252,6 +226,7 @@ void OutgoingStream::end(LinkEnd reason) {
     if (state_ >= State::Ending) return;
     const bool was_up = state_ == State::Up;
     state_ = State::Ending;
+    writer_.close();
     if (was_up) core_.lost(route_.traffic, queue_.close());
     since_ = std::chrono::steady_clock::now();
     // A call that the other side ended has a status, which says why.
@@ -260,7 +235,7 @@ void OutgoingStream::end(LinkEnd reason) {
 }
 
 void OutgoingStream::finish_if_quiet() {
-    if (state_ != State::Ending || start_.open() || read_.open() || write_.open()) return;
+    if (state_ != State::Ending || start_.open() || read_.open() || !writer_.idle()) return;
     state_ = State::Finishing;
     wire_->stream->Finish(&wire_->status, finish_.tag());
 }

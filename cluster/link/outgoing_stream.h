@@ -1,14 +1,9 @@
-// The dialer's end of one stream: greets, then writes what waits in its queue.
+// The dialer's end of one stream: greets, then lends it to the writer of its queue.
 //
 //     Dialing --connected--> Greeting --greeted--> Up
 //        \________________________|________________/
 //                                 v  broken, refused, silent, ended
 //                              Ending --open operations complete--> Finishing --status--> Done
-//
-// One write is open at a time; what gathers meanwhile goes with the next ones, so batches grow with
-// the load and no timer holds anything back. All but the last write of a burst carry gRPC's buffer
-// hint; that one follows is certain, since only this stream takes from the queue and the window
-// only opens.
 #pragma once
 
 #include <chrono>
@@ -18,6 +13,7 @@
 
 #include "cluster/link/completion.h"
 #include "cluster/link/send_queue.h"
+#include "cluster/link/stream_writer.h"
 #include "cluster/link/wire/handshake.h"
 #include "cluster/link/wire/peer.h"
 
@@ -36,11 +32,11 @@ class OutgoingStream final : public Completion {
         std::string address;  // numeric
     };
 
-    OutgoingStream(LinkCore& core, SendQueue& queue, Route route);
+    OutgoingStream(LinkCore& core, SendQueue& queue, StreamWriter& writer, Route route);
     ~OutgoingStream() override;
 
     void start(TimePoint now);
-    // Writes if something waits and no write is open.
+    // Goes on after a wake-up: writes what waits, or ends once the last write has.
     void pump();
     // Pings and time limits; returns when to be called next.
     [[nodiscard]] TimePoint on_time(TimePoint now);
@@ -71,30 +67,23 @@ class OutgoingStream final : public Completion {
     void on_receipt();
     void on_finished();
     void finish_if_quiet();
-    [[nodiscard]] uint64_t unreceipted() const { return sent_bytes_ - taken_bytes_; }
 
     LinkCore& core_;
     SendQueue& queue_;
+    StreamWriter& writer_;
     const Route route_;
     const std::unique_ptr<Wire> wire_;
     State state_ = State::Dialing;
     bool was_up_ = false;
-    bool ping_due_ = false;
     bool connected_ = false;
-    bool broken_ = false;  // a write failed
     bool ended_by_peer_ = false;
     Incarnation peer_;
-    uint64_t window_bytes_ = 0;
-    uint64_t sequence_ = 0;
-    uint64_t sent_bytes_ = 0;
-    uint64_t taken_bytes_ = 0;
     TimePoint since_{};  // of the present state
     TimePoint heard_{};
     TimePoint next_ping_{};
     std::string failure_;
     Operation start_;
     Operation read_;
-    Operation write_;
     Operation finish_;
 };
 

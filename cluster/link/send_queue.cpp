@@ -1,6 +1,7 @@
 #include "cluster/link/send_queue.h"
 
 #include <utility>
+
 namespace quorate::link {
 
 namespace {
@@ -16,17 +17,17 @@ std::string SendQueue::spare() {
     return out;
 }
 
-SendQueue::Outcome SendQueue::offer(StreamEpoch epoch, ByteView first, ByteView second) {
+Offer SendQueue::offer(StreamEpoch epoch, ByteView first, ByteView second) {
     const std::size_t item_bytes = first.size() + second.size();
-    if (item_bytes == 0 || item_bytes > kItemBytesMax) return {Offer::TooLarge};
+    if (item_bytes == 0 || item_bytes > kItemBytesMax) return Offer::TooLarge;
     const std::size_t bytes = encoded_bytes(item_bytes);
     const std::lock_guard lock(mutex_);
     if (epoch_ == StreamEpoch() || (epoch != StreamEpoch() && epoch != epoch_)) {
-        return {Offer::Down};
+        return Offer::Down;
     }
     if (items_ >= limits_.items || (items_ > 0 && bytes_ + bytes > limits_.bytes)) {
         ++full_;
-        return {Offer::Full};
+        return Offer::Full;
     }
     if (batches_.empty() || batches_.back().items >= limits_.batch_items ||
         batches_.back().bytes.size() + bytes > kBatchBytesMax) {
@@ -37,13 +38,12 @@ SendQueue::Outcome SendQueue::offer(StreamEpoch epoch, ByteView first, ByteView 
     ++batch.items;
     bytes_ += bytes;
     ++items_;
-    return {Offer::Taken, std::exchange(waiting_, false)};
+    return Offer::Taken;
 }
 
 void SendQueue::open(StreamEpoch epoch) {
     const std::lock_guard lock(mutex_);
     epoch_ = epoch;
-    waiting_ = true;
 }
 
 uint32_t SendQueue::close() {
@@ -52,16 +52,12 @@ uint32_t SendQueue::close() {
     batches_.clear();
     spares_.clear();
     bytes_ = 0;
-    waiting_ = false;
     return std::exchange(items_, 0);
 }
 
 uint32_t SendQueue::take(std::string& batch) {
     const std::lock_guard lock(mutex_);
-    if (batches_.empty()) {
-        waiting_ = true;
-        return 0;
-    }
+    if (batches_.empty()) return 0;
     Batch taken = std::move(batches_.front());
     batches_.pop_front();
     bytes_ -= taken.bytes.size();

@@ -1,10 +1,9 @@
 // What waits to be sent to one peer in one class: bounded, and already in the form of batches.
 //
-// An item is encoded where it is offered, behind the last one, so that the link thread only hands
+// An item is encoded where it is offered, behind the last one, so that who writes only hands
 // whole batches on. Batches that were sent give their memory back for the next ones.
 //
-// *Thread*: offer() any; everything else the link thread. *Owner*: the peer's entry, which lives as
-// long as the host, so that an offer never meets a queue that is gone.
+// *Thread*: any. *Owner*: the peer's entry.
 // *When full*: the newest item is refused and counted; nothing waits.
 #pragma once
 
@@ -36,19 +35,15 @@ class SendQueue {
   public:
     explicit SendQueue(QueueLimits limits) : limits_(limits) {}
 
-    struct Outcome {
-        Offer offer = Offer::Down;
-        bool wake = false;  // the link thread waits for this item: wake it
-    };
     // `epoch` 0: whichever stream is open.
-    [[nodiscard]] Outcome offer(StreamEpoch epoch, ByteView first, ByteView second);
+    [[nodiscard]] Offer offer(StreamEpoch epoch, ByteView first, ByteView second);
 
     // A stream is up: what is offered from now on belongs to it.
     void open(StreamEpoch epoch);
     // It is gone: drops what waits and refuses until the next open(). Returns the items dropped.
     uint32_t close();
     // Swaps the oldest batch into `batch`, whose memory is kept for later ones, and returns its
-    // number of items. 0: nothing waits, and the next offer asks for a wake-up.
+    // number of items. 0: nothing waits.
     [[nodiscard]] uint32_t take(std::string& batch);
     [[nodiscard]] bool empty() const;
     [[nodiscard]] std::size_t bytes() const;
@@ -74,7 +69,6 @@ class SendQueue {
     std::size_t bytes_ = 0;
     uint32_t items_ = 0;
     uint64_t full_ = 0;
-    bool waiting_ = false;
 };
 
 }  // namespace quorate::link

@@ -14,7 +14,7 @@
 #include <netinet/in.h>
 #include <quorate/v1/link.grpc.pb.h>
 
-#include "cluster/link/tls_files.h"
+#include "cluster/link/system/tls_files.h"
 #include "cluster/link/wire/batch.h"
 
 namespace quorate::link {

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "cluster/link/bounded_port.h"
 #include "cluster/link/link.h"
+#include "cluster/link/system/bounded_port.h"
 #include "cluster/link/wire/handshake.h"
 #include "proto/base/result.h"
 

@@ -16,10 +16,11 @@ namespace quorate::cluster {
 enum class Feature : uint32_t {
     PurgeQueue = 2,   // a command of shards
     ReplaceUser = 2,  // a command of `meta`
+    Series = 3,       // in runs of QoS 0, on links
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 2;  // of this build
+inline constexpr uint32_t kFeatureLevel = 3;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

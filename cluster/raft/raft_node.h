@@ -46,6 +46,9 @@ struct RaftOptions {
     // next entries or heartbeat tell: saves four messages a commit where only the leader's state is
     // read. What a new leader or a change of members commits is always told.
     bool tell_commits = true;
+    // A round of reads asks only the quorum that answered the last heartbeat first: half of the
+    // messages. The others are asked by widen_round(), or with the next heartbeat.
+    bool narrow_rounds = false;
     // In rounds of check-quorum, which are election timeouts. 0: never.
     uint32_t hand_over_rounds = 10;  // leads so long before it hands over to a higher priority
     uint32_t quiesce_rounds = 0;     // idle so long before the group needs no ticks
@@ -115,6 +118,10 @@ class RaftNode {
     // attempt, also one that repeats another, has an id of its own.
     // *Errors*: NotLeader; Unavailable (no entry of the own term committed yet); LimitExceeded.
     [[nodiscard]] Result<ReadId> read_index();
+    // The round under way, if some voters were not asked; else 0.
+    [[nodiscard]] ReadId narrow_round() const;
+    // It takes too long: they are asked now.
+    void widen_round();
 
     // An idle group sleeps. Proposals, reads, changes and messages wake it.
     [[nodiscard]] bool quiescent() const { return quiescent_; }
@@ -222,6 +229,8 @@ class RaftNode {
     // read_index.cpp
     void confirm_reads();
     void send_read_round();
+    [[nodiscard]] bool quick(ReplicaId voter) const;
+    [[nodiscard]] bool quick_quorum() const;
     void drop_reads();
 
     // snapshot.cpp
@@ -280,7 +289,9 @@ class RaftNode {
     uint32_t rounds_led_ = 0;
     std::optional<Transfer> transfer_;
     ReadId last_read_;
-    ReadId read_round_;  // the newest that a heartbeat has asked for
+    ReadId read_round_;                // the newest that a heartbeat has asked for
+    bool narrow_ = false;              // and has asked only these:
+    std::vector<ReplicaId> quickest_;  // the first to answer when all were asked, until a quorum
     std::deque<ReadState> reads_;
     std::vector<ReadState> reads_confirmed_;
     std::vector<ReadId> reads_failed_;

@@ -48,9 +48,33 @@ void RaftNode::confirm_reads() {
 void RaftNode::send_read_round() {
     if (reads_.empty() || reads_.front().id <= read_round_) return;
     read_round_ = last_read_;
+    narrow_ = options_.narrow_rounds && quick_quorum();
     for (const auto& [replica, progress] : progress_) {
-        if (configuration().votes(replica)) send_heartbeat(replica, progress);
+        if (configuration().votes(replica) && (!narrow_ || quick(replica)))
+            send_heartbeat(replica, progress);
     }
+}
+
+bool RaftNode::quick(ReplicaId voter) const {
+    return voter == options_.self || std::ranges::find(quickest_, voter) != quickest_.end();
+}
+
+bool RaftNode::quick_quorum() const {
+    return configuration().quorum([this](ReplicaId voter) { return quick(voter); });
+}
+
+ReadId RaftNode::narrow_round() const {
+    const bool under_way = !reads_.empty() && reads_.front().id <= read_round_;
+    return narrow_ && under_way ? read_round_ : ReadId();
+}
+
+void RaftNode::widen_round() {
+    if (narrow_round() == ReadId()) return;
+    for (const auto& [replica, progress] : progress_) {
+        if (configuration().votes(replica) && !quick(replica)) send_heartbeat(replica, progress);
+    }
+    narrow_ = false;
+    quickest_.clear();
 }
 
 void RaftNode::drop_reads() {
@@ -59,6 +83,7 @@ void RaftNode::drop_reads() {
     }
     reads_.clear();
     read_round_ = ReadId(0);
+    quickest_.clear();
 }
 
 }  // namespace quorate::raft

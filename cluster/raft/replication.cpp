@@ -95,6 +95,8 @@ void RaftNode::send_heartbeat(ReplicaId to, const Progress& progress) {
 
 void RaftNode::send_heartbeats() {
     read_round_ = last_read_;
+    narrow_ = false;
+    quickest_.clear();
     for (auto& [replica, progress] : progress_) {
         progress.asked();
         send_heartbeat(replica, progress);
@@ -196,6 +198,9 @@ void RaftNode::on_heartbeat_reply(const Message& message, const HeartbeatReply& 
     progress.set_active();
     progress.set_priority(reply.priority);
     if (reply.read <= last_read_) progress.echoed(reply.read);
+    if (options_.narrow_rounds && reply.read >= read_round_ && !quick(message.from) &&
+        !quick_quorum())
+        quickest_.push_back(message.from);
     confirm_reads();
     if (transfer_ && transfer_->to == message.from) {
         transfer_->asked = false;  // TimeoutNow may have been lost

@@ -99,6 +99,7 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log)
         return links_ != nullptr ? links_->contact(node, incarnation) : std::nullopt;
     });
     meta_.watch([this](const MetaView& view) {
+        peers_.learn_feature_level(view.state->cluster().feature_level);
         if (meta_lease_ != nullptr) meta_lease_->committed(view.applied);
     });
     meta_.answer_when_made(

@@ -1,5 +1,8 @@
 #include "cluster/router/exchange.h"
 
+#include <bit>
+
+#include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -158,6 +161,19 @@ bool Outbound::admit(const ConnectionRef& connection, uint64_t bytes) {
     return !here(connection.incarnation) || admit(connection.loop, bytes);
 }
 
+void Outbound::pass_to_loops(uint64_t loops, const Series& series) {
+    for (; loops != 0; loops &= loops - 1) {
+        const LoopId id(static_cast<uint16_t>(std::countr_zero(loops)));
+        if (admit(id, series.bytes.size())) {
+            loop(id).publishes.add(series);
+        } else {
+            exchange_.count_drop(messages_in(series.bytes) - 1);  // admit() has counted one
+        }
+    }
+}
+
+// What is for other nodes is queued first, so that nothing this turn causes in other threads can
+// overtake it (G5), and written last, so that those do not wait for a system call.
 void Outbound::flush() {
     if (remote_) {
         nowhere_ = {};
@@ -171,6 +187,7 @@ void Outbound::flush() {
         exchange_.post(WorkerId(worker), std::move(workers_[worker]));
     }
     dirty_workers_.clear();
+    if (remote_) others_->office.pump();
 }
 
 }  // namespace quorate::cluster

@@ -82,7 +82,9 @@ class Exchange {
     [[nodiscard]] uint64_t unread() const;
     // QoS 0 messages that were dropped because their receiver had too much unread. Thread: any.
     [[nodiscard]] uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
-    void count_drop() { dropped_.fetch_add(1, std::memory_order_relaxed); }
+    void count_drop(uint64_t messages = 1) {
+        dropped_.fetch_add(messages, std::memory_order_relaxed);
+    }
     [[nodiscard]] uint64_t unread_bytes_max() const { return unread_bytes_max_; }
 
   private:
@@ -159,6 +161,8 @@ class Outbound {
     // one is admitted: their links refuse what they have no room for.
     [[nodiscard]] bool admit(GroupId group, uint64_t bytes);
     [[nodiscard]] bool admit(const ConnectionRef& connection, uint64_t bytes);
+    // QoS 0 for these loops, a bit each; dropped and counted for one that is far behind.
+    void pass_to_loops(uint64_t loops, const Series& series);
     // Where the group leads; nothing: here. Node 0: nowhere.
     [[nodiscard]] std::optional<NodeId> elsewhere(GroupId group) const;
     // See Leaders; without other nodes nothing ever changes.

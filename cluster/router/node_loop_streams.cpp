@@ -20,19 +20,20 @@ NodeLoopPort::Stream& NodeLoopPort::stream(ShardId shard) {
 bool NodeLoopPort::into_stream(Ticket ticket, const mqtt::MessageView& message) {
     const ShardId shard = shard_of_topic(message.topic, context_.layout);
     Stream& stream = this->stream(shard);
-    std::string large;
-    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
-    flat.clear();
-    mqtt::encode_message(flat, message);
     if (!stream.items.open()) begin(shard, stream);
     if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
         // Dropped, and counted, when the owner's thread is far behind or nobody is known to own.
-        if (!outbound_.admit(group_of(shard), flat.size())) return true;
-        const bool added = !streams_wait_ && stream.items.add_qos0(flat);
+        if (!outbound_.admit(group_of(shard), message.payload.size())) return true;
+        const bool may_join = context_.others->peers.all_have(Feature::Series);
+        const bool added = !streams_wait_ && stream.items.add_qos0(message, may_join);
         if (!added) context_.exchange.count_drop();
         stage(shard, stream);
         return true;
     }
+    std::string large;
+    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
+    flat.clear();
+    mqtt::encode_message(flat, message);
     if (stream.items.full() || !in_streams_.take(flat.size())) {
         refused_ = true;
         return false;
@@ -103,11 +104,7 @@ void NodeLoopPort::begin_waiting_streams() {
     for (const ShardId shard : staged_) {
         Stream& stream = *streams_[shard.value()];
         for (const StreamItem& item : stream.items.take().items) {
-            if (item.number != 0) continue;
-            (void)for_each_in_run(item.message.text(), [this](std::string_view) {
-                context_.exchange.count_drop();
-                return true;
-            });
+            if (item.number == 0) context_.exchange.count_drop(messages_in(item.message.text()));
         }
         stream.items.broken();
         begin(shard, stream);

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <optional>
 
+#include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
@@ -42,23 +43,26 @@ void Owner::publish(PortRef asker, Ticket ticket, const mqtt::MessageView& messa
     accept(std::move(item), message);
 }
 
-void Owner::pass_on(const mqtt::MessageView& message, std::string_view flat) {
-    if (!held_.empty() && held_.contains(message.topic)) return publish({}, 0, message, false);
-    const ShardId shard = shard_of_topic(message.topic, layout_);
+void Owner::pass_on(const Series& series) {
+    if (!held_.empty() && held_.contains(series.first.topic))
+        return series.for_each([this](const auto& message) { publish({}, 0, message, false); });
+    const ShardId shard = shard_of_topic(series.first.topic, layout_);
     if (!host_.owns(shard)) return;
     destinations_.clear();
     // Who the match did not reach before it was cut off goes without.
-    if (!match(message, false)) ++cut_off_;
-    for (uint64_t loops = destinations_.loops; loops != 0; loops &= loops - 1)
-        host_.to_loop(LoopId(static_cast<uint16_t>(std::countr_zero(loops))), 0, message, nullptr);
-    for (const ShardRoute& route : destinations_.shards)
-        (void)host_.to_live(route.shard, 0, message);
+    if (!match(series.first, false)) cut_off_ += messages_in(series.bytes);
+    host_.pass_to_loops(destinations_.loops, series);
     for (const Incarnation node : destinations_.nodes)
-        host_.pass_on(node, flat, shard);
-    if (destinations_.groups.empty()) return;
-    const SharedBytes shared{as_bytes(flat)};
-    for (const GroupRoute& group : destinations_.groups)
-        host_.to_group(group, 0, shared, nullptr);
+        host_.pass_on(node, series.bytes, shard);
+    if (destinations_.shards.empty() && destinations_.groups.empty()) return;
+    series.for_each([this](const mqtt::MessageView& message) {
+        for (const ShardRoute& route : destinations_.shards)
+            (void)host_.to_live(route.shard, 0, message);
+        if (destinations_.groups.empty()) return;
+        const SharedBytes flat = flatten(message);
+        for (const GroupRoute& group : destinations_.groups)
+            host_.to_group(group, 0, flat, nullptr);
+    });
 }
 
 void Owner::hand_over(const HandOver& entry, const std::optional<LoopAsker>& asker) {
@@ -192,9 +196,11 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
         ++operation.awaited;
         host_.enqueue(route.shard, token, command, of);
     }
-    if (!committed) {
+    if (!committed && !destinations_.nodes.empty()) {
+        std::string run;
+        append_to_run(run, flat);
         for (const Incarnation node : destinations_.nodes)
-            host_.pass_on(node, flat, of);
+            host_.pass_on(node, run, of);
     }
     if (destinations_.groups.empty() && destinations_.nodes.empty()) return;
     const SharedBytes shared{as_bytes(flat)};

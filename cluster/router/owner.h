@@ -67,8 +67,10 @@ class OwnerHost {
                                        ShardId /*of*/) {
         return false;
     }
-    // QoS 0 to another node, in the name of shard `of`; answered by nobody.
-    virtual void pass_on(Incarnation /*node*/, std::string_view /*flat*/, ShardId /*of*/) {}
+    // QoS 0 to these loops of this node, a bit each.
+    virtual void pass_to_loops(uint64_t loops, const Series& series) = 0;
+    // A run of QoS 0 to another node, in the name of shard `of`; answered by nobody.
+    virtual void pass_on(Incarnation /*node*/, std::string_view /*run*/, ShardId /*of*/) {}
     // False: this node owns the topics of `of` no more, or has heard a later owner.
     [[nodiscard]] virtual bool owns(ShardId /*of*/) { return true; }
     // Whether this node's loops have not had this hand-over. On a single node nothing is repeated.
@@ -97,8 +99,8 @@ class Owner {
     // the loop may have to come again.
     void publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
                  const OutboxSource* source = nullptr);
-    // QoS 0 that is not retained, and its encoding: to everybody, answered to nobody.
-    void pass_on(const mqtt::MessageView& message, std::string_view flat);
+    // QoS 0 that is not retained: to everybody, answered to nobody.
+    void pass_on(const Series& series);
     // From the outbox of a shard. Answered to `asker` when one is given, else to the outbox.
     void hand_over(const HandOver& item, const std::optional<LoopAsker>& asker = std::nullopt);
 

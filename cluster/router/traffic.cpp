@@ -32,6 +32,11 @@ void PublishBatch::add(Ticket ticket, uint8_t flags, const mqtt::MessageView& me
     ++count;
 }
 
+void PublishBatch::add(const Series& series) {
+    bytes.append(sizeof(Ticket) + sizeof(uint8_t), '\0').append(series.bytes);
+    ++count;
+}
+
 void GroupBatch::add(const GroupRoute& group, Ticket ticket, const mqtt::MessageView& message) {
     RecordWriter out(bytes);
     out.id(group.shard);

@@ -21,6 +21,7 @@
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/actions.h"
 #include "cluster/stream/copy_link.h"
+#include "cluster/stream/flat_run.h"
 #include "cluster/stream/stream.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/assert.h"
@@ -49,40 +50,55 @@ using Ticket = uint64_t;
 
 // Publishes for a loop (which matches them against its own subscriptions), or for a worker.
 struct PublishBatch {
+    struct Position {
+        std::size_t series = 0;              // in `bytes`
+        std::optional<std::size_t> payload;  // in its payloads; nothing: at its first message
+    };
+
     PortRef from;
     uint32_t count = 0;
     std::string bytes;
-    std::size_t read = 0;  // so many of these the receiver is done with
+    Position read{};  // the receiver is done with what lies before
 
     // `flags` is the receiver's to read: see the senders.
     void add(Ticket ticket, uint8_t flags, const mqtt::MessageView& message);
+    // Without ticket and flags; counts as one. Only for a thread of this node.
+    void add(const Series& series);
     // Calls `visit(Ticket, uint8_t flags, const MessageView&)` for each that is left, in order.
     template <typename Visit>
     void for_each(Visit&& visit) const {
-        RecordReader in(std::string_view(bytes).substr(read));
-        while (!in.rest().empty())
-            visit_next(in, visit);
+        (void)visit_from(read, [&visit](Ticket ticket, uint8_t flags, const auto& message) {
+            visit(ticket, flags, message);
+            return true;
+        });
     }
     // The same, as long as `visit` says to go on. False when some are left.
     template <typename Visit>
     [[nodiscard]] bool read_on(Visit&& visit) {
-        RecordReader in(std::string_view(bytes).substr(read));
-        bool more = true;
-        while (more && !in.rest().empty()) {
-            more = visit_next(in, visit);
-            read = bytes.size() - in.rest().size();
-        }
-        return read == bytes.size();
+        read = visit_from(read, visit);
+        return read.series == bytes.size();
     }
 
   private:
     template <typename Visit>
-    static auto visit_next(RecordReader& in, Visit& visit) {
-        const Ticket ticket = in.u64();
-        const uint8_t flags = in.u8();
-        const auto message = mqtt::decode_message(in.text());
-        ASSERT(message.has_value(), "a batch holds what this process encoded");
-        return visit(ticket, flags, *message);
+    Position visit_from(Position at, Visit&& visit) const {
+        RecordReader in(std::string_view(bytes).substr(at.series));
+        for (bool more = true; more && !in.rest().empty();) {
+            const Ticket ticket = in.u64();
+            const uint8_t flags = in.u8();
+            std::optional<Series> series = read_series(in);
+            ASSERT(series.has_value(), "a batch holds what this process encoded");
+            mqtt::MessageView& message = series->first;
+            if (!at.payload) more = visit(ticket, flags, message);
+            for (RecordReader others(series->payloads.substr(at.payload.value_or(0)));
+                 !others.rest().empty();) {
+                if (!more) return {at.series, series->payloads.size() - others.rest().size()};
+                message.payload = others.text();
+                more = visit(ticket, flags, message);
+            }
+            at = {bytes.size() - in.rest().size(), std::nullopt};
+        }
+        return at;
     }
 };
 

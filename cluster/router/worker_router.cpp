@@ -329,8 +329,8 @@ bool WorkerRouter::to_node(Incarnation node, uint64_t token, const SharedBytes& 
     return nodes_ && nodes_->to_node(node, token, flat, source, of);
 }
 
-void WorkerRouter::pass_on(Incarnation node, std::string_view flat, ShardId of) {
-    if (nodes_) nodes_->pass_on(node, flat, of);
+void WorkerRouter::pass_on(Incarnation node, std::string_view run, ShardId of) {
+    if (nodes_) nodes_->pass_on(node, run, of);
 }
 
 bool WorkerRouter::owns(ShardId of) {

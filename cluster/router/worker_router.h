@@ -171,7 +171,10 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
                   const OutboxSource* source) override;
     void to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                  const OutboxSource* source) override;
-    void pass_on(Incarnation node, std::string_view flat, ShardId of) override;
+    void pass_to_loops(uint64_t loops, const Series& series) override {
+        outbound_.pass_to_loops(loops, series);
+    }
+    void pass_on(Incarnation node, std::string_view run, ShardId of) override;
     bool to_node(Incarnation node, uint64_t token, const SharedBytes& flat,
                  const OutboxSource* source, ShardId of) override;
     bool owns(ShardId of) override;

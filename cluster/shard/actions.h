@@ -106,7 +106,7 @@ struct ReplayResult {
 
 struct EnqueueGroupResult {
     bool queued = false;
-    bool repeat = false;  // taken before. Neither: no durable member, forward it without a commit
+    bool repeat = false;  // taken before. Neither: the group keeps nothing of it
     MessageNumber number;
 };
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "cluster/mutants.h"
-#include "cluster/stream/flat_run.h"
 
 namespace quorate::cluster {
 
@@ -27,17 +26,17 @@ std::optional<uint64_t> PublishStream::add(Publish publish) {
     return number;
 }
 
-bool PublishStream::add_qos0(std::string_view flat) {
+bool PublishStream::add_qos0(const mqtt::MessageView& message, bool may_join) {
     if (!open_) return false;
-    append_to_run(run_, flat);
-    if (run_.size() >= kRunBytes) stage_run();
+    run_.add(message, may_join);
+    if (run_.bytes().size() >= kRunBytes) stage_run();
     return true;
 }
 
 void PublishStream::stage_run() {
-    if (run_.empty()) return;
+    if (run_.bytes().empty()) return;
     out_.items.push_back(
-        {attempt_, 0, last_sent_, first_unanswered() - 1, SharedBytes(as_bytes(run_))});
+        {attempt_, 0, last_sent_, first_unanswered() - 1, SharedBytes(as_bytes(run_.bytes()))});
     run_.clear();
 }
 

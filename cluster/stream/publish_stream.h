@@ -22,10 +22,9 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <string>
-#include <string_view>
 #include <vector>
 
+#include "cluster/stream/flat_run.h"
 #include "cluster/stream/stream.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/types.h"
@@ -53,7 +52,8 @@ class PublishStream {
     // Its number; nothing when the window is full.
     [[nodiscard]] std::optional<uint64_t> add(Publish publish);
     // QoS 0 that is not retained. False: dropped, because no owner is known now.
-    bool add_qos0(std::string_view flat);
+    // `may_join`: see RunWriter.
+    bool add_qos0(const mqtt::MessageView& message, bool may_join);
 
     // The owner of the shard leads with this term.
     void begin(Term term);
@@ -126,7 +126,7 @@ class PublishStream {
     std::map<uint64_t, std::deque<Answer>> owed_;  // by connection, in n order
     std::map<uint64_t, uint32_t> gone_;            // items, by connection
     std::vector<Settled> settled_;
-    std::string run_;  // QoS 0 that follows the last item of `out_`
+    RunWriter run_;  // QoS 0 that follows the last item of `out_`
     Output out_;
 };
 

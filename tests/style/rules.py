@@ -65,7 +65,7 @@ MAY_INCLUDE = {
     "broker/content": ("proto/mqtt", "broker/config/rule_list.h", "broker/config/units.h"),
     "broker/hook": ("broker/auth/principal.h", "broker/auth/secret.h"),
     "broker/tracing": ("proto/mqtt", "broker/hook/service_channel.h"),
-    "broker/admin": ("cluster/router/cluster.h", "cluster/link/bounded_port.h",
+    "broker/admin": ("cluster/router/cluster.h", "cluster/link/system/bounded_port.h",
                      "broker/auth/secret.h"),
     "broker/app": ("proto/mqtt", "storage", "cluster", "broker"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt"),

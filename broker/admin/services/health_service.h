@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "cluster/link/bounded_port.h"
+#include "cluster/link/system/bounded_port.h"
 #include "proto/base/result.h"
 
 namespace grpc {

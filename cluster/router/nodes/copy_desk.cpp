@@ -34,10 +34,10 @@ void CopyDesk::send(Incarnation to, uint64_t token, Copy copy) {
     host_.copied({token, 0, mqtt::ReasonCode::QuotaExceeded}, false, name.from);
 }
 
-void CopyDesk::pass_on(Incarnation to, const SourceFence& from, std::string_view flat) {
+void CopyDesk::pass_on(Incarnation to, const SourceFence& from, std::string_view more) {
     const SenderName name{to, from};
     std::string& run = runs_[name];
-    append_to_run(run, flat);
+    run.append(more);
     if (run.size() >= kRunBytes) flush_run(name, run);
 }
 
@@ -79,12 +79,7 @@ void CopyDesk::tell(const std::vector<CopySender::Done>& done, const NodeCopyAns
 
 void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy) {
     if (copy.number == 0) {
-        if (!fence_.up(owner) || !fence_.hear(copy.fence)) return;
-        (void)for_each_in_run(copy.message.text(), [this](std::string_view flat) {
-            const auto message = mqtt::decode_message(flat);
-            if (message) (void)host_.to_loops(0, *message);
-            return message.has_value();
-        });
+        if (fence_.up(owner) && fence_.hear(copy.fence)) host_.pass_to_loops(copy.message.text());
         return;
     }
     const auto message = mqtt::decode_message(copy.message.text());

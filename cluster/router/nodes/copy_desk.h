@@ -34,8 +34,9 @@ class CopyDeskHost {
     virtual void send(const NodeCopy& copy) = 0;
     virtual void answer(const PortRef& owner, const NodeCopyAnswer& answer) = 0;
     // To this node's loops that have subscribers; the number of loops that answer taken(ticket).
-    // Ticket 0: none does.
     [[nodiscard]] virtual uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) = 0;
+    // The same with a run of QoS 0, which none answers.
+    virtual void pass_to_loops(std::string_view run) = 0;
     // A copy is done; the ticket is its token. Stale: by a node that has heard a later owner.
     virtual void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) = 0;
 };
@@ -51,8 +52,8 @@ class CopyDesk {
     void lead(ShardId shard, Term term);
     // As the owner: `token` comes back by copied().
     void send(Incarnation to, uint64_t token, Copy copy);
-    // QoS 0, which nobody answers; it leaves at the end of the turn.
-    void pass_on(Incarnation to, const SourceFence& from, std::string_view flat);
+    // A run of QoS 0, which nobody answers; it leaves at the end of the turn.
+    void pass_on(Incarnation to, const SourceFence& from, std::string_view more);
     void end_turn();
     void answered(const NodeCopyAnswer& answer);
 

@@ -7,18 +7,6 @@
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
-namespace {
-
-uint64_t messages_in(const SharedBytes& run) {
-    uint64_t count = 0;
-    (void)for_each_in_run(run.text(), [&count](std::string_view) {
-        ++count;
-        return true;
-    });
-    return count;
-}
-
-}  // namespace
 
 void StreamDesk::lead(ShardId shard, Term term) {
     follow(shard);
@@ -32,7 +20,7 @@ void StreamDesk::follow(ShardId shard) {
     const auto found = shards_.find(shard);
     if (found == shards_.end()) return;
     for (const Held& held : found->second.held)
-        dropped_ += messages_in(held.run);
+        dropped_ += messages_in(held.run.text());
     shards_.erase(found);
     std::erase_if(open_, [shard](const auto& entry) { return entry.second.answer.shard == shard; });
 }
@@ -42,7 +30,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
     const auto found = shards_.find(parcel.shard);
     if (found == shards_.end()) {
         for (const StreamItem& item : parcel.items) {
-            if (item.number == 0) dropped_ += messages_in(item.message);
+            if (item.number == 0) dropped_ += messages_in(item.message.text());
         }
         // Not led here, or not yet: the loop looks for the owner again.
         if (parcel.begin) return refuse(from, parcel.shard, parcel.begin->attempt);
@@ -66,7 +54,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
                 refused = item.attempt;
                 break;
             case Acceptance::Ignore:
-                if (item.number == 0) dropped_ += messages_in(item.message);
+                if (item.number == 0) dropped_ += messages_in(item.message.text());
                 break;
         }
     }
@@ -99,12 +87,12 @@ void StreamDesk::take_qos0(Shard& shard, const SharedBytes& run) {
     const Time now = host_.now();
     shard.lease_wanted = shard.lease_wanted || now + kLeaderLease / 2 >= shard.lease_until;
     if (shard.held.empty() && shard.gate.may_send_qos0(shard.lease_until, now)) {
-        return send_qos0(run);
+        return host_.pass_on(run.text());
     }
     const bool full = shard.held.size() >= kQos0RunsMax ||
                       (!shard.held.empty() && shard.held_bytes >= kQos0BytesMax);
     if (full) {
-        dropped_ += messages_in(run);
+        dropped_ += messages_in(run.text());
         return;
     }
     shard.held_bytes += run.size();
@@ -114,21 +102,8 @@ void StreamDesk::take_qos0(Shard& shard, const SharedBytes& run) {
 void StreamDesk::send_held(Shard& shard, uint64_t round) {
     for (; !shard.held.empty() && shard.held.front().round <= round; shard.held.pop_front()) {
         shard.held_bytes -= shard.held.front().run.size();
-        send_qos0(shard.held.front().run);
+        host_.pass_on(shard.held.front().run.text());
     }
-}
-
-void StreamDesk::send_qos0(const SharedBytes& run) {
-    StreamPublish publish;
-    // Of another node: judged by the codec.
-    (void)for_each_in_run(run.text(), [&](std::string_view flat) {
-        const auto message = mqtt::decode_message(flat);
-        if (!message) return false;
-        publish.message = *message;
-        publish.flat = flat;
-        host_.distribute(publish);
-        return true;
-    });
 }
 
 bool StreamDesk::arrived(const HandOver& item) {

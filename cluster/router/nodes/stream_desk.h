@@ -35,9 +35,8 @@ namespace quorate::cluster {
 
 // One item that was taken.
 struct StreamPublish {
-    uint64_t token = 0;  // 0: nobody waits
+    uint64_t token = 0;
     mqtt::MessageView message;
-    std::string_view flat;  // of QoS 0: its encoding
     // Of QoS 2, or retained: by which it is known again.
     std::optional<OutboxSource> source;
 };
@@ -46,8 +45,10 @@ struct StreamPublish {
 class StreamDeskHost {
   public:
     virtual ~StreamDeskHost() = default;
-    // Answered by StreamDesk::done(token) when it has a token.
+    // Answered by StreamDesk::done(token).
     virtual void distribute(const StreamPublish& publish) = 0;
+    // A run of QoS 0, which nobody answers.
+    virtual void pass_on(std::string_view run) = 0;
     virtual void answer(const PortRef& loop, const StreamAnswer& answer) = 0;
     virtual void answer(const HandOverDone& done) = 0;
     // As distribute().
@@ -116,7 +117,6 @@ class StreamDesk {
         std::optional<HandOverDone> hand_over;  // an outbox, instead of a loop
     };
     void take_qos0(Shard& shard, const SharedBytes& run);
-    void send_qos0(const SharedBytes& run);
     // What came before that round began.
     void send_held(Shard& shard, uint64_t round);
     void take(const PortRef& from, const StreamName& name, ShardId id, Shard& shard,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/stream/flat_run.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
@@ -90,9 +91,12 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
 }
 
 void WorkerNodes::distribute(const StreamPublish& publish) {
-    if (publish.token == 0) return context_.owner.pass_on(publish.message, publish.flat);
     const OutboxSource* source = publish.source ? &*publish.source : nullptr;
     context_.owner.publish(kStreams, publish.token, publish.message, false, source);
+}
+
+void WorkerNodes::pass_on(std::string_view run) {
+    for_each_series(run, [this](const Series& series) { context_.owner.pass_on(series); });
 }
 
 void WorkerNodes::hand_over(const HandOver& item, uint64_t token) {
@@ -136,13 +140,20 @@ void WorkerNodes::answer(const PortRef& owner, const NodeCopyAnswer& answer) {
     context_.outbound.copy_answers(owner).push_back(told);
 }
 
+void WorkerNodes::pass_to_loops(std::string_view run) {
+    for_each_series(run, [this](const Series& series) {
+        destinations_.clear();
+        context_.host.match_all(series.first.topic, destinations_);
+        context_.outbound.pass_to_loops(destinations_.loops, series);
+    });
+}
+
 uint32_t WorkerNodes::to_loops(uint64_t ticket, const mqtt::MessageView& message) {
     destinations_.clear();
     context_.host.match_all(message.topic, destinations_);
     uint32_t loops = 0;
     for (uint64_t mask = destinations_.loops; mask != 0; mask &= mask - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(mask)));
-        if (ticket == 0 && !context_.outbound.admit(loop, message.payload.size())) continue;
         context_.outbound.loop(loop).publishes.add(ticket, 0, message);
         ++loops;
     }
@@ -161,6 +172,8 @@ void WorkerNodes::to_group(const GroupPublish& publish) {
         Unanswered& sum = of_groups_[publish.group.shard];
         ++sum.publishes;
         sum.bytes += publish.message.size();
+    } else if (!context_.outbound.admit(group_of(publish.group.shard), publish.message.size())) {
+        return;
     }
     context_.outbound.leader(group_of(publish.group.shard)).groups.push_back(*sent);
 }
@@ -189,9 +202,9 @@ WorkerNodes::Unanswered WorkerNodes::unanswered(ShardId shard) const {
     return found == of_groups_.end() ? Unanswered() : found->second;
 }
 
-void WorkerNodes::pass_on(Incarnation node, std::string_view flat, ShardId of) {
+void WorkerNodes::pass_on(Incarnation node, std::string_view run, ShardId of) {
     if (node_of(node) == node_of(incarnation_) || down(node)) return;
-    copies_.pass_on(node, {of, term_of(of)}, flat);
+    copies_.pass_on(node, {of, term_of(of)}, run);
 }
 
 bool WorkerNodes::to_node(Incarnation node, uint64_t token, const SharedBytes& flat,

@@ -91,7 +91,7 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
         uint64_t bytes = 0;
     };
     [[nodiscard]] Unanswered unanswered(ShardId shard) const;
-    void pass_on(Incarnation node, std::string_view flat, ShardId of);
+    void pass_on(Incarnation node, std::string_view run, ShardId of);
     [[nodiscard]] bool to_node(Incarnation node, uint64_t token, const SharedBytes& flat,
                                const OutboxSource* source, ShardId of);
     [[nodiscard]] bool first_time(const OutboxSource& source) { return copies_.first_time(source); }
@@ -124,12 +124,14 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     };
 
     void distribute(const StreamPublish& publish) override;
+    void pass_on(std::string_view run) override;
     void answer(const PortRef& loop, const StreamAnswer& answer) override;
     void answer(const HandOverDone& done) override;
     void hand_over(const HandOver& item, uint64_t token) override;
     bool confirm(ShardId shard, uint64_t round) override;
     void send(const NodeCopy& copy) override;
     void answer(const PortRef& owner, const NodeCopyAnswer& answer) override;
+    void pass_to_loops(std::string_view run) override;
     uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) override;
     void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) override;
 

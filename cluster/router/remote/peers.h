@@ -14,6 +14,7 @@
 #include <map>
 #include <mutex>
 
+#include "cluster/meta/features.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -52,6 +53,10 @@ class Peers {
         ++peers_[node].links;
         changes_.fetch_add(1, std::memory_order_release);
     }
+    void learn_feature_level(uint32_t level) { level_.store(level, std::memory_order_relaxed); }
+    [[nodiscard]] bool all_have(Feature feature) const {
+        return allows(level_.load(std::memory_order_relaxed), feature);
+    }
     [[nodiscard]] bool down(Incarnation incarnation) const {
         const std::lock_guard lock(mutex_);
         return is_down(peers_, incarnation);
@@ -66,6 +71,7 @@ class Peers {
     mutable std::mutex mutex_;
     PeerMap peers_;  // guarded by mutex_
     std::atomic<uint64_t> changes_{0};
+    std::atomic<uint32_t> level_{kFirstFeatureLevel};
 };
 
 }  // namespace quorate::cluster

@@ -50,20 +50,24 @@ void PostOffice::post(NodeId to, std::string_view item) {
 }
 
 void PostOffice::pump() {
-    if (!any_waiting_.load(std::memory_order_acquire)) return;
     ItemDoor* door = door_.load(std::memory_order_acquire);
     if (door == nullptr) return;
+    if (any_waiting_.load(std::memory_order_acquire)) drain_all(*door);
+    door->flush();
+}
+
+void PostOffice::drain_all(ItemDoor& door) {
     std::vector<NodeId> lost;
     {
         const std::lock_guard lock(mutex_);
         for (auto at = waiting_.begin(); at != waiting_.end();) {
             Waiting& waiting = at->second;
-            drain(*door, at->first, waiting);
+            drain(door, at->first, waiting);
             if (waiting.items.empty() && std::exchange(waiting.lost, false)) {
                 lost.push_back(at->first);
                 waiting.items.emplace_back(1, static_cast<char>(kSendAgain));
                 waiting.bytes += 1;
-                drain(*door, at->first, waiting);
+                drain(door, at->first, waiting);
             }
             at = waiting.items.empty() ? waiting_.erase(at) : std::next(at);
         }

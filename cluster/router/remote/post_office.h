@@ -40,7 +40,9 @@ namespace quorate::cluster {
 class ItemDoor {
   public:
     virtual ~ItemDoor() = default;
+    // What is taken may wait for flush().
     [[nodiscard]] virtual link::Offer offer(NodeId to, std::string_view item) = 0;
+    virtual void flush() {}
 };
 
 class PostOffice final : public RemoteOffice, public link::LinkHandler {
@@ -71,7 +73,6 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     void open(Ingress& ingress) { ingress_.store(&ingress, std::memory_order_release); }
 
     void post(NodeId to, std::string_view item) override;
-    // Sends what waits, if there is room.
     void pump() override;
 
     void on_up(const link::StreamId& stream) noexcept override;
@@ -88,8 +89,9 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     struct Links final : ItemDoor {
         link::LinkHost* links = nullptr;
         [[nodiscard]] link::Offer offer(NodeId to, std::string_view item) override {
-            return links->offer({to, TrafficClass::Publishes}, as_bytes(item));
+            return links->gather({to, TrafficClass::Publishes}, as_bytes(item));
         }
+        void flush() override { links->flush(); }
     };
     struct Waiting {
         std::deque<std::string> items;
@@ -98,6 +100,7 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     };
     // False: the link is full.
     [[nodiscard]] bool offer(ItemDoor& door, NodeId to, std::string_view item);
+    void drain_all(ItemDoor& door);
     void drain(ItemDoor& door, NodeId to, Waiting& waiting);
     void again(NodeId node);
     void take(const link::StreamId& from, std::string_view item);

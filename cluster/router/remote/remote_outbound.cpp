@@ -60,7 +60,6 @@ WorkerParcel& RemoteOutbound::worker(const PortRef& port) {
 }
 
 void RemoteOutbound::flush() {
-    office_.pump();
     for (const auto& [port, gathered] : loops_)
         send(port, gathered.parcel);
     for (const auto& [port, gathered] : workers_)

@@ -55,12 +55,7 @@ SharedBytes read_message(RecordReader& in) {
 // `retained`: some may be, because an owner has written them already.
 SharedBytes read_run(RecordReader& in, bool retained) {
     const std::string_view run = in.text();
-    const bool sound = for_each_in_run(run, [retained](std::string_view flat) {
-        const auto message = mqtt::decode_message(flat);
-        return message.has_value() && message->qos == mqtt::QoS::AtMostOnce &&
-               (retained || !message->retain);
-    });
-    if (sound) return SharedBytes(as_bytes(run));
+    if (is_run(run, retained)) return SharedBytes(as_bytes(run));
     in.fail();
     return {};
 }

@@ -38,6 +38,7 @@ void SimReplica::start() {
     options.hand_over_rounds = plan.hand_over_rounds;
     options.quiesce_rounds = plan.quiesce_rounds;
     options.tell_commits = plan.seed % 3 != 0;
+    options.narrow_rounds = !options.tell_commits;
     options.append_bytes_max = plan.append_bytes_max;
     options.window_bytes_max = plan.window_bytes_max;
     options.apply_bytes_max = plan.apply_bytes_max;

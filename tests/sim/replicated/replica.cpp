@@ -104,6 +104,7 @@ void Replica::start() {
     group.heartbeat_ticks = plan.heartbeat_ticks;
     group.quiesce_rounds = plan.quiesce_rounds;
     group.tell_commits = plan.seed % 3 != 0;
+    group.narrow_rounds = !group.tell_commits;
     group.seed = stage_.random.next();
     const Result<cluster::Group*> added = runner_->add(group, *machine_);
     ASSERT(added.ok(), "memory does not fail");

@@ -105,8 +105,8 @@ class Cluster {
     [[nodiscard]] Node& node(uint32_t number) { return *nodes_[number - 1]; }
 
     // A tick of time, and all that follows from it.
-    void tick() {
-        clock_.time += std::chrono::milliseconds(100);
+    void tick(std::chrono::milliseconds time = std::chrono::milliseconds(100)) {
+        clock_.time += time;
         for (bool busy = true; busy;) {
             busy = false;
             for (uint32_t number = 1; number <= kNodes; ++number) {
@@ -245,4 +245,33 @@ TEST_CASE("a sleeping group elects when its leader's replica stops, though that 
     // The others of that worker spoke in time.
     cluster.pass(3 * kSecond);
     CHECK(cluster.leader(4)->group(4).term() == other);
+}
+
+TEST_CASE("a read asks the quicker follower, and the other when that is silent for 10 ms") {
+    using namespace std::chrono_literals;
+    Cluster cluster;
+    cluster.until([&] { return cluster.all_led(); }, 5 * kSecond);
+    cluster.pass(2);
+    Node& leader = *cluster.leader(0);
+    int confirmed = 0;
+    const auto read = [&] {
+        REQUIRE(leader.group(0).read([&](bool led) { confirmed += led ? 1 : 0; }).ok());
+        leader.turn();
+        REQUIRE(leader.out.size() == 1);
+        return leader.out.front().first;
+    };
+    const NodeId quicker = read();
+    cluster.tick(0ms);
+    CHECK(confirmed == 1);
+
+    cluster.node(quicker.value()).stop();
+    CHECK(read() == quicker);
+    cluster.tick(9ms);
+    CHECK(confirmed == 1);
+    cluster.tick(1ms);
+    CHECK(confirmed == 2);
+
+    CHECK(read() != quicker);
+    cluster.tick(0ms);
+    CHECK(confirmed == 3);
 }

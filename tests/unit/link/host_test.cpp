@@ -63,7 +63,7 @@ TEST_CASE("items arrive once and in the order offered, in every class and direct
                 REQUIRE(items[static_cast<std::size_t>(i)] == "item " + std::to_string(i));
         }
     }
-    CHECK(one.metrics.total(Metric::LinkItemsSent) == 3 * kItems);
+    CHECK(eventually([&] { return one.metrics.total(Metric::LinkItemsSent) == 3 * kItems; }));
     CHECK(two.metrics.total(Metric::LinkItemsReceived) == 3 * kItems);
     CHECK(two.metrics.total(Metric::LinkBatchesReceived) < 3 * kItems);
 }

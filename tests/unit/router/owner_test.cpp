@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "cluster/stream/flat_run.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster {
@@ -54,8 +55,17 @@ class FakeHost final : public OwnerHost {
                  const OutboxSource* /*source*/) override {
         note("loop " + std::to_string(loop.value()), ticket, message);
     }
-    void pass_on(Incarnation node, std::string_view flat, ShardId of) override {
-        note("node " + std::to_string(node.value()) + " of " + std::to_string(of.value()), 0, flat);
+    void pass_to_loops(uint64_t loops, const Series& series) override {
+        if (loops != 0) note_run("loops " + std::to_string(loops), series.bytes);
+    }
+    void pass_on(Incarnation node, std::string_view run, ShardId of) override {
+        note_run("node " + std::to_string(node.value()) + " of " + std::to_string(of.value()), run);
+    }
+    void note_run(std::string line, std::string_view run) {
+        for_each_series(run, [&](const Series& series) {
+            series.for_each([&](const auto& message) { line.append(" ").append(message.payload); });
+        });
+        log.push_back(line);
     }
     bool owns(ShardId) override { return !later_owner; }
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override {
@@ -167,25 +177,26 @@ TEST_CASE("QoS 0 that nobody waits for is passed on, behind a retained message o
     setup.host.destinations.shards = {{ShardId(1), mqtt::QoS::ExactlyOnce}};
     setup.host.destinations.groups = {{ShardId(2), "g/t"}};
     setup.host.destinations.nodes = {Incarnation(7)};
-    const auto pass_on = [&setup](std::string_view payload) {
-        const mqtt::MessageView view = message("t", payload, mqtt::QoS::AtMostOnce);
-        std::string flat;
-        mqtt::encode_message(flat, view);
-        setup.owner.pass_on(view, flat);
+    const auto pass_on = [&setup](auto... payloads) {
+        RunWriter run;
+        (run.add(message("t", payloads, mqtt::QoS::AtMostOnce), true), ...);
+        for_each_series(run.bytes(), [&](const Series& series) { setup.owner.pass_on(series); });
     };
     const ShardId shard = shard_of_topic("t", ShardLayout{4, 0});
     const std::string node = "node 7 of " + std::to_string(shard.value());
-    pass_on("m");
-    CHECK(setup.host.take() == Log{"loop 1 m", "live 1 m", node + " m", "group g/t m"});
+    pass_on("m", "n");
+    CHECK(setup.host.take() ==
+          Log{"loops 2 m n", node + " m n", "live 1 m", "group g/t m", "live 1 n", "group g/t n"});
     CHECK(setup.owner.in_progress() == 0);
 
     setup.host.destinations = {};
     setup.host.destinations.nodes = {Incarnation(7)};
     setup.owner.publish(kLoop, 9, message("t", "kept", mqtt::QoS::AtMostOnce, true), false);
-    pass_on("behind");
+    pass_on("behind", "it");
     CHECK(setup.host.take() == Log{"retain kept"});
     setup.owner.on_command(setup.host.tokens.at("kept"), retained());
-    CHECK(setup.host.take() == Log{node + " kept", "answer 0/9 0 0", node + " behind"});
+    CHECK(setup.host.take() ==
+          Log{node + " kept", "answer 0/9 0 0", node + " behind", node + " it"});
 
     setup.host.later_owner = true;
     pass_on("late");

@@ -77,6 +77,7 @@ class OwnerNode final : public OwnerHost {
                   const OutboxSource* source) override;
     void to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                  const OutboxSource* source) override;
+    void pass_to_loops(uint64_t /*loops*/, const Series& /*series*/) override {}
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override;
     void answer(PortRef asker, const TakenBatch::Taken& taken) override;
     void answer(const HandOverDone& done) override;

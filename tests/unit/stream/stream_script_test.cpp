@@ -35,7 +35,9 @@ class StreamScenes {
         const std::string& verb = line.at(0);
         if (verb == "add") return add(line);
         if (verb == "qos0") {
-            return stream_.add_qos0(line.at(1)) ? "" : "dropped\n";
+            mqtt::MessageView message;
+            message.payload = line.at(1);
+            return stream_.add_qos0(message, true) ? "" : "dropped\n";
         }
         if (verb == "begin") stream_.begin(Term(line.number(1)));
         if (verb == "broken") stream_.broken();
@@ -95,11 +97,12 @@ class StreamScenes {
     static std::string messages_of(const StreamItem& item) {
         if (item.number != 0) return std::string(item.message.text());
         std::string out;
-        const bool sound = for_each_in_run(item.message.text(), [&out](std::string_view flat) {
-            out += (out.empty() ? "" : "+") + std::string(flat);
-            return true;
+        for_each_series(item.message.text(), [&out](const Series& series) {
+            series.for_each([&out](const auto& each) {
+                out.append(out.empty() ? "" : "+").append(each.payload);
+            });
         });
-        return sound ? out : "no run";
+        return out;
     }
     static std::string text_of(const StreamItem& item) {
         return messages_of(item) + " n=" + std::to_string(item.number) +

@@ -283,6 +283,7 @@ void Process::fence() {
 }
 
 void Process::learn_peers(const cluster::MetaState& meta) {
+    peers_.learn_feature_level(meta.cluster().feature_level);
     for (const auto& [id, node] : meta.nodes()) {
         peers_.learn(id, node.running, node.first_up);
         if (node.first_up.value() == 0) continue;

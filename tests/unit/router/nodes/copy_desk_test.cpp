@@ -56,11 +56,22 @@ class Host final : public CopyDeskHost {
         to_loop.emplace_back(ticket, message.payload);
         return loops;
     }
+    void pass_to_loops(std::string_view run) override {
+        for_each_series(run, [this](const Series& series) {
+            series.for_each([this](const auto& message) { (void)to_loops(0, message); });
+        });
+    }
     void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence&) override {
         done.push_back({taken.ticket, taken.receivers, stale});
         last_code = taken.code;
     }
 };
+
+std::string run_of(std::string_view payload) {
+    std::string run;
+    append_to_run(run, flat(payload).text());
+    return run;
+}
 
 // The owner's worker, and the one of the same shard on another node.
 struct Pair {
@@ -73,7 +84,7 @@ struct Pair {
     void send(uint64_t token, std::string_view payload, Term term = Term(1),
               std::optional<OutboxSource> source = std::nullopt) {
         if (token == 0) {
-            owner.pass_on(kHere, {kShard, term}, flat(payload).text());
+            owner.pass_on(kHere, {kShard, term}, run_of(payload));
             return owner.end_turn();
         }
         owner.send(kHere, token, {0, {kShard, term}, std::move(source), flat(payload)});
@@ -283,8 +294,8 @@ TEST_CASE("A copy of QoS 0 has no number and is answered by nobody", "[R-1][node
 TEST_CASE("Copies of QoS 0 that a turn has for one node travel together, in order", "[nodes]") {
     Pair nodes;
     for (const std::string_view payload : {"a", "b", "c"})
-        nodes.owner.pass_on(kHere, {kShard, Term(1)}, flat(payload).text());
-    nodes.owner.pass_on(kHere, {kShard, Term(2)}, flat("of the next term").text());
+        nodes.owner.pass_on(kHere, {kShard, Term(1)}, run_of(payload));
+    nodes.owner.pass_on(kHere, {kShard, Term(2)}, run_of("of the next term"));
     CHECK(nodes.owner_host.sent.empty());
     nodes.owner.end_turn();
     CHECK(nodes.owner_host.sent.size() == 2);

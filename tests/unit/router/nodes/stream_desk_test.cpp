@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/stream/flat_run.h"
 #include "cluster/stream/publish_stream.h"
 #include "tests/unit/catch.h"
 
@@ -28,6 +29,11 @@ class Host final : public StreamDeskHost {
     void distribute(const StreamPublish& publish) override {
         published.push_back(publish);
         payloads.emplace_back(publish.message.payload);
+    }
+    void pass_on(std::string_view run) override {
+        for_each_series(run, [this](const Series& series) {
+            series.for_each([this](const auto& message) { distribute({0, message, {}}); });
+        });
     }
     void answer(const PortRef& loop, const StreamAnswer& answer) override {
         CHECK(loop == kLoop);
@@ -59,7 +65,7 @@ struct Setup {
         mqtt::encode_message(bytes, view);
         const SharedBytes flat(as_bytes(bytes));
         if (qos == mqtt::QoS::AtMostOnce) {
-            (void)stream.add_qos0(bytes);
+            (void)stream.add_qos0(view, true);
         } else {
             REQUIRE(stream.add({1, 1, false, std::chrono::hours(1), flat}));
         }

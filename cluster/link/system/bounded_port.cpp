@@ -1,4 +1,4 @@
-#include "cluster/link/bounded_port.h"
+#include "cluster/link/system/bounded_port.h"
 
 #include <array>
 #include <chrono>

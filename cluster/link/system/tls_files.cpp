@@ -1,4 +1,4 @@
-#include "cluster/link/tls_files.h"
+#include "cluster/link/system/tls_files.h"
 
 #include <memory>
 #include <string>

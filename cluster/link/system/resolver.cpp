@@ -1,4 +1,4 @@
-#include "cluster/link/resolver.h"
+#include "cluster/link/system/resolver.h"
 
 #include <algorithm>
 #include <condition_variable>
