@@ -302,8 +302,11 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
         options.host.storage.log_sync_interval = true;
         options.host.sync_interval = *config.storage.sync.interval;
     }
+    // Each worker sends messages of its own to each other node: fewer of them send fewer and
+    // larger.
+    const auto workers = config.cluster.clustered() ? (cores() + 1) / 2 : cores();
     options.host.workers =
-        config.node.workers != 0 ? config.node.workers : std::min(cores(), kWorkersMax);
+        config.node.workers != 0 ? config.node.workers : std::min(workers, kWorkersMax);
     options.loops = loops;
     options.node = node_options(config);
     options.layout = {config.cluster.shards, config.cluster.topic_hash_levels};

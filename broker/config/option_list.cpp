@@ -69,7 +69,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "this node drains, leaves its cluster or stops; empty: they are told 0x8B."),
     OPTION(node.loops, 0, 64, Restart, "Front-end loops (threads); 0: one a core, 64 at most."),
     OPTION(node.workers, 0, 256, Restart,
-           "Shard workers (threads); 0: one a core. More of them than shards have nothing to do."),
+           "Shard workers (threads); 0: one a core, in a cluster one for two. More of them than "
+           "shards have nothing to do."),
     OPTION(listeners, 0, 64, Restart,
            "Where MQTT clients connect; see the table of listener keys. On SIGHUP the certificates "
            "are read again and `max_connections` takes effect."),

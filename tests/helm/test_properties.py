@@ -69,9 +69,9 @@ class Single(chart.ChartCase):
             resources = {"requests": {"cpu": cpu} if cpu else {"cpu": "1"}, "limits": {}}
             config = chart.server_config(nodes_of({"resources": resources})[0])
             self.assertEqual((config["node"]["loops"], config["node"]["workers"]),
-                             (threads, threads), cpu)
+                             (threads, (threads + 1) // 2), cpu)
         config = chart.server_config(nodes_of({"config": {"node": {"loops": 7}}})[0])
-        self.assertEqual((config["node"]["loops"], config["node"]["workers"]), (7, 2))
+        self.assertEqual((config["node"]["loops"], config["node"]["workers"]), (7, 1))
 
 
 class Ways(chart.ChartCase):

@@ -85,7 +85,7 @@
 {{- $memory := include "quorate.memory" . | int -}}
 {{- $sized := dict
     "auth" (dict "password_workers" (min $threads (max 1 (div $memory 512))))
-    "node" (dict "loops" $threads "workers" $threads)
+    "node" (dict "loops" $threads "workers" (div (add1 $threads) 2))
     "storage" (dict "write_buffer" (printf "%dMiB" (min 64 (max 4 (div $memory 40))))) -}}
 {{- mustMergeOverwrite $sized (deepCopy .Values.config) $config | toYaml -}}
 {{- end -}}
