@@ -12,6 +12,7 @@ Exit code: 0 when each target was met, 1 when not, 2 when a broker did not start
 """
 
 import argparse
+import itertools
 import json
 import os
 import shutil
@@ -37,11 +38,12 @@ CELLS = {
 }
 
 
+# Below those that the kernel gives to outgoing connections, and none of them twice.
+PORTS = itertools.count(20000 + os.getpid() % 100 * 100)
+
+
 def free_ports(count):
-    held = [socket.socket() for _ in range(count)]
-    for one in held:
-        one.bind(("127.0.0.1", 0))
-    return [one.getsockname()[1] for one in held]
+    return list(itertools.islice(itertools.filterfalse(answers, PORTS), count))
 
 
 def answers(port):
@@ -130,7 +132,6 @@ class Quorate(Cluster):
             except OSError:
                 return False
         return all(one(port) for port in self.metrics)
-
 
     def spread(self):
         """Some seconds after the start each node leads its part. What is under way comes twice."""
