@@ -75,8 +75,8 @@ class Figures(Forged):
         self.assertEqual(self.waited(True, gap0=0.1, gap1=10.0), ["spared"])
 
     def test_the_wait_for_a_session_in_memory_is_a_figure_of_its_own(self):
-        self.assertEqual(self.waited(True, gap0=1.0, stranded=4.0), [])
-        self.assertEqual(self.waited(True, gap0=1.0, stranded=9.0), ["stranded"])
+        self.assertEqual(self.waited(True, gap0=1.0, stranded=2.8), [])
+        self.assertEqual(self.waited(True, gap0=1.0, stranded=3.3), ["stranded"])
 
     def test_a_strict_run_with_less_load_than_was_asked_for_is_unknown(self):
         self.forger.note("load", "begin", rate=2000)

@@ -70,7 +70,9 @@ def judge_gaps(run, strict=False):
     bounds = {"hit": HIT_SECONDS_MAX, "spared": SPARED_SECONDS_MAX, **details.get("bounds", {})}
     bounds[STRANDED] = max(bounds["hit"], STRANDED_SECONDS_MAX)
     if strict:
-        bounds.update(details.get("promised", {}))
+        promised = details.get("promised", {})
+        bounds.update(promised)
+        bounds[STRANDED] = promised.get("hit", bounds[STRANDED])
     factor = BUSY_FACTOR if pressure > BUSY and not strict else 1.0
     problems = [] if found else ["gap: there was no probe"]
     for kind, probes in (("hit", found.keys() & hit), ("spared", found.keys() - hit - {STRANDED}),
