@@ -162,6 +162,11 @@ class Delivery(Forged):
         forger.seen("s", "p 1", qos=1)
         self.found("", 0)
 
+    def test_qos_2_is_counted_for_each_session(self):
+        for durable, connection, wrong in ((True, 2, 1), (False, 1, 1), (False, 2, 0)):
+            self.sound(durable).seen("s", "p 3", connection=connection)
+            self.found("M2", wrong)
+
     def test_what_was_never_sent_or_to_another_topic_is_found(self):
         self.sound().seen("s", "p 9")
         self.found("M2")

@@ -123,13 +123,16 @@ def check_lost_sessions(run):
 
 
 def check_repetition(run):
-    """M2: QoS 2, and QoS 0, is never delivered twice; nothing is delivered that was not sent."""
+    """M2: QoS 2, and QoS 0, reaches no session twice; nothing is delivered that was not sent."""
     problems = []
+    fleeting = {one.client for one in run.of("connect") if not one.details["durable"]}
     wills = {one.details["will"]["payload"]: one.details["will"]["topic"]
              for one in run.of("connect") if one.details.get("will")}
     for holder, got in deliveries(run).items():
         live = [each for each in got if not each.retain]
-        for payload, count in Counter(each.payload for each in live if each.qos != 1).items():
+        counts = Counter((each.payload, each.connection if holder in fleeting else 0)
+                         for each in live if each.qos != 1)
+        for (payload, _), count in counts.items():
             if count > 1:
                 problems.append(f"M2: {holder} got '{payload}' {count} times")
         for each in got:
