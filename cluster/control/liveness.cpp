@@ -4,13 +4,18 @@ namespace quorate::cluster {
 
 namespace {
 
+constexpr std::chrono::nanoseconds kFirstRequest = std::chrono::milliseconds(700);
+
 bool is_down(const TableGranter::Report& report, const NodeContact& contact,
              const LivenessTimes& times) {
     const bool long_silent = report.silent && contact.known_for >= times.silent;
     if (!contact.heard) return long_silent;
     if (contact.closed && contact.ago >= times.gone && contact.witness != Fitness::Fit) return true;
-    const bool asks = report.incarnation != Incarnation() && report.unheard < times.missed;
-    if (!asks && contact.ago >= times.missed && contact.witness >= Fitness::Unfit) return true;
+    // Who has not asked this leader yet may have a lease of the one before.
+    const bool asks =
+        report.unheard < (report.incarnation == Incarnation() ? kFirstRequest : times.missed);
+    // A witness that is leaving says that, and nothing of whom it hears.
+    if (!asks && contact.ago >= times.missed && contact.witness == Fitness::Unfit) return true;
     if (long_silent && contact.ago >= times.silent) return true;
     return report.unheard >= times.stuck && contact.known_for >= times.stuck;
 }

@@ -66,6 +66,9 @@ TEST_CASE("The links say who has ended, and who is only slow", "[R-10]") {
     // Nobody hears it, and it has not asked this leader for a lease that could still run.
     CHECK(down(seconds(1), {true, true, false, milliseconds(2'700), since, Fitness::Unfit}));
     CHECK_FALSE(down(seconds(1), {true, true, false, milliseconds(2'600), since, Fitness::Unfit}));
+    // This leader was handed `meta` just now, or by a node that stops.
+    CHECK_FALSE(down(milliseconds(50), {true, true, false, seconds(9), since, Fitness::Unfit}));
+    CHECK_FALSE(down(seconds(3), {true, true, false, seconds(9), since, Fitness::Leaving}));
     report.incarnation = make_incarnation(NodeId(2), 1);
     CHECK(down(milliseconds(2'700), {true, true, false, seconds(3), since, Fitness::Unfit}));
     CHECK_FALSE(down(milliseconds(2'600), {true, true, false, seconds(3), since, Fitness::Unfit}));
