@@ -91,8 +91,9 @@ struct BootstrapActions {
 // A seed of another cluster than that of this node's disk.
 struct ForeignSeed {
     std::string what;  // for the operator
-    // Another seed is of the disk's cluster: a name is wrong, not the disk, and the node goes on.
-    bool contradicted = false;
+    std::string own;   // the address of a seed that is of the disk's cluster; empty: none was heard
+    // All seeds have answered, and none is. Otherwise a name may be wrong, and the node goes on.
+    bool disk_is_wrong = true;
 };
 
 class Bootstrap {

@@ -32,8 +32,9 @@
 #include "storage/state_store.h"
 
 namespace quorate {
+class Log;
 class MetricsShard;
-}
+}  // namespace quorate
 
 namespace quorate::cluster {
 
@@ -100,6 +101,7 @@ struct GroupContext {
     storage::DiskWatch* disk = nullptr;  // null: never full
     MessageSink* messages = nullptr;     // null: requires a single voter
     StateFlusher* flusher = nullptr;     // null: the worker waits
+    const Log* logger = nullptr;         // null: silent
     // The runner's own.
     const storage::LogPace* pace = nullptr;
     Heartbeats* heartbeats = nullptr;

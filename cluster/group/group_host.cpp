@@ -128,6 +128,7 @@ Status GroupHost::Impl::read_disk() {
 
 void GroupHost::Impl::make_workers() {
     GroupContext context{engine_->log(), engine_->state(), clock_, disk_.get(), options_.messages};
+    context.logger = options_.log;
     for (uint32_t i = 0; i < options_.workers; ++i) {
         WorkerOptions worker;
         worker.id = WorkerId(static_cast<uint16_t>(i));

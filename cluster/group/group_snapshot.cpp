@@ -11,6 +11,7 @@
 #include "cluster/group/group_reader.h"
 #include "cluster/mutants.h"
 #include "proto/base/assert.h"
+#include "proto/base/log.h"
 #include "proto/base/metrics.h"
 #include "storage/keys.h"
 
@@ -23,6 +24,12 @@ void count_bytes(MetricsShard* metrics, DirectionLabel direction, const SharedBy
 
 void count_end(MetricsShard* metrics, ResultLabel result) {
     if (metrics != nullptr) metrics->add<Metric::RaftSnapshots>(result);
+}
+
+void log_refusal(const Log* log, GroupId group, std::string_view why) {
+    if (log == nullptr) return;
+    log->warn("a snapshot does not verify and is dropped; the leader sends another",
+              {{"group", group.value()}, {"why", why}});
 }
 
 }  // namespace
@@ -68,6 +75,8 @@ void Group::keep_part(const raft::SnapshotPart& part) {
         return;
     }
     if (!written || (part.done && !incoming_->writer->complete())) {
+        log_refusal(context_.logger, options_.id,
+                    written ? "it ends early" : written.error().message);
         drop_incoming();
         raft_->abandon_snapshot();
         return;
@@ -87,6 +96,7 @@ void Group::restore(Generation generation) {
         context_.state, storage::state_prefix(options_.id, generation));
     const Result<AppliedRecord> applied = read_applied(*state);
     if (!applied || applied->id != snapshot.last) {
+        log_refusal(context_.logger, options_.id, "it is not of the entry that it names");
         count_end(context_.metrics, ResultLabel::Failed);
         void_generation(generation);
         raft_->abandon_snapshot();

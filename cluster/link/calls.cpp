@@ -130,6 +130,7 @@ void Answering::on_completion(uint8_t kind, bool ok) noexcept {
 
 void Answering::on_arrived() {
     core_.next_question();
+    core_.transport().port().heard(wire_->context.peer());
     Hello hello;
     Verdict verdict;
     Asker asker;

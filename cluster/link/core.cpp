@@ -76,7 +76,14 @@ void LinkCore::answer(uint64_t number, Result<std::string> result) {
 }
 
 void LinkCore::resolve(std::vector<std::string> addresses, Resolver::Reply reply) {
-    resolver_.ask(std::move(addresses), std::move(reply));
+    auto noted = [this, addresses, reply = std::move(reply)](std::vector<std::string> found) {
+        if (found.empty() && !addresses.empty() && !stopping_) {
+            metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
+            log_.warn("a name has no address", {{"name", addresses.front()}});
+        }
+        reply(std::move(found));
+    };
+    resolver_.ask(std::move(addresses), std::move(noted));
 }
 
 void LinkCore::ask(Question question, std::string bytes, Asking::Reply reply) {
@@ -151,8 +158,7 @@ void LinkCore::on_time(TimePoint now) {
         metrics_at_ = now + kMetricsInterval;
         refresh_metrics();
     }
-    if (!peers_.empty()) next = std::min(next, metrics_at_);
-    loop_.schedule(next);
+    loop_.schedule(std::min(next, metrics_at_));
 }
 
 void LinkCore::on_turn_end() {
@@ -225,10 +231,17 @@ void LinkCore::refused_by_peer(LinkRefusal reason) {
 }
 
 void LinkCore::refresh_metrics() {
-    if (const uint64_t closed = transport_.port().take_closed(); closed > 0) {
-        metrics_.add<Metric::LinkRefused>(LinkRefusal::Limit, closed);
+    const BoundedPort::Ended ended = transport_.port().take_ended();
+    if (ended.pushed_out > 0) {
+        metrics_.add<Metric::LinkRefused>(LinkRefusal::Limit, ended.pushed_out);
         log_.warn("too many connections of strangers, the oldest were closed",
-                  {{"closed", closed}});
+                  {{"closed", ended.pushed_out}});
+    }
+    if (ended.unheard > 0) {
+        // No refusal, for which there is an alert: a member that starts gives some up, too.
+        metrics_.add<Metric::LinkReset>(LinkEnd::Refused, ended.unheard);
+        log_.warn("connections ended without a greeting: another protocol, TLS failed, or given up",
+                  {{"connections", ended.unheard}, {"last_from", ended.last_unheard}});
     }
     std::array<uint64_t, kTrafficClasses> queued{};
     for (auto& [node, peer] : peers_) {

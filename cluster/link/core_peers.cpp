@@ -311,6 +311,10 @@ void LinkCore::incoming_ended(IncomingStream& stream, LinkEnd reason) {
     }
     metrics_.sub<Metric::LinkStreamsIn>(id.traffic);
     metrics_.add<Metric::LinkReset>(reason);
+    if (reason == LinkEnd::Malformed || reason == LinkEnd::Window) {
+        log_.warn("a batch of another node is refused",
+                  {{"node", id.peer.node.value()}, {"reason", to_string(reason)}});
+    }
     log_.info("link down", {{"node", id.peer.node.value()},
                             {"class", to_string(id.traffic)},
                             {"direction", "in"},

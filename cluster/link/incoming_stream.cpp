@@ -111,6 +111,7 @@ void IncomingStream::on_read(bool ok) {
 }
 
 void IncomingStream::on_greeting() {
+    core_.transport().port().heard(wire_->context.peer());
     Hello hello;
     const v1::FromDialer& in = wire_->in;
     if (!in.has_greeting() || in.sequence() != 0 || !in.data().empty() ||

@@ -105,6 +105,10 @@ void LinkHost::when_ended(std::function<void(const std::string& why)> told) {
     });
 }
 
+void LinkHost::count_refusal(LinkRefusal reason) {
+    (void)impl_->loop.door().post([core = &impl_->core, reason] { core->refused(reason); });
+}
+
 Offer LinkHost::offer(const Target& target, ByteView first, ByteView second) {
     const Offer offered = gather(target, first, second);
     if (offered == Offer::Taken) impl_->loop.door().wake();

@@ -179,8 +179,8 @@ class LinkHost {
     // Queues one item, made of two parts that follow each other, and never waits. When full,
     // consensus items count as dropped (Raft sends them again); others are the caller's to keep.
     [[nodiscard]] Offer offer(const Target& target, ByteView first, ByteView second = {});
-    // The same for a thread that works in turns: the item may wait for its flush(), so that all of
-    // a turn leave in one message.
+    // The same for a thread that works in turns: the item may wait for its flush(), so that
+    // several leave in one message.
     [[nodiscard]] Offer gather(const Target& target, ByteView first, ByteView second = {});
     // Sends what was gathered. Where that is little and the stream idle it is written by the
     // caller, which costs it a system call and never waits. Cheap when there is nothing.
@@ -199,6 +199,9 @@ class LinkHost {
     // are not known give none. As ask() otherwise.
     [[nodiscard]] Status resolve(std::vector<std::string> addresses,
                                  std::function<void(std::vector<std::string>)> reply);
+
+    // Counts among the refusals of the links what a layer above has found in an answer.
+    void count_refusal(LinkRefusal reason);
 
     // The links as they are; asks the link thread and waits for it.
     // Requires: not called on the link thread.

@@ -47,8 +47,11 @@ Result<Arrival> BootstrapDriver::run() {
         std::optional<Arrival> arrived = arrival();
         if (bootstrap_.in_cluster() && (arrived || settled())) {
             const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
-            if (foreign && !foreign->contradicted) return Error{ErrorCode::Corrupt, foreign->what};
-            if (foreign && arrived) log_.warn("a seed is passed over", {{"why", foreign->what}});
+            if (foreign && foreign->disk_is_wrong) return Error{ErrorCode::Corrupt, foreign->what};
+            if (foreign && arrived) {
+                log_.warn("a seed is passed over", {{"why", foreign->what}});
+                links_.count_refusal(LinkRefusal::Cluster);
+            }
         }
         if (arrived) return *std::move(arrived);
         tell_what_it_waits_for();
@@ -198,7 +201,13 @@ void BootstrapDriver::ask_admission() {
             admission_waits_ = "a seed in its configuration, which has to admit it";
             return;
         }
-        admits_ = seeds[admission_turn_++ % seeds.size()];
+        // Another cluster would take it for a newcomer.
+        const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
+        admits_ = foreign ? foreign->own : seeds[admission_turn_++ % seeds.size()];
+        if (foreign && admits_.empty()) {
+            admission_waits_ = "a seed of its own cluster: " + foreign->what;
+            return;
+        }
     }
     const AdmissionRequest request{record_.bootstrap.candidate, options_.bootstrap.name,
                                    options_.bootstrap.address, options_.feature_level};

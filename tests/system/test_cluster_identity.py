@@ -89,6 +89,27 @@ class FewNodes(unittest.TestCase):
         self.assertRegex(other.output(), "this disk belongs to cluster .*, the seed .* to cluster")
         self.assertEqual(len(first.listed()), 1)
 
+    def test_wrong_seeds_and_strangers_are_logged_and_counted_and_change_nothing(self):
+        nodes = self.nodes(2)
+        for node in nodes:
+            node.seeds = []
+            node.launch()
+        nodes.await_ready()
+        foreign, node = nodes
+        self.assertEqual(node.terminate(), 0)
+        # The seed that is silent might be of its own cluster. No name has an empty label.
+        node.seeds = [f"127.0.0.1:{foreign.link_port}", f"127.0.0.1:{free_port()}", "a..b:7400"]
+        node.launch()
+        nodes.await_ready()
+        with socket.create_connection(("127.0.0.1", node.link_port)) as stranger:
+            stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
+        for line, metric, reason in (("a seed is passed over", "refused", "cluster_id"),
+                                     ("a name has no address", "reset", "unreachable"),
+                                     ("ended without a greeting", "reset", "refused")):
+            wait_until(lambda: line in node.output() and
+                       node.metric(f"quorate_link_{metric}_total", reason=reason), line)
+        self.assertEqual([len(each.listed()) for each in nodes], [1, 1])
+
 
 class LostDisks(ClusterCase):
     own = True

@@ -1,5 +1,6 @@
 #include "cluster/link/system/bounded_port.h"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <utility>
@@ -29,6 +30,11 @@ std::string plain_name(std::string_view host, std::string_view port) {
         if (host.starts_with(prefix)) host.remove_prefix(prefix.size());
     }
     return std::string(host.substr(0, host.find_first_of("%]"))).append(":").append(port);
+}
+
+std::string plain_name(std::string_view peer) {
+    const std::size_t colon = peer.rfind(':');
+    return plain_name(peer.substr(0, colon), peer.substr(colon + 1));
 }
 
 std::string peer_of(int socket) {
@@ -94,10 +100,21 @@ void BoundedPort::start() {
 }
 
 void BoundedPort::vouch_for(std::string_view peer) {
-    const std::size_t colon = peer.rfind(':');
-    const std::string name = plain_name(peer.substr(0, colon), peer.substr(colon + 1));
+    const std::string name = plain_name(peer);
     const std::lock_guard lock(mutex_);
     std::erase_if(strangers_, [&](const Stranger& each) { return each.peer == name; });
+}
+
+void BoundedPort::heard(std::string_view peer) {
+    const std::string name = plain_name(peer);
+    const std::lock_guard lock(mutex_);
+    const auto found = std::ranges::find(strangers_, name, &Stranger::peer);
+    if (found != strangers_.end()) found->heard = true;
+}
+
+BoundedPort::Ended BoundedPort::take_ended() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(ended_, {});
 }
 
 // False: there was room.
@@ -106,7 +123,7 @@ bool BoundedPort::make_room() {
     if (strangers_.size() < connections_max_) return false;
     ::shutdown(strangers_.front().socket, SHUT_RDWR);
     strangers_.erase(strangers_.begin());
-    ++closed_;
+    ++ended_.pushed_out;
     return true;
 }
 
@@ -132,8 +149,14 @@ void BoundedPort::run() noexcept {
     std::vector<pollfd> watched{{socket_, POLLIN, 0}};
     const auto end = [this](const pollfd& connection) {
         const std::lock_guard lock(mutex_);
-        std::erase_if(strangers_,
-                      [&](const Stranger& each) { return each.socket == connection.fd; });
+        const auto found = std::ranges::find(strangers_, connection.fd, &Stranger::socket);
+        if (found != strangers_.end()) {
+            if (!found->heard) {
+                ++ended_.unheard;
+                ended_.last_unheard = found->peer;
+            }
+            strangers_.erase(found);
+        }
         ::shutdown(connection.fd, SHUT_RDWR);
         ::close(connection.fd);
     };

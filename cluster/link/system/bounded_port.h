@@ -8,7 +8,6 @@
 // before that is shut down. Errors: listen() answers false.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -30,6 +29,13 @@ namespace quorate::link {
 
 class BoundedPort {
   public:
+    // Connections that nobody vouched for.
+    struct Ended {
+        uint64_t pushed_out = 0;   // for want of room
+        uint64_t unheard = 0;      // the others, unless they were heard
+        std::string last_unheard;  // host:port
+    };
+
     // A connection takes two descriptors.
     explicit BoundedPort(std::size_t connections_max);
     ~BoundedPort();
@@ -45,8 +51,10 @@ class BoundedPort {
     [[nodiscard]] uint16_t port() const;
     // `peer`: the far end of a connection, as gRPC names it. Thread: any.
     void vouch_for(std::string_view peer);
-    // How many were closed for want of room since the last call. Thread: any.
-    [[nodiscard]] uint64_t take_closed() { return closed_.exchange(0); }
+    // It speaks the protocol, whoever it is. As vouch_for() otherwise.
+    void heard(std::string_view peer);
+    // Since the last call. Thread: any.
+    [[nodiscard]] Ended take_ended();
     // Accepts no more; its connections stay. Later calls do nothing.
     void stop();
 
@@ -54,6 +62,7 @@ class BoundedPort {
     struct Stranger {
         int socket = -1;
         std::string peer;  // host:port
+        bool heard = false;
     };
 
     void run() noexcept;
@@ -64,9 +73,9 @@ class BoundedPort {
     const std::size_t connections_max_;
     int socket_ = -1;
     std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor> acceptor_;
-    std::atomic<uint64_t> closed_{0};
     std::mutex mutex_;
     std::vector<Stranger> strangers_;  // the oldest first; guarded by mutex_
+    Ended ended_;                      // guarded by mutex_
     std::thread thread_;
 };
 

@@ -207,9 +207,12 @@ TEST_CASE("A member among the seeds is joined, and the next start goes on in tha
     REQUIRE(start.node->foreign_seed());
     CHECK(start.node->foreign_seed()->what ==
           "this disk belongs to cluster 50, the seed a to cluster 51");
-    CHECK_FALSE(start.node->foreign_seed()->contradicted);
+    // As when all nodes start again, one after the other.
+    CHECK_FALSE(start.node->foreign_seed()->disk_is_wrong);
+    CHECK(start.node->foreign_seed()->own.empty());
     start.hear(other("b", 9, 50));
-    CHECK(start.node->foreign_seed()->contradicted);
+    CHECK_FALSE(start.node->foreign_seed()->disk_is_wrong);
+    CHECK(start.node->foreign_seed()->own == "b");
 }
 
 TEST_CASE("Seeds of two clusters end an empty node") {

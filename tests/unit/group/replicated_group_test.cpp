@@ -1,9 +1,13 @@
 // A group with several replicas, each with stores of its own, turn by turn and without threads:
 // snapshots, reads, hand-overs.
+#include <fstream>
 #include <optional>
 
+#include "proto/base/log.h"
+#include "proto/base/metrics.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/group/replicated_nodes.h"
+#include "tests/unit/storage/temp_dir.h"
 
 using namespace quorate;
 using cluster::Group;
@@ -166,6 +170,49 @@ TEST_CASE("nothing stays of a snapshot that did not come to its end [R-8]") {
     CHECK(one.generations() == 2);
     one.group->state_damaged("by a test");
     CHECK(one.generations() == 1);
+}
+
+TEST_CASE("a snapshot that does not verify is dropped, logged and counted [R-8]") {
+    const test::TempDir folder;
+    LogOptions options;
+    options.file = folder.path() + "/log";
+    const auto logger = Logger::open(options);
+    const Log log(**logger, "groups");
+    Metrics metrics;
+    Nodes nodes;
+    nodes.propose(5);
+    const uint32_t away = nodes.follower();
+    Node& one = nodes.node(away);
+    one.logger = &log;
+    one.metrics = &metrics.make_shard();
+    nodes.start(away);
+    nodes.away = {away};
+    nodes.propose(10);
+    Node& leader = nodes.elect();
+    nodes.cut(leader);
+
+    cluster::SnapshotReader reader(leader.group->state());
+    std::string bytes(reader.next(1'000'000)->text());
+    bytes[bytes.size() / 2] ^= 1;
+    const Term term = leader.group->term();
+    raft::InstallSnapshot chunk;
+    chunk.snapshot = {EntryId{leader.group->applied(), term}, Nodes::options(1).configuration};
+    chunk.transfer = raft::TransferId(1);
+    chunk.data = SharedBytes(as_bytes(bytes));
+    chunk.done = true;
+    one.group->step(raft::Message{leader.group->leader(), ReplicaId(away), term, chunk});
+    nodes.settle();
+    CHECK(one.machine.number(1) == 5);
+    CHECK(one.generations() == 1);
+    CHECK(metrics.value<Metric::RaftSnapshots>(ResultLabel::Failed) == 1);
+    (*logger)->flush();
+    std::string line;
+    std::getline(std::ifstream(options.file), line);
+    CHECK(line.find("a snapshot does not verify") != std::string::npos);
+
+    nodes.away.clear();
+    nodes.pass(60);
+    CHECK(one.machine.digest() == leader.machine.digest());
 }
 
 TEST_CASE("a leader knows how far followers are behind, and how long an entry waits") {

@@ -42,8 +42,9 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
         flushes.clear();
         cluster::GroupRunnerOptions runner_options;
         runner_options.post_log_done = [this] { runner->log_done(); };
-        runner = std::make_unique<GroupRunner>(
-            cluster::GroupContext{log, state, clock, &disk, this, this}, *this, runner_options);
+        cluster::GroupContext context{log, state, clock, &disk, this, this, logger};
+        context.metrics = metrics;
+        runner = std::make_unique<GroupRunner>(context, *this, runner_options);
         const auto added = runner->add(options, machine);
         REQUIRE(added.ok());
         group = *added;
@@ -85,6 +86,8 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     }
 
     TestClock& clock;
+    const Log* logger = nullptr;  // both from the next start on
+    MetricsShard* metrics = nullptr;
     storage::MemoryLogStore log;
     storage::MemoryStateStore state;
     uint64_t disk_percent = 0;

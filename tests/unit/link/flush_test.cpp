@@ -52,7 +52,7 @@ TEST_CASE("threads that write to one stream lose nothing and keep their order", 
     TestNode one(1, 1, without_pings);
     TestNode two(2, 1, without_pings);
     introduce(one, two);
-    std::vector<std::jthread> threads;
+    std::vector<std::thread> threads;
     for (std::size_t thread = 0; thread < kThreads; ++thread) {
         threads.emplace_back([&one, name = std::to_string(thread)] {
             for (std::size_t i = 0; i < kItems; ++i) {
@@ -62,23 +62,39 @@ TEST_CASE("threads that write to one stream lose nothing and keep their order", 
             }
         });
     }
+    for (std::thread& thread : threads)
+        thread.join();
     REQUIRE(arrive(two, kThreads * kItems));
     std::array<std::size_t, kThreads> next{};
     for (const std::string& item : two.received(one, kTarget.traffic))
         REQUIRE(std::stoul(item.substr(1)) == next.at(std::stoul(item.substr(0, 1)))++);
 }
 
-TEST_CASE("streams, members and the host may end while other threads write", "[link]") {
-    TestNode one(1);
-    const auto write = [&one](const std::stop_token& token) {
-        while (!token.stop_requested()) {
-            (void)one.host().gather(kTarget, as_bytes("item"));
-            one.host().flush();
+// Writes for as long as it lives.
+class Writer {
+  public:
+    explicit Writer(TestNode& node) : thread_([this, &node] { write(node.host()); }) {}
+    ~Writer() {
+        stop_ = true;
+        thread_.join();
+    }
+
+  private:
+    void write(LinkHost& host) const {
+        while (!stop_) {
+            (void)host.gather(kTarget, as_bytes("item"));
+            host.flush();
             std::this_thread::yield();
         }
-    };
-    const std::jthread first(write);
-    const std::jthread second(write);
+    }
+    std::atomic<bool> stop_{false};
+    std::thread thread_;
+};
+
+TEST_CASE("streams, members and the host may end while other threads write", "[link]") {
+    TestNode one(1);
+    const Writer first(one);
+    const Writer second(one);
     constexpr uint32_t kStarts = 20;
     for (uint32_t start = 1; start <= kStarts; ++start) {
         TestNode two(2, start);

@@ -158,6 +158,7 @@ TEST_CASE("bytes that are no HTTP/2 and no TLS end their connection, links go on
             socket.send(bytes);
             CHECK(socket.wait_closed());
         }
+        CHECK(one.wait_count(Metric::LinkReset, label(LinkEnd::Refused), 3));
         CHECK(one.push(two, TrafficClass::Bulk, "still here"));
         CHECK(one.recorder.heard().down.empty());
     }
