@@ -54,6 +54,19 @@ class ServerConfig(chart.ChartCase):
                 with self.subTest(values=name):
                     self.assertEqual(done.returncode, 0, done.stdout + config)
 
+    def test_the_nodes_of_the_compose_file_pass_it_and_are_each_others_seeds(self):
+        file = os.path.join(os.path.dirname(__file__), "../../deploy/compose.yaml")
+        with open(file, encoding="utf-8") as text:
+            services = yaml.safe_load(text)["services"]
+        nodes = {name: each["environment"] for name, each in services.items() if "build" in each}
+        self.assertEqual(len(nodes), 3)
+        for name, env in nodes.items():
+            done = command_line("--check-config", env=env)
+            self.assertEqual(done.returncode, 0, done.stdout)
+            self.assertEqual(env["QUORATE_CLUSTER__ADVERTISE"], f"{name}:7400")
+            self.assertCountEqual(yaml.safe_load(env["QUORATE_CLUSTER__SEEDS"]),
+                                  [f"{other}:7400" for other in nodes])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -3,6 +3,7 @@
 
 import json
 import random
+import time
 import unittest
 
 from lib.cluster_case import ClusterCase
@@ -14,6 +15,7 @@ from test_cluster_kills import Anywhere
 OK, USAGE, NOT_FOUND, UNAVAILABLE, CONFLICT = 0, 2, 3, 5, 6
 ELSEWHERE, NO_SUBSCRIBERS, UNAVAILABLE_3 = 0x9C, 0x10, 3
 MOVES = 120.0  # every replica of a node, on a busy machine
+CROWD, CROWD_SECONDS = 750, 0.7  # a hundred are sent away each tenth of a second
 
 
 class Draining(ClusterCase):
@@ -24,6 +26,11 @@ class Draining(ClusterCase):
         node, other = self.nodes[0], self.nodes[1]
         five, three = self.client(node), self.client(node, version=4)
         stays = self.client(other)
+        crowd = [self.client(node) for _ in range(CROWD)]
+        began = time.monotonic()
+        self.assertEqual(other.ctl("node", "drain", "n1", "--note", "a new kernel")[0], OK)
+        self.assertEqual({each.wait_closed(MOVE_DEADLINE).code for each in crowd}, {ELSEWHERE})
+        self.assertGreater(time.monotonic() - began, CROWD_SECONDS, "they go in a paced way")
         code, out, err = other.ctl("node", "drain", "n1", "--note", "a new kernel", "--wait")
         self.assertEqual((code, err), (OK, ""))
         self.assertIn("is draining", out)
