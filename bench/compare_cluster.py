@@ -28,6 +28,7 @@ import urllib.request
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "build", "bin")
 START_SECONDS = 120
+CALM_SECONDS = 4
 DURABLE = ["pairs", "--clients", "50", "--qos", "1", "--v", "4", "--persistent"]
 # name -> options of the load
 CELLS = {
@@ -104,6 +105,8 @@ class Cluster:
 
 
 class Quorate(Cluster):
+    led, moved_at = None, 0.0
+
     def start(self):
         links, admin = free_ports(self.nodes), free_ports(self.nodes)
         self.metrics = free_ports(self.nodes)
@@ -134,13 +137,17 @@ class Quorate(Cluster):
         return all(one(port) for port in self.metrics)
 
     def spread(self):
-        """Some seconds after the start each node leads its part. What is under way comes twice."""
+        """Some seconds after the start each node leads its part. They move in waves, and what is
+        under way then comes twice or, at QoS 0, not at all."""
         led = []
         for port in self.metrics:
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=2) as got:
                 led += [float(line.split()[1]) for line in got.read().decode().splitlines()
                         if line.startswith('quorate_raft_groups{role="leader"}')]
-        return min(led) > 0.8 * sum(led) / self.nodes
+        if led != self.led:
+            self.led, self.moved_at = led, time.monotonic()
+        calm = self.nodes == 1 or time.monotonic() > self.moved_at + CALM_SECONDS
+        return calm and min(led) > 0.8 * sum(led) / self.nodes
 
 
 class QuorateAlone(Quorate):
