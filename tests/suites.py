@@ -46,7 +46,8 @@ THREADED = ("base", "storage", "link", "group", "router", "net", "admin", "app")
 # sanitizer, where its threads meet: hand-over, takeover, kills, listeners, overload, stop.
 THREADED_SYSTEM = ("test_guarantees", "test_conformance_retained", "test_conformance_sessions",
                    "test_conformance_shared", "test_conformance_wills", "test_configuration",
-                   "test_durability", "test_random_kills", "test_threads", "test_transports")
+                   "test_durability", "test_random_kills", "test_threads", "test_transports",
+                   "test_cluster_messages", "test_cluster_main_job")
 # The same for the address sanitizer: whatever reads bytes of others. Not those that bound memory,
 # of which the sanitizer takes its own.
 PARSING_SYSTEM = ("test_access", "test_auth", "test_conformance_encoding",

@@ -5,6 +5,7 @@ import unittest
 
 from lib.case import statement
 from lib.cluster_case import ClusterCase
+from lib.nodes import MOVE_DEADLINE
 from lib.wait import wait_until
 
 TAKEN_OVER = 0x8E
@@ -17,22 +18,37 @@ class Publishing(ClusterCase):
         for durable in (False, True):
             for qos in (0, 1, 2):
                 with self.subTest(qos=qos, durable=durable):
-                    topic = self.topic(f"{durable}/q{qos}")
-                    make = self.durable if durable else self.client
-                    readers = [make(node) for node in self.nodes]
-                    for reader in readers:
-                        self.assertEqual(reader.subscribe(topic, qos=qos).codes, [qos])
-                    writers = [self.client(node) for node in self.nodes]
-                    for at, writer in enumerate(writers):
-                        for n in range(10):
-                            answer = writer.publish(topic, f"{at} {n}", qos)
-                            self.assertTrue(answer is None or answer.code == 0, answer)
-                    for reader in readers:
-                        seen = self.payloads(reader.messages(30))
-                        for at in range(3):
-                            own = [each for each in seen if each.startswith(f"{at} ")]
-                            self.assertEqual(own, [f"{at} {n}" for n in range(10)])
-                        reader.silence()
+                    wait_until(lambda: self.holds_unless_leaders_move(durable, qos),
+                               "leaders stay where they are", 2 * MOVE_DEADLINE)
+
+    def holds_unless_leaders_move(self, durable, qos):
+        """A young cluster spreads them, and then QoS 1 may come twice and QoS 0 not at all."""
+        def moves():
+            return sum(node.metric("quorate_raft_leader_changes_total") for node in self.nodes)
+        before = moves()
+        try:
+            self.from_all_to_all(self.durable if durable else self.client, qos)
+        except AssertionError:
+            if qos == 2 or moves() == before:
+                raise
+            return False
+        return True
+
+    def from_all_to_all(self, make, qos):
+        topic = self.topic(self.new_id())
+        readers = [make(node) for node in self.nodes]
+        for reader in readers:
+            self.assertEqual(reader.subscribe(topic, qos=qos).codes, [qos])
+        for at, writer in enumerate([self.client(node) for node in self.nodes]):
+            for n in range(10):
+                answer = writer.publish(topic, f"{at} {n}", qos)
+                self.assertTrue(answer is None or answer.code == 0, answer)
+        for reader in readers:
+            seen = self.payloads(reader.messages(30))
+            for at in range(3):
+                own = [each for each in seen if each.startswith(f"{at} ")]
+                self.assertEqual(own, [f"{at} {n}" for n in range(10)])
+            reader.silence()
 
     def test_wildcards_lead_to_every_node(self):
         for durable in (False, True):
