@@ -37,8 +37,6 @@ CELLS = {
     "rate500": DURABLE + ["--rate", "500"],
     "qos0": ["pairs", "--clients", "100", "--qos", "0", "--window", "100"],
 }
-
-
 # Below those that the kernel gives to outgoing connections, and none of them twice.
 PORTS = itertools.count(20000 + os.getpid() % 100 * 100)
 
@@ -325,7 +323,7 @@ def row(cell, broker, reports):
     if cell == "qos0":
         millis[:2] = ["", ""]
     return (f"| {cell} | {broker} | {text(spread(reports, 'delivered_per_s'))} | "
-            f"{text(spread(reports, 'broker', 'cpu_us_per_delivered'), 1, 1)} | "
+            f"{text(spread(reports, 'broker', 'cpu_us_per_delivered'), 1, 2)} | "
             + " | ".join(millis) + f" | {findings(reports)} |")
 
 
