@@ -68,7 +68,7 @@ def judge_gaps(run, strict=False):
     hit = {f"{PROBE}{shard}" for fault in run.faults for shard in fault.hit}
     pressure, figures = details.get("pressure", 0.0), {}
     bounds = {"hit": HIT_SECONDS_MAX, "spared": SPARED_SECONDS_MAX, **details.get("bounds", {})}
-    bounds[STRANDED] = max(bounds["hit"], STRANDED_SECONDS_MAX)
+    bounds.setdefault(STRANDED, max(bounds["hit"], STRANDED_SECONDS_MAX))
     if strict:
         promised = details.get("promised", {})
         bounds.update(promised)

@@ -314,7 +314,8 @@ def power_lost(scene, apart):
     scene.end()
 
 
-@fault("disk-full", "the volume of one node is filled to the last byte for 8 s, then freed")
+@fault("disk-full", "the volume of one node is filled to the last byte for 8 s, then freed",
+       bounds={"stranded": 14.0})
 def disk_full(scene):
     filled(scene, 100)
 
@@ -348,7 +349,9 @@ def slow(scene, milliseconds, seconds):
     scene.end()
 
 
-@fault("slow-disk", "every sync of one node takes 3 s, for 12 s", on_volatile=True)
+# Such a node is suspended, not down: its memory sessions take nothing until its disk is back.
+@fault("slow-disk", "every sync of one node takes 3 s, for 12 s", on_volatile=True,
+       bounds={"stranded": 18.0})
 def slow_disk(scene):
     slow(scene, 3000, 12.0)
 
@@ -359,7 +362,8 @@ def slow_majority(scene):
     slow(scene, 300, 12.0)
 
 
-@fault("stalled-disk", "the syncs of one node take 30 s", on_volatile=True)
+@fault("stalled-disk", "the syncs of one node take 30 s", on_volatile=True,
+       bounds={"stranded": 66.0})
 def stalled_disk(scene):
     slow(scene, 30000, 32.0)
 

@@ -1,5 +1,6 @@
 """A node of the cluster under test: in its network namespace, on a file system of its own."""
 
+import errno
 import json
 import os
 import re
@@ -134,8 +135,15 @@ class Member(Node):
         wanted = state.f_blocks * state.f_frsize * percent // 100 - used
         if wanted <= 0:
             raise network.NotInjected(f"the volume of node {self.number} was full already")
-        with open(path, "ab") as out:
-            os.posix_fallocate(out.fileno(), out.tell(), wanted)
+        with open(path, "ab", buffering=0) as out:
+            # The node writes meanwhile: the last of the room is taken for as long as there is some.
+            last = min(wanted - 1, 8 << 20)
+            os.posix_fallocate(out.fileno(), out.tell(), wanted - last)
+            try:
+                out.write(bytes(last))
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
 
     def free(self):
         os.remove(os.path.join(self.data_dir, "ballast"))
