@@ -4,7 +4,7 @@
 //   step
 //
 // The heartbeats of all groups of a worker to one node are one item (heartbeats.h), all else an
-// item each; all that a turn of the worker has for that node leaves in one batch. A batch
+// item each; what has gathered for a node leaves together, by flush() at the latest. A batch
 // that arrives is handed to each worker it concerns once, and decoded there.
 //
 // Whatever does not fit is dropped, which Raft bears: an item that its link refuses, a batch whose
