@@ -205,10 +205,12 @@ TEST_CASE("groups come and go while the host runs, and over restarts") {
         REQUIRE(node.create(1) == ErrorCode{});
         node.write(21, 40);
         // With a flush and a proposal on their way.
-        std::thread flusher([&] { CHECK(node.host->flush_now().ok()); });
+        bool flushed = false;
+        std::thread flusher([&] { flushed = node.host->flush_now().ok(); });
         CHECK(node.propose(41));
         CHECK(node.remove());
         flusher.join();
+        CHECK(flushed);
         CHECK(node.ask([](const Group* group) { return group == nullptr; }));
         CHECK(node.machine.unloads() == 1);
         CHECK(node.host->reports().size() == 1);

@@ -9,15 +9,19 @@ namespace quorate::link {
 
 namespace {
 
-constexpr std::chrono::seconds kPatience{10};
+constexpr std::chrono::seconds kPatience{60};  // a busy machine takes many for an election
+constexpr std::chrono::milliseconds kPause{1};
+constexpr int kTriesWithoutPause = 1000;
 
 }  // namespace
 
 bool eventually(const std::function<bool()>& condition) {
     const auto until = std::chrono::steady_clock::now() + kPatience;
-    while (!condition()) {
+    for (int tries = 0; !condition(); ++tries) {
         if (std::chrono::steady_clock::now() > until) return false;
         std::this_thread::yield();
+        // style-exempt(sleep): the pause of the loop, which would take a core from what it awaits.
+        if (tries >= kTriesWithoutPause) std::this_thread::sleep_for(kPause);
     }
     return true;
 }
@@ -78,10 +82,10 @@ void Recorder::hold(bool on) {
 
 TestNode::TestNode(uint32_t node, uint32_t start, const std::function<void(LinkOptions&)>& change) {
     LogOptions log;
-    log.to_stderr = true;
-    log.level = LogLevel::Error;
+    log.file = "/dev/null";
+    log.level = LogLevel::Warn;
     auto logger = Logger::open(log);
-    ASSERT(logger.ok(), "standard error can be written to");
+    ASSERT(logger.ok(), "the log can be opened");
     logger_ = std::move(logger).value();
     options_.listen = "127.0.0.1:0";
     options_.self = {"test-cluster", NodeId(node), make_incarnation(NodeId(node), start)};
@@ -139,6 +143,14 @@ bool TestNode::wait_up(const TestNode& to) {
             return each.stream.peer.node == to.id() && each.stream.direction == Direction::Out;
         });
         return ups - downs == static_cast<std::ptrdiff_t>(kTrafficClasses);
+    });
+}
+
+bool TestNode::wait_logged(std::string_view text) {
+    return eventually([&] {
+        return std::ranges::any_of(logger_->recent().lines, [&](const std::string& line) {
+            return line.find(text) != std::string::npos;
+        });
     });
 }
 

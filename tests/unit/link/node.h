@@ -38,7 +38,7 @@ class Recorder final : public LinkHandler {
     void on_batch(const StreamId& from, ReceivedBatch batch) noexcept override;
     void on_question(const QuestionView& question, AnswerDoor answer) noexcept override;
 
-    // Until the condition holds; false after ten seconds.
+    // Until the condition holds; false after a minute.
     [[nodiscard]] bool wait(const std::function<bool(const Heard&)>& condition);
     [[nodiscard]] Heard heard() const;
     // Batches are kept, unread, from now on; or let go.
@@ -73,9 +73,11 @@ class TestNode {
     void stop() { host_.reset(); }
 
     [[nodiscard]] Offer send(const TestNode& to, TrafficClass traffic, std::string_view item);
-    // Offers until it is taken; false after ten seconds or when the link is down.
+    // Offers until it is taken; false after a minute or when the link is down.
     [[nodiscard]] bool push(const TestNode& to, TrafficClass traffic, std::string_view item);
     [[nodiscard]] bool wait_up(const TestNode& to);
+    // For a warning or an error with this text in it.
+    [[nodiscard]] bool wait_logged(std::string_view text);
     [[nodiscard]] bool wait_count(Metric metric, std::size_t label, uint64_t at_least);
     [[nodiscard]] std::vector<std::string> received(const TestNode& from, TrafficClass traffic);
 
@@ -89,7 +91,7 @@ class TestNode {
     std::string error_;
 };
 
-// Until the condition holds, asked again and again; false after ten seconds.
+// Until the condition holds, asked again and again; false after a minute.
 [[nodiscard]] bool eventually(const std::function<bool()>& condition);
 
 }  // namespace quorate::link

@@ -180,6 +180,7 @@ TEST_CASE("a greeting of another version is refused with the versions spoken", "
                                    std::to_string(kVersionMax + 3)) != std::string::npos);
     CHECK(client.end() == grpc::StatusCode::FAILED_PRECONDITION);
     CHECK(port.node.metrics.value<Metric::LinkRefused>(LinkRefusal::Version) == 1);
+    CHECK(port.node.wait_logged("reason=version"));
     CHECK(port.node.recorder.heard().up.empty());
 }
 
@@ -211,6 +212,7 @@ TEST_CASE("after a good greeting every message that is no batch ends the stream"
         client.write(message);
         CHECK(client.end() != grpc::StatusCode::OK);
         CHECK(port.node.wait_count(Metric::LinkReset, label(LinkEnd::Malformed), 1));
+        CHECK(port.node.wait_logged("a batch of another node is refused"));
         CHECK(port.node.recorder.heard().items.empty());
     }
 }
@@ -247,15 +249,17 @@ TEST_CASE("a message above 4 MiB and a compressed one end the stream", "[link]")
     CHECK(port.node.recorder.heard().up.empty());
 }
 
-TEST_CASE("who does not greet, or falls silent, is cut off", "[link]") {
-    Port port([](LinkOptions& options) {
-        options.greeting_timeout = std::chrono::milliseconds(200);
-        options.silence_max = std::chrono::milliseconds(300);
-    });
+TEST_CASE("who does not greet is cut off", "[link]") {
+    Port port(
+        [](LinkOptions& options) { options.greeting_timeout = std::chrono::milliseconds(200); });
     RawClient mute(port.node.address());
     mute.open();
     CHECK(mute.end() != grpc::StatusCode::OK);
     CHECK(port.node.metrics.value<Metric::LinkRefused>(LinkRefusal::Timeout) == 1);
+}
+
+TEST_CASE("who falls silent is cut off", "[link]") {
+    Port port([](LinkOptions& options) { options.silence_max = std::chrono::milliseconds(300); });
     RawClient silent(port.node.address());
     REQUIRE(silent.greet());
     CHECK(silent.end() != grpc::StatusCode::OK);
