@@ -41,7 +41,7 @@ SEARCH_SECONDS_MAX = 3600
 # server, which the one of the tests does not know.
 HELM_PACKAGE = "kubernetes-helm=3.15.4"
 # Folders of tests/unit whose code runs on more than one thread: what the thread sanitizer is for.
-THREADED = ("base", "storage", "link", "group", "router", "net", "admin", "app")
+THREADED = ("base", "storage", "link", "group", "node", "router", "net", "admin", "app")
 # Files of tests/system (parts of their names) that also run against a server built with the thread
 # sanitizer, where its threads meet: hand-over, takeover, kills, listeners, overload, stop.
 THREADED_SYSTEM = ("test_guarantees", "test_conformance_retained", "test_conformance_sessions",

@@ -8,6 +8,7 @@ from lib import mqtt_wire as wire
 from lib.client import Closed
 from lib.cluster_case import ClusterCase
 from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.ports import free_port
 from lib.wait import wait_until
 
 UNAVAILABLE, BUSY = 0x88, 0x89
@@ -53,6 +54,18 @@ class Forming(ClusterCase):
         self.nodes.start()
         for node, identity in zip(self.nodes, kept):
             self.find(self.nodes.others(node)[0], identity, f"kept {node.number}")
+
+    def test_nodes_that_all_come_back_at_other_addresses_find_each_other(self):
+        kept = self.keep(self.nodes[0], "kept")
+        for node in self.nodes:
+            node.kill()
+            node.link_port = free_port()
+        for node in self.nodes:
+            node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
+        self.nodes.start()
+        self.find(self.nodes[1], kept, "kept")
+        for node in self.nodes:
+            self.find(node, self.keep(node, f"moved {node.number}"), f"moved {node.number}")
 
     def test_a_minority_refuses_honestly_and_goes_on_when_it_is_none(self):
         last, topic = self.nodes[2], self.topic()

@@ -5,6 +5,7 @@
 #include "cluster/control/placement.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/node/meta_asker.h"
 #include "cluster/node/names.h"
 #include "cluster/node/standing.h"
 #include "storage/state_store.h"
@@ -165,4 +166,24 @@ TEST_CASE("what is asked and said about a node survives, anything else is refuse
     for (std::size_t size = 0; size < bytes.size(); ++size)
         CHECK(decode_standing_reply(bytes.substr(0, size)).ok() == (size == 2));
     CHECK_FALSE(decode_standing_reply(bytes + "x").ok());
+}
+
+TEST_CASE("answers between nodes about commands read back, and cut ones do not", "[node]") {
+    MetaReply reply;
+    reply.leader_at = "127.0.0.1:7400";
+    const auto where = decode_meta_reply(encode(reply));
+    REQUIRE(where.ok());
+    CHECK(where->leader_at == reply.leader_at);
+    CHECK_FALSE(where->answer);
+    reply.answer = MetaAnswer{7, MetaCode::Stale, 8, NodeId(9), Incarnation(10), ReplicaId(11)};
+    const std::string bytes = encode(reply);
+    const auto answer = decode_meta_reply(bytes);
+    REQUIRE(answer.ok());
+    REQUIRE(answer->answer);
+    CHECK(answer->answer->token == 7);
+    CHECK(answer->answer->code == MetaCode::Stale);
+    CHECK(answer->answer->replica == ReplicaId(11));
+    for (std::size_t size = 0; size < bytes.size(); ++size)
+        CHECK_FALSE(decode_meta_reply(bytes.substr(0, size)).ok());
+    CHECK_FALSE(decode_meta_reply(bytes + "x").ok());
 }

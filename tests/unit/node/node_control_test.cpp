@@ -9,13 +9,14 @@
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/names.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/link/node.h"
 #include "tests/unit/node/node_world.h"
 
 using namespace quorate;
 using namespace quorate::cluster;
+using link::eventually;
 using test::NodeInWorld;
 using test::NodeWorld;
-using test::soon;
 
 namespace {
 
@@ -38,10 +39,18 @@ bool serves(NodeInWorld& node) {
     return node.control().standing() == NodeStanding::Serving;
 }
 
+// As `at` knows it. Without name and address as long as it does not: a node may have started before
+// its own copy of `meta` holds anything.
+MetaNode known(NodeInWorld& at, NodeId id) {
+    const MetaView view = at.meta();
+    const MetaNode* node = view.state->node(id);
+    return node != nullptr ? *node : MetaNode();
+}
+
 bool wants(NodeInWorld& node, GroupId group, NodeId on) {
     const MetaView view = node.meta();
-    const MetaGroup* known = view.state->group(group);  // a newcomer hears of it a little later
-    return known != nullptr && known->target_on(on).value() != 0;
+    const MetaGroup* found = view.state->group(group);  // a newcomer hears of it a little later
+    return found != nullptr && found->target_on(on).value() != 0;
 }
 
 struct Three {
@@ -67,13 +76,13 @@ TEST_CASE("three processes with empty disks become nodes of one cluster", "[node
         CHECK(node->identity().node == NodeId(++number));
         CHECK(node->identity().cluster_id == nodes.one.identity().cluster_id);
         CHECK(node->copies().size() == 2 + NodeWorld::kShards);
-        CHECK(soon([&] { return serves(*node) && node->peers().size() == 3; }));
-        CHECK(soon([&] {
+        CHECK(eventually([&] { return serves(*node) && node->peers().size() == 3; }));
+        CHECK(eventually([&] {
             return std::ranges::all_of(node->peers(), [](const PeerState& peer) {
                 return peer.running == make_incarnation(peer.node, 1);
             });
         }));
-        CHECK(soon([&] {
+        CHECK(eventually([&] {
             const auto record = NodeFile(node->directory()).read();
             return record.ok() && (*record)->founded;
         }));
@@ -89,7 +98,7 @@ TEST_CASE("a node that starts again is the same node, and all of them can at onc
     auto again = nodes.two.started();
     REQUIRE(again.ok());
     CHECK(*again == make_incarnation(NodeId(2), 2));
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         const auto peers = nodes.one.peers();
         return peers.size() == 3 && peers[1].running == make_incarnation(NodeId(2), 2);
     }));
@@ -106,10 +115,10 @@ TEST_CASE("two of three that start again serve, whatever was heard of them befor
     nodes.form();
     nodes.two.stop();
     nodes.three.stop();
-    CHECK(soon([&] { return nodes.one.control().standing() == NodeStanding::Minority; }));
+    CHECK(eventually([&] { return nodes.one.control().standing() == NodeStanding::Minority; }));
     nodes.two.start(nodes.world.addresses(), 3);
     CHECK(nodes.two.started().ok());
-    CHECK(soon([&] { return serves(nodes.one) && serves(nodes.two); }));
+    CHECK(eventually([&] { return serves(nodes.one) && serves(nodes.two); }));
 }
 
 TEST_CASE("a node without a majority says what it waits for, and stops when it is told", "[node]") {
@@ -118,7 +127,7 @@ TEST_CASE("a node without a majority says what it waits for, and stops when it i
     for (NodeInWorld* node : {&nodes.one, &nodes.two, &nodes.three})
         node->stop();
     nodes.one.start(nodes.world.addresses(), 3);
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return nodes.one.control().waits_for() ==
                "a leader of meta, which needs a majority of its voters";
     }));
@@ -133,7 +142,7 @@ TEST_CASE("two nodes that expect a third one wait for it", "[node]") {
     Three nodes;
     nodes.one.start(nodes.world.addresses(), 3);
     nodes.two.start(nodes.world.addresses(), 3);
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return nodes.one.control().waits_for().find("which does not answer") != std::string::npos;
     }));
     CHECK(nodes.one.starting());
@@ -152,12 +161,12 @@ TEST_CASE("a fourth node joins through any seed and gets copies of groups", "[no
     const auto joined = four.started();
     REQUIRE(joined.ok());
     CHECK(*joined == make_incarnation(NodeId(4), 1));
-    CHECK(soon([&] { return serves(four); }));
-    CHECK(soon([&] {
+    CHECK(eventually([&] { return serves(four); }));
+    CHECK(eventually([&] {
         return wants(four, kWildcardsGroup, NodeId(4)) && settled(four) && settled(nodes.one);
     }));
-    CHECK(soon([&] { return four.copies().contains(kWildcardsGroup); }));
-    CHECK(soon([&] {
+    CHECK(eventually([&] { return four.copies().contains(kWildcardsGroup); }));
+    CHECK(eventually([&] {
         const auto record = NodeFile(four.directory()).read();
         return record.ok() && (*record)->founded;
     }));
@@ -177,7 +186,7 @@ TEST_CASE(
     nodes.three.stop();
     nodes.three.lose_disk();
     nodes.three.start(nodes.world.addresses(), 3);
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return nodes.three.control().waits_for() ==
                "its name: node 3 of the cluster, which runs, is called n3 too";
     }));
@@ -187,11 +196,10 @@ TEST_CASE(
     REQUIRE(joined.ok());
     CHECK(*joined == make_incarnation(NodeId(4), 1));
     // What the old one had is made anew, and the old one goes.
-    CHECK(soon([&] {
-        const MetaView view = nodes.one.meta();
-        return view.state->node(NodeId(3))->state == NodeState::Gone && settled(nodes.one);
+    CHECK(eventually([&] {
+        return known(nodes.one, NodeId(3)).state == NodeState::Gone && settled(nodes.one);
     }));
-    CHECK(soon([&] { return nodes.three.copies().size() == 2 + NodeWorld::kShards; }));
+    CHECK(eventually([&] { return nodes.three.copies().size() == 2 + NodeWorld::kShards; }));
 }
 
 TEST_CASE("nobody takes the place of a node without a certificate for its name", "[node]") {
@@ -203,11 +211,11 @@ TEST_CASE("nobody takes the place of a node without a certificate for its name",
           MetaCode::Applied);
     nodes.one.askers_show({"quorate:///name/n2"});
     nodes.three.start({nodes.one.address()}, 3);
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return nodes.three.control().waits_for().find("certificate is not made out") !=
                std::string::npos;
     }));
-    CHECK(nodes.one.meta().state->node(NodeId(3))->stays());
+    CHECK(known(nodes.one, NodeId(3)).stays());
     CHECK(nodes.one.meta().state->nodes().size() == 3);
     nodes.one.askers_show({"quorate:///name/n3"});
     CHECK(nodes.three.started().ok());
@@ -223,7 +231,7 @@ TEST_CASE("a node that was away while others joined forms a majority with them",
         node->start({nodes.one.address()}, 3);
         REQUIRE(node->started().ok());
     }
-    REQUIRE(soon([&] {
+    REQUIRE(eventually([&] {
         const MetaView view = four.meta();
         const MetaGroup* meta = view.state->group(kMetaGroup);
         return meta != nullptr && meta->configured.voters.size() == 5 && meta->settled();
@@ -233,8 +241,8 @@ TEST_CASE("a node that was away while others joined forms a majority with them",
     // All it knows itself are the two that are gone.
     nodes.three.start({four.address()}, 3);
     REQUIRE(nodes.three.started().ok());
-    CHECK(
-        soon([&] { return serves(nodes.three) && nodes.three.meta().state->nodes().size() == 5; }));
+    CHECK(eventually(
+        [&] { return serves(nodes.three) && nodes.three.meta().state->nodes().size() == 5; }));
 }
 
 TEST_CASE("nodes that all come back with other addresses find each other by their seeds",
@@ -248,8 +256,32 @@ TEST_CASE("nodes that all come back with other addresses find each other by thei
     nodes.world.start_all(3);
     for (NodeInWorld* node : {&nodes.one, &nodes.two, &nodes.three})
         CHECK(node->started().ok());
-    CHECK(soon(
-        [&] { return nodes.one.meta().state->node(NodeId(2))->address == nodes.two.address(); }));
+    CHECK(eventually([&] { return known(nodes.one, NodeId(2)).address == nodes.two.address(); }));
+}
+
+TEST_CASE("a node that hears its leader, but not where another has moved, asks for it", "[node]") {
+    NodeWorld world;
+    std::vector<NodeInWorld*> all;  // five: a majority is left without the two
+    for (const char* name : {"n1", "n2", "n3", "n4", "n5"})
+        all.push_back(&world.add(name));
+    world.start_all(5);
+    for (NodeInWorld* node : all)
+        REQUIRE(node->started().ok());
+    std::vector<NodeInWorld*> followers;
+    REQUIRE(eventually([&] {
+        followers = all;
+        return std::erase_if(followers, [](NodeInWorld* node) { return node->leads_meta(); }) == 1;
+    }));
+    NodeInWorld& behind = *followers[0];
+    NodeInWorld& mover = *followers[1];
+    REQUIRE(eventually([&] { return NodeFile(behind.directory()).read()->value().founded; }));
+    mover.stop();
+    mover.move();
+    behind.miss(mover.address());
+    mover.start(world.addresses(), 5);
+    const auto moved = mover.started();
+    REQUIRE(moved.ok());
+    CHECK(eventually([&] { return behind.reaches(*moved); }));
 }
 
 TEST_CASE("a decommissioned node gives its copies away and is told that it is gone", "[node]") {
@@ -258,15 +290,17 @@ TEST_CASE("a decommissioned node gives its copies away and is told that it is go
     NodeInWorld& four = nodes.world.add("n4");
     four.start({nodes.one.address()}, 3);
     REQUIRE(four.started().ok());
-    CHECK(soon([&] { return settled(nodes.one) && wants(nodes.one, kMetaGroup, NodeId(4)); }));
+    CHECK(
+        eventually([&] { return settled(nodes.one) && wants(nodes.one, kMetaGroup, NodeId(4)); }));
     CHECK(tell(four, DecommissionNode{NodeId(2), "replaced by n4"}).code == MetaCode::Applied);
-    CHECK(soon([&] { return nodes.one.meta().state->node(NodeId(2))->state == NodeState::Gone; }));
-    CHECK(settled(nodes.one));
-    for (const auto& [id, group] : nodes.one.meta().state->groups()) {
+    CHECK(eventually([&] { return known(nodes.one, NodeId(2)).state == NodeState::Gone; }));
+    CHECK(eventually([&] { return settled(nodes.one); }));
+    const MetaView view = nodes.one.meta();
+    for (const auto& [id, group] : view.state->groups()) {
         CHECK(group.target_on(NodeId(2)) == ReplicaId());
         CHECK(group.voters.size() == 3);
     }
-    CHECK(soon([&] { return !nodes.two.left().empty(); }));
+    CHECK(eventually([&] { return !nodes.two.left().empty(); }));
     CHECK(nodes.two.fenced().empty());
     CHECK(nodes.two.control().standing() == NodeStanding::Fenced);
     // Also when it comes back after all have forgotten it.
@@ -284,7 +318,7 @@ TEST_CASE("of two processes that are the same node the later one goes on", "[nod
     nodes.form();
     CHECK(tell(nodes.one, StartNode{NodeId(2), nodes.two.address()}).code == MetaCode::Applied);
     // Its own copy of `meta` says so, or the others do when it reaches them.
-    CHECK(soon([&] { return !nodes.two.fenced().empty(); }));
+    CHECK(eventually([&] { return !nodes.two.fenced().empty(); }));
     CHECK(nodes.two.control().standing() == NodeStanding::Fenced);
 }
 
@@ -309,17 +343,17 @@ TEST_CASE("a copy that was lost comes back under a new name, and meta's takes th
     Three nodes;
     nodes.form();
     const GroupId lost = group_of(ShardId(0));
-    REQUIRE(soon([&] { return NodeFile(nodes.two.directory()).read()->value().founded; }));
+    REQUIRE(eventually([&] { return NodeFile(nodes.two.directory()).read()->value().founded; }));
     nodes.two.stop();
     nodes.two.lose_copy(lost);
     nodes.two.start(nodes.world.addresses(), 3);
     REQUIRE(nodes.two.started().ok());
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         const auto copies = nodes.two.copies();
         const auto found = copies.find(lost);
         return found != copies.end() && number_of(found->second) > kFoundingReplica;
     }));
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return settled(nodes.one) &&
                number_of(nodes.one.meta().state->group(lost)->target_on(NodeId(2))) >
                    kFoundingReplica;
@@ -333,26 +367,6 @@ TEST_CASE("a copy that was lost comes back under a new name, and meta's takes th
     CHECK(refused.error().code == ErrorCode::Corrupt);
 }
 
-TEST_CASE("answers between nodes about commands read back, and cut ones do not", "[node]") {
-    MetaReply reply;
-    reply.leader_at = "127.0.0.1:7400";
-    const auto where = decode_meta_reply(encode(reply));
-    REQUIRE(where.ok());
-    CHECK(where->leader_at == reply.leader_at);
-    CHECK_FALSE(where->answer);
-    reply.answer = MetaAnswer{7, MetaCode::Stale, 8, NodeId(9), Incarnation(10), ReplicaId(11)};
-    const std::string bytes = encode(reply);
-    const auto answer = decode_meta_reply(bytes);
-    REQUIRE(answer.ok());
-    REQUIRE(answer->answer);
-    CHECK(answer->answer->token == 7);
-    CHECK(answer->answer->code == MetaCode::Stale);
-    CHECK(answer->answer->replica == ReplicaId(11));
-    for (std::size_t size = 0; size < bytes.size(); ++size)
-        CHECK_FALSE(decode_meta_reply(bytes.substr(0, size)).ok());
-    CHECK_FALSE(decode_meta_reply(bytes + "x").ok());
-}
-
 TEST_CASE("one node grows to three, and every group with it", "[node]") {
     Three nodes;
     nodes.one.start({}, 1);
@@ -361,7 +375,7 @@ TEST_CASE("one node grows to three, and every group with it", "[node]") {
     REQUIRE(nodes.two.started().ok());
     nodes.three.start({nodes.one.address()}, 1);
     REQUIRE(nodes.three.started().ok());
-    CHECK(soon([&] {
+    CHECK(eventually([&] {
         return settled(nodes.one) &&
                std::ranges::all_of(nodes.one.meta().state->groups(), [](const auto& entry) {
                    return entry.second.voters.size() == 3;

@@ -1,5 +1,6 @@
 #include "tests/unit/node/node_world.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 #include <variant>
@@ -7,7 +8,6 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
 #include "tests/unit/catch.h"
-#include "tests/unit/link/node.h"
 
 namespace quorate::test {
 
@@ -18,13 +18,6 @@ namespace {
 constexpr std::chrono::milliseconds kSteward{50};
 
 }  // namespace
-
-bool soon(const std::function<bool()>& condition) {
-    for (int tries = 0; tries < 6; ++tries) {
-        if (link::eventually(condition)) return true;
-    }
-    return false;
-}
 
 NodeInWorld::NodeInWorld(std::string name, Metrics& metrics, Logger& logger)
     : name_(std::move(name)),
@@ -62,6 +55,11 @@ void NodeInWorld::move() {
 void NodeInWorld::askers_show(std::vector<std::string> uris) {
     const std::lock_guard lock(mutex_);
     shown_uris_ = std::move(uris);
+}
+
+void NodeInWorld::miss(std::string bytes) {
+    const std::lock_guard lock(mutex_);
+    missed_ = std::move(bytes);
 }
 
 void NodeInWorld::lose_copy(GroupId group) {
@@ -187,6 +185,21 @@ std::vector<PeerState> NodeInWorld::peers() const {
     return peers_;
 }
 
+bool NodeInWorld::leads_meta() {
+    std::promise<bool> leads;
+    std::future<bool> answer = leads.get_future();
+    host_->worker_of(kMetaGroup).post_reserved([this, &leads] {
+        std::promise<bool>(std::move(leads)).set_value(host_->group(kMetaGroup)->leading());
+    });
+    return answer.get();
+}
+
+bool NodeInWorld::reaches(Incarnation other) {
+    return std::ranges::any_of(links_->states(), [other](const link::LinkState& link) {
+        return link.traffic == TrafficClass::Consensus && link.heard == other && link.up_out;
+    });
+}
+
 std::map<GroupId, ReplicaId> NodeInWorld::copies() {
     std::map<GroupId, ReplicaId> out;
     for (const GroupReport& report : host_->reports())
@@ -198,6 +211,16 @@ StateMachine* NodeInWorld::machine(GroupId group) {
     if (group == kMetaGroup) return meta_.get();
     const auto found = machines_.find(group);
     return found == machines_.end() ? nullptr : found->second.get();
+}
+
+void NodeInWorld::on_batch(const link::StreamId& from, link::ReceivedBatch batch) noexcept {
+    if (const std::lock_guard lock(mutex_); !missed_.empty()) {
+        link::BatchReader items = batch.items();
+        while (const auto item = items.next()) {
+            if (as_text(*item).find(missed_) != std::string_view::npos) return;
+        }
+    }
+    post_.arrived(from.peer.node, batch);
 }
 
 void NodeInWorld::on_question(const link::QuestionView& question, link::AnswerDoor door) noexcept {

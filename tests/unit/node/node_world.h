@@ -40,6 +40,8 @@ class NodeInWorld final : public link::LinkHandler {
     void move();
     // Whoever asks it anything shows a certificate for these, from now on.
     void askers_show(std::vector<std::string> uris);
+    // Batches with these bytes in them do not reach it, from now on; empty: all do.
+    void miss(std::string bytes);
     // Without a copy that it had. Requires: stopped.
     void lose_copy(GroupId group);
     // Begins on a thread of its own: enter, groups, incarnation.
@@ -56,6 +58,9 @@ class NodeInWorld final : public link::LinkHandler {
     [[nodiscard]] std::string fenced() const;
     [[nodiscard]] std::string left() const;
     [[nodiscard]] std::vector<cluster::PeerState> peers() const;
+    [[nodiscard]] bool leads_meta();
+    // Its stream of consensus to that start of a node is up.
+    [[nodiscard]] bool reaches(Incarnation other);
     // The copies it has, by group. Requires: started.
     [[nodiscard]] std::map<GroupId, ReplicaId> copies();
     [[nodiscard]] const std::string& directory() const { return dir_->path(); }
@@ -65,9 +70,7 @@ class NodeInWorld final : public link::LinkHandler {
   private:
     void on_up(const link::StreamId&) noexcept override {}
     void on_down(const link::StreamId&, LinkEnd) noexcept override {}
-    void on_batch(const link::StreamId& from, link::ReceivedBatch batch) noexcept override {
-        post_.arrived(from.peer.node, batch);
-    }
+    void on_batch(const link::StreamId& from, link::ReceivedBatch batch) noexcept override;
     void on_question(const link::QuestionView& question, link::AnswerDoor door) noexcept override;
 
     void open_links(const std::string& listen);
@@ -99,6 +102,7 @@ class NodeInWorld final : public link::LinkHandler {
     mutable std::mutex mutex_;
     std::string fenced_;                     // guarded by mutex_
     std::string left_;                       // guarded by mutex_
+    std::string missed_;                     // guarded by mutex_
     std::vector<std::string> shown_uris_;    // guarded by mutex_
     std::vector<cluster::PeerState> peers_;  // guarded by mutex_
 };
@@ -118,8 +122,5 @@ class NodeWorld {
     std::unique_ptr<Logger> logger_;
     std::vector<std::unique_ptr<NodeInWorld>> nodes_;
 };
-
-// Within a minute: a busy machine takes many seconds for an election.
-[[nodiscard]] bool soon(const std::function<bool()>& condition);
 
 }  // namespace quorate::test
