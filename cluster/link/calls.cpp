@@ -129,6 +129,8 @@ void Answering::on_completion(uint8_t kind, bool ok) noexcept {
 }
 
 void Answering::on_arrived() {
+    // Calls::stop() has passed it by, and nobody else need ever answer.
+    if (core_.stopping()) return answer(Error{ErrorCode::Unavailable, "this node stops"});
     core_.next_question();
     core_.transport().port().heard(wire_->context.peer());
     Hello hello;

@@ -153,7 +153,7 @@ class LinkCore {
     void dial_soon(Peer& peer, TimePoint now);
     void dial(Peer& peer, TrafficClass traffic, TimePoint now);
     void resolve(Peer& peer, TimePoint now);
-    void on_resolved(NodeId node, std::vector<std::string> addresses);
+    void on_resolved(const Member& asked, std::vector<std::string> addresses);
     void refresh_metrics();
     void accept_next();
     void end_all(LinkEnd reason);

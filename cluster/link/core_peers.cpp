@@ -166,19 +166,21 @@ void LinkCore::resolve(Peer& peer, TimePoint now) {
     if (std::exchange(peer.resolving, true)) return;
     peer.resolve_at = now + kResolveInterval;
     resolver_.ask(peer.member.addresses,
-                  [this, node = peer.member.node](std::vector<std::string> found) {
-                      on_resolved(node, std::move(found));
+                  [this, asked = peer.member](std::vector<std::string> found) {
+                      on_resolved(asked, std::move(found));
                   });
 }
 
-void LinkCore::on_resolved(NodeId node, std::vector<std::string> addresses) {
-    Peer* peer = find(node);
+void LinkCore::on_resolved(const Member& asked, std::vector<std::string> addresses) {
+    Peer* peer = find(asked.node);
     if (peer == nullptr || stopping_) return;
     peer->resolving = false;
+    const bool moved_meanwhile = peer->member.addresses != asked.addresses;
+    if (moved_meanwhile) return resolve(*peer, std::chrono::steady_clock::now());
     if (addresses.empty()) {
         metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
         log_.warn("no address of a member is known",
-                  {{"node", node.value()}, {"name", peer->member.name}});
+                  {{"node", asked.node.value()}, {"name", asked.name}});
         return;
     }
     if (peer->addresses == addresses) return;
