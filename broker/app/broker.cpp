@@ -176,7 +176,8 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
         if (interrupted()) return Failure{0, "stopped before it was ready"};
         const bool serves = cluster_->wait_until_serving(kInterruptLook);
         // Without them everybody might do everything.
-        if (cluster_->rules() == nullptr) {
+        cluster_rules_ = cluster_->rules();
+        if (cluster_rules_ == nullptr) {
             note_waiting("the access rules of the cluster");
             std::this_thread::sleep_for(kInterruptLook);
             continue;

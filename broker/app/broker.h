@@ -115,6 +115,7 @@ class Broker {
     [[nodiscard]] bool reload_auth(Config& config);
     // Those that `meta` has now; false: they are in use already.
     bool use_cluster_users();
+    [[nodiscard]] std::shared_ptr<const cluster::MetaUsers> whole_cluster_users() const;
     // Keys of tokens behind a URL: fetched from now on, by another thread.
     void watch_token_keys(const Config& config);
     // Those that came last; false: they are in use already, or there is no such URL.

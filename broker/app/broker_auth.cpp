@@ -62,13 +62,19 @@ bool Broker::use_token_keys() {
     return true;
 }
 
+// Null while this node's copy of `meta` is being made anew, which may begin or end at any moment:
+// then nobody was removed, and no ban taken back.
+std::shared_ptr<const cluster::MetaUsers> Broker::whole_cluster_users() const {
+    if (cluster_->rules() == nullptr) return nullptr;
+    auto users = cluster_->users();
+    return cluster_->rules() != nullptr ? users : nullptr;
+}
+
 // False: they are those of before. `meta` has what was read here once, so it can be read again.
 bool Broker::use_cluster_users() {
     if (!config_.auth.cluster_users || auth_.chain == nullptr) return false;
-    // This node's copy of `meta` is being made anew: nobody was removed.
-    if (cluster_->rules() == nullptr) return false;
-    const auto users = cluster_->users();
-    if (users == cluster_users_) return false;
+    const auto users = whole_cluster_users();
+    if (users == nullptr || users == cluster_users_) return false;
     std::string lines;
     for (const auto& [name, text] : *users) {
         if (is_user(name)) lines += name + ":" + text + "\n";

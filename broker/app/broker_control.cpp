@@ -107,7 +107,7 @@ void Broker::publish_sys_topics() {
     sys_published_ = now;
     // What went to owners that were not there is published again, whether or not it has changed.
     const bool ready = readiness().ready;
-    const bool again = ready && !std::exchange(was_ready_, ready);
+    const bool again = !std::exchange(was_ready_, ready) && ready;
     const auto uptime = std::chrono::duration_cast<std::chrono::seconds>(now - started_).count();
     FrontEnd& front_end = *loops_.front()->front_end;
     front_end.post([this, &front_end, uptime, again] {
@@ -223,6 +223,7 @@ void Broker::send_some_away(mqtt::ReasonCode reason, const char* text,
     if (now < away_at_) return;
     away_at_ = now + kAwayStep;
     const std::size_t all = clients();
+    if (all == 0) return;  // though a loop may have one by now
     const std::size_t share = paced_share(all, std::max(until - now, std::chrono::nanoseconds(0)),
                                           kAwayStep, kAwayAtOnce);
     for (auto& made : loops_) {

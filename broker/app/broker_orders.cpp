@@ -160,9 +160,9 @@ ReloadOutcome Broker::reload_certificates_alone() {
 }
 
 bool Broker::use_cluster_bans() {
-    // This node's copy of `meta` is being made anew: no ban was taken back.
-    if (cluster_->rules() == nullptr) return false;
-    ClusterBans fresh = bans_among(*cluster_->users());
+    const auto users = whole_cluster_users();
+    if (users == nullptr) return false;
+    ClusterBans fresh = bans_among(*users);
     if (fresh == cluster_bans_) return false;
     cluster_bans_ = std::move(fresh);
     join_bans();

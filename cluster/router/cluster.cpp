@@ -348,8 +348,7 @@ void Cluster::Impl::report(WorkerId worker) {
 void Cluster::Impl::stop() {
     if (nodes && running) nodes->leave();
     if (nodes) nodes->stop();
-    if (!running) return;
-    running = false;
+    if (!std::exchange(running, false)) return;
     cuts->stop();
     host->stop();
     directory->stop();
@@ -363,8 +362,9 @@ Cluster::~Cluster() {
 
 Result<std::unique_ptr<Cluster>> Cluster::open(ClusterOptions options, const Log& log) {
     auto impl = std::make_unique<Impl>(std::move(options), log);
-    if (Status status = impl->open(); !status.ok()) return status.error();
-    return std::make_unique<Cluster>(Passkey{}, std::move(impl));
+    auto made = std::make_unique<Cluster>(Passkey{}, std::move(impl));  // it stops what was begun
+    if (Status status = made->impl_->open(); !status.ok()) return status.error();
+    return made;
 }
 
 Status Cluster::start() {

@@ -117,7 +117,8 @@ void ClusterNodes::ask_broker(NodeId node, std::string question, BrokerReply rep
 
 std::vector<NodeId> ClusterNodes::running() const {
     std::vector<NodeId> out;
-    for (const auto& [id, node] : meta_.view().state->nodes()) {
+    const MetaView view = meta_.view();
+    for (const auto& [id, node] : view.state->nodes()) {
         if (node.up()) out.push_back(id);
     }
     return out;
