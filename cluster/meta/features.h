@@ -14,9 +14,10 @@ namespace quorate::cluster {
 
 // The value is the level that brings it.
 enum class Feature : uint32_t {
-    PurgeQueue = 2,   // a command of shards
-    ReplaceUser = 2,  // a command of `meta`
-    Series = 3,       // in runs of QoS 0, on links
+    PurgeQueue = 2,      // a command of shards
+    ReplaceUser = 2,     // a command of `meta`
+    Series = 3,          // in runs of QoS 0, on links
+    LastingRefusal = 3,  // of a retained write, in the state of shards
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

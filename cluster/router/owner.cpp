@@ -100,8 +100,9 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         return false;
     }
     const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
-    if (!room) ++not_retained_;
-    if (!room && !item.from_outbox) {
+    const bool lasts = item.source && !item.from_outbox && host_.refusals_last(operation.shard);
+    if (!room && !lasts) ++not_retained_;  // else with the shard's answer
+    if (!room && !lasts && !item.from_outbox) {
         operation.awaited = 1;
         arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
         return false;
@@ -112,12 +113,13 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     Retain command;
     command.message = operation.message.text();
     command.source = item.source;
+    if (lasts) command.refusal = room ? Retain::Refusal::Lasts : Retain::Refusal::Decided;
     SharedBytes nothing;
     if (!room) {
-        // The shard remembers that it had this one: handed over again when there is room, it would
+        // The shard remembers that it had this one: brought again when there is room, it would
         // replace a newer value.
-        mqtt::MessageView without = message;
-        without.payload = {};
+        mqtt::MessageView without;
+        without.topic = message.topic;
         nothing = flatten(without);
         command.message = nothing.text();
     }

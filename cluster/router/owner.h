@@ -47,6 +47,8 @@ class OwnerHost {
     [[nodiscard]] virtual bool match(std::string_view topic, Destinations& out, bool whole) = 0;
     // False when the limit of retained messages is reached and the topic has none.
     [[nodiscard]] virtual bool may_retain(const mqtt::MessageView& message, bool accepted) = 0;
+    // Loops bring publishes again, and all copies of the shard can remember a refusal.
+    [[nodiscard]] virtual bool refusals_last(ShardId /*shard*/) { return false; }
     // False: so much waits for answers of that shard, or of its shared groups, that it has none to
     // give. What was accepted before may go there all the same.
     [[nodiscard]] virtual bool may_enqueue(ShardId /*shard*/) { return true; }

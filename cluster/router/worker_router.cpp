@@ -341,6 +341,11 @@ bool WorkerRouter::first_time(const OutboxSource& source) {
     return !nodes_ || nodes_->first_time(source);
 }
 
+bool WorkerRouter::refusals_last(ShardId shard) {
+    return nodes_ && context_.others->peers.all_have(Feature::LastingRefusal) &&
+           leading_shard(shard) != nullptr;
+}
+
 void WorkerRouter::retain(ShardId shard, uint64_t token, const Retain& body) {
     std::optional<SourceFence> fence;
     if (nodes_) fence = SourceFence{shard, nodes_->term_of(shard)};

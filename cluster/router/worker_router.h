@@ -164,6 +164,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
   private:
     bool match(std::string_view topic, Destinations& out, bool whole) override;
     bool may_retain(const mqtt::MessageView& message, bool accepted) override;
+    bool refusals_last(ShardId shard) override;
     bool may_enqueue(ShardId shard) override;
     void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) override;
     void retain(ShardId shard, uint64_t token, const Retain& body) override;

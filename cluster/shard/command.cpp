@@ -160,6 +160,8 @@ void write(RecordWriter& out, const Retain& body) {
     out.raw(std::string(kRetainReserved, '\0'));
     out.text(body.message);
     if (body.source) body.source->write(out);
+    if (body.source && body.refusal != Retain::Refusal::Forgotten)
+        out.u8(static_cast<uint8_t>(body.refusal));
 }
 
 void write_entries(RecordWriter& out, const OutboxTarget& target,
@@ -371,6 +373,9 @@ Retain read_retain(RecordReader& in) {
     (void)in.raw(kRetainReserved);
     body.message = in.text();
     if (!in.failed() && !in.rest().empty()) body.source = OutboxSource::read(in);
+    if (in.failed() || in.rest().empty()) return body;
+    body.refusal = read_enum<Retain::Refusal>(in, 2);
+    if (body.refusal == Retain::Refusal::Forgotten) in.fail();
     return body;
 }
 

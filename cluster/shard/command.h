@@ -173,10 +173,18 @@ struct Release {
 };
 
 struct Retain {
+    // What becomes of a write that finds no room. Part of the stored format.
+    enum class Refusal : uint8_t {
+        Forgotten = 0,  // its repeats count as written
+        Lasts = 1,      // its repeats are refused too
+        Decided = 2,    // the same, and its owner has found none: nothing is written or deleted
+    };
+
     std::string_view message;  // an empty payload deletes
     // Of what an outbox hands over, or a loop's stream brings: written once, however often that is
     //
     std::optional<OutboxSource> source{};
+    Refusal refusal = Refusal::Forgotten;  // others: of loops, with Feature::LastingRefusal
 };
 
 struct OutboxDone {

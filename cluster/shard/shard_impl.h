@@ -171,7 +171,7 @@ class ShardState::Impl {
     [[nodiscard]] bool take_from_outbox(const std::optional<OutboxSource>& source,
                                         const CommandResult& repeat,
                                         RepeatFilters::Place place = RepeatFilters::kSessions);
-    [[nodiscard]] bool take_retained(OutboxSource source, bool room);
+    [[nodiscard]] bool take_retained(OutboxSource source, bool as_refused);
     void match(const Incoming& incoming, EnqueueResult& result);
     void match_session(const Incoming& incoming, std::size_t from, std::size_t to,
                        EnqueueResult& result);

@@ -84,7 +84,7 @@ void ShardState::Impl::on(const OutboxDone& body) {
 // a duplicate tells the owner that it may have been sent on as well. What no loop waits for any
 // more may never have been written, and then nobody may see it (G4): it has no subscribers.
 // What found no room stays refused, also when there is room by now: a later one may be written.
-bool ShardState::Impl::take_retained(OutboxSource source, bool room) {
+bool ShardState::Impl::take_retained(OutboxSource source, bool as_refused) {
     const RetainResult repeat;
     const OutboxTarget& stream = source.stream.target;
     if (stream.kind != OutboxTargetKind::Publisher) {
@@ -105,7 +105,7 @@ bool ShardState::Impl::take_retained(OutboxSource source, bool room) {
         answer(AnswerCode::LimitExceeded, RetainResult{mqtt::ReasonCode::QuotaExceeded});
         return false;
     }
-    return take_from_outbox(source, repeat, room ? RepeatFilters::kRetained : refused);
+    return take_from_outbox(source, repeat, as_refused ? refused : RepeatFilters::kRetained);
 }
 
 void ShardState::Impl::on(const Retain& body) {
@@ -116,7 +116,11 @@ void ShardState::Impl::on(const Retain& body) {
     }
     RetainResult result;
     const bool room = view->payload.empty() || retained_.has_room(view->topic, body.message.size());
-    if (body.source && !take_retained(*body.source, room)) return;
+    const bool refused = body.refusal == Retain::Refusal::Decided ||
+                         (body.refusal == Retain::Refusal::Lasts && !room);
+    if (body.source && !take_retained(*body.source, refused)) return;
+    if (refused)
+        return answer(AnswerCode::LimitExceeded, RetainResult{mqtt::ReasonCode::QuotaExceeded});
     // What an outbox owes goes to its subscribers all the same, and then nobody may be told of an
     // older value any more (G4).
     const bool owed = body.source && body.source->stream.target.kind != OutboxTargetKind::Publisher;

@@ -10,6 +10,7 @@ from lib.wait import wait_until
 
 TAKEN_OVER = 0x8E
 NO_SUBSCRIBERS = 0x10
+QUOTA_EXCEEDED = 0x97
 
 
 class Publishing(ClusterCase):
@@ -165,6 +166,23 @@ class Retained(ClusterCase):
             reader.subscribe(topic)
             self.assertIn(b"quorate version", reader.message().payload)
         reader.subscribe("$SYS/broker/#")
+        reader.silence()
+
+
+class RetainedAtItsLimit(ClusterCase):
+    options = {"mqtt.sys_interval": "never", "mqtt.retained_max": 1, "cluster.shards": 1}
+
+    def test_a_refusal_goes_through_the_log_and_changes_no_value(self):
+        def proposals():
+            return sum(node.metric("quorate_raft_proposals_total") for node in self.nodes)
+        writer, reader = self.client(self.nodes[0]), self.client(self.nodes[1])
+        self.assertEqual(writer.publish(self.topic("a"), "kept", 1, True).code & 0x80, 0)
+        before = proposals()
+        for _ in range(200):
+            self.assertEqual(writer.publish(self.topic("b"), "x", 1, True).code, QUOTA_EXCEEDED)
+        wait_until(lambda: proposals() >= before + 200, "a later owner would know of them", 10)
+        reader.subscribe(self.topic("+"), qos=1)
+        self.assertEqual(reader.message().payload, b"kept")
         reader.silence()
 
 

@@ -4,6 +4,8 @@ shard: nothing acknowledged is lost or repeated, and the longest pause of each s
 A pause is a speed, so it is judged only where somebody says that the machine is quiet:
 
     QUORATE_GAP_SECONDS=1 /usr/bin/python3 tests/system/test_cluster_rolling.py
+
+With QUORATE_OLD_BIN, the server of an earlier version, they begin as that and it is an upgrade.
 """
 
 import itertools
@@ -15,6 +17,7 @@ import time
 import unittest
 
 from lib import mqtt_wire as wire
+from lib.broker import BINARY
 from lib.cluster_case import ClusterCase
 from lib.load import ROOM
 from lib.wait import let_pass, wait_until
@@ -66,6 +69,7 @@ class TimedSubscriber(Subscriber):
 
 class RollingRestart(ClusterCase):
     own = True
+    binary = os.environ.get("QUORATE_OLD_BIN", BINARY)
     options = {**ROOM, "cluster.shards": SHARDS}
 
     def topics(self):
@@ -88,6 +92,8 @@ class RollingRestart(ClusterCase):
             self.all_go_on(workers)
             service.ready = self.nodes.others(node)
             witness = self.client(node)
+            for n in range(SHARDS):  # in an upgrade, copies of both versions have to read these
+                self.assertEqual(witness.publish(f"kept/{n}", "x", 1, True).code & 0x80, 0)
             steps.append((time.monotonic(), f"n{node.number} was told to stop"))
             node.process.terminate()
             self.assertEqual(witness.wait_closed().code, 0x8B)
@@ -95,6 +101,7 @@ class RollingRestart(ClusterCase):
             witness.close()
             self.assertEqual(node.process.wait(60), 0)
             node.join()
+            node.binary = BINARY
             steps.append((time.monotonic(), f"n{node.number} was started"))
             self.nodes.await_ready([node.launch()])
             let_pass(MIN_READY_SECONDS)
@@ -121,6 +128,8 @@ class RollingRestart(ClusterCase):
             wait_until(lambda: last in subscriber.seen, f"{last} arrives")
             subscriber.stop()
             self.assertEqual(judge([publisher], [subscriber]), [])
+        hashes = json.loads(self.nodes[0].ctl("-o", "json", "raft", "hash")[1])["groups"]
+        self.assertEqual({each["result"] for each in hashes}, {"same"})
         longest = 0
         for each in workers:
             each.join(20)

@@ -54,7 +54,7 @@ class Broker:
     def __init__(self, options=None, transports=("tcp",), listener=None, arguments=(),
                  file_limit=None):
         self.options, self.transports = dict(options or {}), transports
-        self.start_deadline = START_DEADLINE
+        self.binary, self.start_deadline = BINARY, START_DEADLINE
         self.listener_extra = listener or {}
         self.arguments, self.file_limit = list(arguments), file_limit
         self.home = tempfile.mkdtemp(prefix="quorate-test-")
@@ -114,7 +114,7 @@ class Broker:
     def command(self):
         if BACKEND == "mosquitto":
             return [MOSQUITTO, "-c", self.mosquitto_configuration()]
-        command = [BINARY, *self.arguments]
+        command = [self.binary, *self.arguments]
         for key, value in self.all_options().items():
             command += ["--set", f"{key}={as_option(value)}"]
         return command

@@ -20,6 +20,8 @@ class FakeHost final : public OwnerHost {
     std::map<std::string, uint64_t> tokens;  // of the newest operation, by payload
     std::vector<std::optional<OutboxSource>> sources;
     std::vector<std::optional<OutboxSource>> retain_sources;
+    std::vector<Retain::Refusal> refusals;
+    bool lasting_refusals = false;
     bool later_owner = false;
     bool retained_full = false;
     bool live_waits = false;
@@ -37,6 +39,7 @@ class FakeHost final : public OwnerHost {
     bool may_retain(const mqtt::MessageView& /*message*/, bool /*accepted*/) override {
         return !retained_full;
     }
+    bool refusals_last(ShardId) override { return lasting_refusals; }
     bool may_enqueue(ShardId shard) override { return shard != silent; }
     void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId /*of*/) override {
         note("enqueue " + std::to_string(shard.value()), token, body.message);
@@ -45,6 +48,7 @@ class FakeHost final : public OwnerHost {
     void retain(ShardId /*shard*/, uint64_t token, const Retain& body) override {
         note("retain", token, body.message);
         retain_sources.push_back(body.source);
+        refusals.push_back(body.refusal);
     }
     void to_group(const GroupRoute& group, Ticket ticket, const SharedBytes& flat,
                   const OutboxSource* source) override {
@@ -372,6 +376,28 @@ TEST_CASE("At the limit of retained messages one is refused at once, but a delet
     CHECK(setup.host.take() == Log{"loop 0 two"});
     setup.owner.publish(kLoop, 3, message("t", "", mqtt::QoS::AtLeastOnce, true), false);
     CHECK(setup.host.take() == Log{"retain "});
+}
+
+TEST_CASE("What a loop may bring again is refused through the shard, once all can read that",
+          "[R-2][G4]") {
+    using enum Retain::Refusal;
+    Setup setup;
+    const OutboxSource source;
+    const auto bring = [&](std::string_view topic, bool room) {
+        setup.host.retained_full = !room;
+        setup.owner.publish(kLoop, 1, message(topic, topic, mqtt::QoS::AtLeastOnce, true), false,
+                            &source);
+        return setup.host.take();
+    };
+    CHECK(bring("a", true) == Log{"retain a"});
+    CHECK(bring("b", false) == Log{"answer 0/1 0 151"});
+    setup.host.lasting_refusals = true;
+    CHECK(bring("c", true) == Log{"retain c"});
+    CHECK(bring("d", false) == Log{"retain "});
+    CHECK(setup.host.refusals == std::vector{Forgotten, Lasts, Decided});
+    setup.owner.on_command(setup.host.tokens.at(""), retained(mqtt::ReasonCode::QuotaExceeded));
+    CHECK(setup.host.take() == Log{"answer 0/1 0 151"});
+    CHECK(setup.owner.not_retained() == 2);
 }
 
 TEST_CASE("What could not be matched whole is refused and goes to nobody", "[R-1]") {

@@ -91,7 +91,12 @@ TEST_CASE("What an outbox has retained is read with its name") {
     REQUIRE(retain.source);
     CHECK(retain.source->stream == source.stream);
     CHECK(retain.source->number == source.number);
+    CHECK(retain.refusal == Retain::Refusal::Forgotten);
     CHECK_FALSE(decode_command(bytes + "x").ok());
+    std::string lasting;
+    encode_command(lasting, header(), Retain{"message", source, Retain::Refusal::Decided});
+    CHECK(std::get<Retain>(decode_command(lasting).value().body).refusal ==
+          Retain::Refusal::Decided);
 }
 
 TEST_CASE("Every command is read as it was written") {

@@ -97,14 +97,16 @@ TEST_CASE("What a loop brings again is retained once, in whatever order it came"
 }
 
 TEST_CASE("What a limit has refused is refused again when its loop brings it again", "[G4][G10]") {
+    using Refusal = Retain::Refusal;
     ShardOptions options;
     options.retained_bytes_max = 300;
     Harness shard(options);
-    const auto bring = [&](uint64_t number, const std::string& message) {
+    const auto bring = [&](uint64_t number, const std::string& message,
+                           Refusal refusal = Refusal::Lasts) {
         OutboxSource item = source(number);
         item.stream.target = {OutboxTargetKind::Publisher, ShardId(0),
                               make_incarnation(NodeId(2), 1), LoopId(1)};
-        apply(shard, Retain{message, item});
+        apply(shard, Retain{message, item, refusal});
         return std::get<RetainResult>(shard.actions.answers.at(0).result).code;
     };
     const std::string large(200, 'x');
@@ -117,6 +119,18 @@ TEST_CASE("What a limit has refused is refused again when its loop brings it aga
     shard.restart();
     CHECK(bring(2, flat("b", large)) == mqtt::ReasonCode::QuotaExceeded);
     CHECK(payload(shard, "b") == "newer");
+    // One owner had no room, the next has.
+    CHECK(bring(5, flat("b", ""), Refusal::Decided) == mqtt::ReasonCode::QuotaExceeded);
+    CHECK(payload(shard, "b") == "newer");
+    CHECK(bring(6, flat("b", "newest")) == mqtt::ReasonCode::Success);
+    CHECK(bring(5, flat("b", "older")) == mqtt::ReasonCode::QuotaExceeded);
+    // The other way round.
+    CHECK(bring(6, flat("b", ""), Refusal::Decided) == mqtt::ReasonCode::Success);
+    CHECK(payload(shard, "b") == "newest");
+    // Beside copies of level 2 it counts as taken, as it does there.
+    CHECK(bring(7, flat("c", large + large), Refusal::Forgotten) ==
+          mqtt::ReasonCode::QuotaExceeded);
+    CHECK(bring(7, flat("c", large + large), Refusal::Forgotten) == mqtt::ReasonCode::Success);
 }
 
 TEST_CASE("What no loop waits for any more is neither retained nor for anybody", "[R-2][G4]") {
