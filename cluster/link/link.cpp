@@ -169,7 +169,14 @@ std::optional<LinkContact> LinkHost::contact(NodeId node, Incarnation incarnatio
 void LinkHost::stop() {
     const std::lock_guard lock(impl_->stop_mutex);
     if (!impl_->thread.joinable()) return;
-    impl_->loop.door().post_reserved([core = &impl_->core] { core->stop(); });
+    // No call may be requested while the server shuts down: gRPC need never complete it.
+    std::promise<void> stopping;
+    const std::future<void> stopped = stopping.get_future();
+    impl_->loop.door().post_reserved([core = &impl_->core, &stopping] {
+        core->stop();
+        stopping.set_value();
+    });
+    stopped.wait();
     impl_->transport->close();
     impl_->loop.door().post_reserved([core = &impl_->core] { core->server_closed(); });
     impl_->thread.join();
