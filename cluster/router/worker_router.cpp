@@ -342,8 +342,9 @@ bool WorkerRouter::first_time(const OutboxSource& source) {
 }
 
 bool WorkerRouter::refusals_last(ShardId shard) {
-    return nodes_ && context_.others->peers.all_have(Feature::LastingRefusal) &&
-           leading_shard(shard) != nullptr;
+    if (!nodes_ || !context_.others->peers.all_have(Feature::LastingRefusal)) return false;
+    const ShardRunner* runner = leading_shard(shard);
+    return runner != nullptr && !runner->disk_full();  // that refuses at once (G10)
 }
 
 void WorkerRouter::retain(ShardId shard, uint64_t token, const Retain& body) {

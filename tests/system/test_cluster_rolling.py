@@ -80,6 +80,11 @@ class RollingRestart(ClusterCase):
             found[told["shard"]] = told["topic"]
         return found
 
+    def compared(self):
+        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "hash")[1])["groups"]
+        results = {each["result"] for each in groups}
+        return None if "unknown" in results else results
+
     def all_go_on(self, workers):
         since = time.monotonic()
         wait_until(lambda: all(each.times and each.times[-1] > since for each in workers),
@@ -128,8 +133,6 @@ class RollingRestart(ClusterCase):
             wait_until(lambda: last in subscriber.seen, f"{last} arrives")
             subscriber.stop()
             self.assertEqual(judge([publisher], [subscriber]), [])
-        hashes = json.loads(self.nodes[0].ctl("-o", "json", "raft", "hash")[1])["groups"]
-        self.assertEqual({each["result"] for each in hashes}, {"same"})
         longest = 0
         for each in workers:
             each.join(20)
@@ -139,6 +142,7 @@ class RollingRestart(ClusterCase):
             print(f"{each.client_id}: {len(each.times)} messages, longest gap {gap:.2f} s, "
                   f"{since - (when or each.times[0]):+.2f} s after {what}", file=sys.stderr)
             longest = max(longest, gap)
+        self.assertEqual(wait_until(self.compared, "all copies were compared", 60), {"same"})
         if GAP_SECONDS:
             self.assertLessEqual(longest, float(GAP_SECONDS))
 
