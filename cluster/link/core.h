@@ -68,6 +68,7 @@ class LinkCore {
 
     // What streams and calls tell and ask.
     [[nodiscard]] bool incoming_arrived(IncomingStream& stream);  // false: too many strangers
+    void told_address(PeerId by, const std::string& address);     // in an accepted greeting
     void incoming_up(IncomingStream& stream);
     void incoming_ended(IncomingStream& stream, LinkEnd reason);
     void outgoing_up(OutgoingStream& stream);
@@ -122,8 +123,11 @@ class LinkCore {
     };
     struct Peer {
         Peer(CompletionLoop& loop, const LinkOptions& options);
+        // Where it is looked for, the likeliest first.
+        [[nodiscard]] std::vector<std::string> places() const;
         Member member;
-        bool named = false;  // by the last set_members()
+        std::string told_address;  // by itself, last
+        bool named = false;        // by the last set_members()
         Incarnation heard;
         // Of `heard`, for contact(): which, streams that are up, when something came last.
         std::atomic<uint64_t> contact_of{0};
@@ -153,7 +157,8 @@ class LinkCore {
     void dial_soon(Peer& peer, TimePoint now);
     void dial(Peer& peer, TrafficClass traffic, TimePoint now);
     void resolve(Peer& peer, TimePoint now);
-    void on_resolved(const Member& asked, std::vector<std::string> addresses);
+    void on_resolved(NodeId node, const std::vector<std::string>& asked,
+                     std::vector<std::string> addresses);
     void refresh_metrics();
     void accept_next();
     void end_all(LinkEnd reason);

@@ -1,4 +1,4 @@
-// The part of LinkCore that knows who may have a stream and when to dial.
+// The part of LinkCore that knows who may have a stream, and which are up.
 #include <algorithm>
 #include <mutex>
 #include <utility>
@@ -9,8 +9,6 @@
 namespace quorate::link {
 
 namespace {
-
-constexpr std::chrono::seconds kResolveInterval{5};  // at most so often for one peer
 
 int64_t nanoseconds_now() {
     return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count();
@@ -107,11 +105,13 @@ void LinkCore::name_member(Member member, TimePoint now) {
         peers_.emplace(member.node, std::move(fresh));
     }
     peer->named = true;
-    const bool moved = peer->member.addresses != member.addresses;
+    const std::vector<std::string> before = peer->places();
     member.first_up = std::max(member.first_up, peer->member.first_up);
     peer->member = std::move(member);
+    const bool teller_is_over = peer->heard != Incarnation() && peer->heard < peer->member.first_up;
+    if (teller_is_over) peer->told_address.clear();
     end_starts(*peer, Incarnation(1), peer->member.first_up);
-    if (moved) {
+    if (peer->places() != before) {
         peer->addresses.clear();
         dial_soon(*peer, now);
     }
@@ -130,62 +130,6 @@ void LinkCore::remove_unnamed() {
     refresh_metrics();
     const auto lock = own_peers();
     std::erase_if(peers_, [&](const auto& entry) { return gone(*entry.second); });
-}
-
-void LinkCore::dial_soon(Peer& peer, TimePoint now) {
-    for (Line& line : peer.lines) {
-        line.dial_at = now;
-        line.backoff = std::chrono::milliseconds(0);
-    }
-    loop_.schedule(now);
-}
-
-void LinkCore::dial(Peer& peer, TrafficClass traffic, TimePoint now) {
-    Line& line = peer.lines[index_of(traffic)];
-    line.dial_at = now + options_.backoff_max;
-    if (stopping_ || self_.node == NodeId() || self_.cluster_id.empty()) return;
-    if (peer.addresses.empty()) {
-        resolve(peer, now);
-        return;
-    }
-    if (line.next_address > 0 && line.next_address % peer.addresses.size() == 0 &&
-        now >= peer.resolve_at) {
-        resolve(peer, now);  // all were tried; a name may have new ones
-    }
-    const std::string& address = peer.addresses[line.next_address++ % peer.addresses.size()];
-    ++last_epoch_;
-    ++line.attempts;
-    metrics_.add<Metric::LinkReconnects>(traffic);
-    line.stream = std::make_unique<OutgoingStream>(
-        *this, line.queue, line.writer,
-        OutgoingStream::Route{peer.member.node, traffic, last_epoch_, address});
-    line.stream->start(now);
-}
-
-void LinkCore::resolve(Peer& peer, TimePoint now) {
-    if (std::exchange(peer.resolving, true)) return;
-    peer.resolve_at = now + kResolveInterval;
-    resolver_.ask(peer.member.addresses,
-                  [this, asked = peer.member](std::vector<std::string> found) {
-                      on_resolved(asked, std::move(found));
-                  });
-}
-
-void LinkCore::on_resolved(const Member& asked, std::vector<std::string> addresses) {
-    Peer* peer = find(asked.node);
-    if (peer == nullptr || stopping_) return;
-    peer->resolving = false;
-    const bool moved_meanwhile = peer->member.addresses != asked.addresses;
-    if (moved_meanwhile) return resolve(*peer, std::chrono::steady_clock::now());
-    if (addresses.empty()) {
-        metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
-        log_.warn("no address of a member is known",
-                  {{"node", asked.node.value()}, {"name", asked.name}});
-        return;
-    }
-    if (peer->addresses == addresses) return;
-    peer->addresses = std::move(addresses);
-    dial_soon(*peer, std::chrono::steady_clock::now());
 }
 
 // An incarnation that is newer than all that was heard: what belongs to the older ones ends.
@@ -348,7 +292,10 @@ void LinkCore::outgoing_ended(OutgoingStream& stream, LinkEnd reason) {
     Line& line = peer->lines[index_of(stream.route().traffic)];
     // After a stream that was up the same address is tried first, at once after a restart.
     if (stream.was_up()) {
-        --line.next_address;
+        const auto same = std::ranges::find(peer->addresses, stream.route().address);
+        line.next_address = same == peer->addresses.end()
+                                ? 0
+                                : static_cast<std::size_t>(same - peer->addresses.begin());
         line.backoff = std::chrono::milliseconds(0);
     }
     line.backoff = std::clamp(2 * line.backoff, options_.backoff_min, options_.backoff_max);

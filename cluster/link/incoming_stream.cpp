@@ -139,6 +139,7 @@ void IncomingStream::on_greeting() {
     wire_->stream.Write(wire_->out, write_.tag());
     wire_->out.Clear();
     state_ = State::Up;
+    core_.told_address(hello.peer, hello.address);
     core_.incoming_up(*this);
 }
 

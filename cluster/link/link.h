@@ -94,6 +94,7 @@ struct LinkTlsFiles {
 
 struct LinkOptions {
     std::string listen = "127.0.0.1:7400";  // a numeric address; port 0: the kernel chooses
+    std::string advertise{};                // host:port, told to the members it dials; may be empty
     // Mutual TLS. The files are read again every second, so that new ones need no restart; open
     // streams stay.
     std::optional<LinkTlsFiles> tls{};

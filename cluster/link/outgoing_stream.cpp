@@ -90,6 +90,7 @@ void OutgoingStream::on_started(bool ok) {
     state_ = State::Greeting;
     Hello hello = core_.hello(route_.traffic, route_.epoch);
     hello.wanted = route_.node;
+    hello.address = core_.options().advertise;
     v1::FromDialer greeting;
     encode(hello, *greeting.mutable_greeting());
     writer_.open(*wire_->stream, greeting);

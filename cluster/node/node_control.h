@@ -136,9 +136,8 @@ class NodeControl {
     void check_fence(const MetaState& meta);
     void fence(const std::string& why);
     [[nodiscard]] std::vector<std::string> other_addresses() const;
-    [[nodiscard]] bool cannot_answer_a_new_start(const MetaState& meta);
-    // While it hears nothing, cannot answer, or is on its way out: whether the others still know
-    // this node, and who and where they are.
+    // While nothing is heard, or it is on its way out: whether the others still know this node, and
+    // who they are.
     void ask_whether_it_left();
     void take_reply(const Result<std::string>& reply);
     void tell_that_it_left();

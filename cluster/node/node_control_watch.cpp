@@ -148,15 +148,6 @@ void NodeControl::renew_meta() {
     renewal_->step(other_addresses());
 }
 
-// It has likely moved. If it leads `meta`, it sends the entry with its address only to who answers.
-bool NodeControl::cannot_answer_a_new_start(const MetaState& meta) {
-    return std::ranges::any_of(links_.states(), [&](const link::LinkState& link) {
-        const MetaNode* node = meta.node(link.node);
-        return link.up_in && !link.up_out && node != nullptr &&
-               link.heard >= make_incarnation(link.node, node->next_incarnation);
-    });
-}
-
 // Its groups tell it nothing once they are without it, and nobody whom it does not know.
 void NodeControl::ask_whether_it_left() {
     bool left = false;
@@ -171,7 +162,7 @@ void NodeControl::ask_whether_it_left() {
     const MetaNode* self = view.state->node(identity_.node);
     const bool leaving = self != nullptr && !self->stays();
     const bool deaf = !caught_up_ || standing() == NodeStanding::Minority;
-    if (!leaving && !deaf && !cannot_answer_a_new_start(*view.state)) return;
+    if (!leaving && !deaf) return;
     const std::vector<std::string> others = other_addresses();
     if (others.empty()) return;
     standing_at_ = clock_.now() + kLookEvery;

@@ -117,6 +117,7 @@ Status ClusterNodes::open_links() {
     const NodeOptions& node = options_.node;
     link::LinkOptions links;
     links.listen = node.listen;
+    links.advertise = node.advertise;
     if (node.tls) links.tls = link::LinkTlsFiles{node.tls->cert, node.tls->key, node.tls->ca};
     links.allow_plaintext = node.allow_plaintext;
     links.seed = options_.seed;

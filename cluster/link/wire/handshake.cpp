@@ -114,7 +114,8 @@ std::optional<NodeUri> parse_uri(std::string_view uri) {
 
 bool decode(const v1::Greeting& message, Hello& hello) {
     if (message.traffic_class() >= kTrafficClasses ||
-        message.cluster_id().size() > kClusterIdBytesMax) {
+        message.cluster_id().size() > kClusterIdBytesMax ||
+        message.address().size() > kTextBytesMax) {
         return false;
     }
     hello.version_min = message.version_min();
@@ -125,6 +126,7 @@ bool decode(const v1::Greeting& message, Hello& hello) {
     hello.epoch = StreamEpoch(message.epoch());
     hello.window_bytes = message.window_bytes();
     hello.wanted = NodeId(message.wanted());
+    hello.address = message.address();
     return true;
 }
 
@@ -138,6 +140,7 @@ void encode(const Hello& hello, v1::Greeting& message) {
     message.set_epoch(hello.epoch.value());
     message.set_window_bytes(hello.window_bytes);
     message.set_wanted(hello.wanted.value());
+    message.set_address(hello.address);
 }
 
 void encode(const Verdict& verdict, v1::Refusal& message) {

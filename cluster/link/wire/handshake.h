@@ -40,7 +40,8 @@ struct Hello {
     TrafficClass traffic = TrafficClass::Consensus;
     StreamEpoch epoch;
     uint64_t window_bytes = 0;
-    NodeId wanted{};  // whom a dialer dials; 0: whoever answers
+    NodeId wanted{};        // whom a dialer dials; 0: whoever answers
+    std::string address{};  // at which a dialer is reached; empty: it does not say
 };
 
 // Who the other side proved to be.

@@ -52,6 +52,9 @@ TEST_CASE("a greeting reads back as it was written", "[link]") {
     message.set_traffic_class(kTrafficClasses);
     CHECK_FALSE(decode(message, again));
     message.set_traffic_class(0);
+    message.set_address(std::string(1000, 'a'));
+    CHECK_FALSE(decode(message, again));
+    message.clear_address();
     message.set_cluster_id(std::string(100, 'c'));
     CHECK_FALSE(decode(message, again));
 }

@@ -159,6 +159,25 @@ TEST_CASE("a restarted peer has a higher incarnation, and its streams higher epo
     CHECK(out[1].epoch > out[0].epoch);
 }
 
+TEST_CASE("a member is dialed where it says, but not before it has an incarnation", "[link]") {
+    TestNode one(1);
+    TestNode there(2);
+    TestNode teller(2, 1, [&](LinkOptions& options) {
+        options.self.incarnation = Incarnation();
+        options.advertise = there.address();
+    });
+    one.host().set_members({{NodeId(2), "n2", {"127.0.0.1:1"}}});
+    teller.knows({&one});
+    REQUIRE(teller.wait_up(one));
+    const auto attempts = [&] { return one.host().states().at(0).attempts; };
+    const uint64_t before = attempts();
+    REQUIRE(eventually([&] { return attempts() > before + 3; }));
+    // It knows no members, so it refuses whoever dials it.
+    CHECK(there.metrics.total(Metric::LinkRefused) == 0);
+    teller.host().become({"test-cluster", NodeId(2), make_incarnation(NodeId(2), 1)});
+    CHECK(eventually([&] { return there.metrics.total(Metric::LinkRefused) > 0; }));
+}
+
 TEST_CASE("an offer for a stream that is gone is refused", "[link]") {
     TestNode one(1);
     TestNode two(2);

@@ -259,7 +259,7 @@ TEST_CASE("nodes that all come back with other addresses find each other by thei
     CHECK(eventually([&] { return known(nodes.one, NodeId(2)).address == nodes.two.address(); }));
 }
 
-TEST_CASE("a node that hears its leader, but not where another has moved, asks for it", "[node]") {
+TEST_CASE("a node that has not heard from meta where another has moved reaches it", "[node]") {
     NodeWorld world;
     std::vector<NodeInWorld*> all;  // five: a majority is left without the two
     for (const char* name : {"n1", "n2", "n3", "n4", "n5"})

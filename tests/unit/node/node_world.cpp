@@ -5,6 +5,10 @@
 #include <utility>
 #include <variant>
 
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
 #include "tests/unit/catch.h"
@@ -25,17 +29,19 @@ NodeInWorld::NodeInWorld(std::string name, Metrics& metrics, Logger& logger)
       logger_(logger),
       dir_(std::make_unique<TempDir>()),
       post_(node_of) {
-    open_links("127.0.0.1:0");
-    address_ = "127.0.0.1:" + std::to_string(links_->port());
+    move();
 }
 
 NodeInWorld::~NodeInWorld() {
     stop();
+    for (const int socket : ports_)
+        ::close(socket);
 }
 
-void NodeInWorld::open_links(const std::string& listen) {
+void NodeInWorld::open_links() {
     link::LinkOptions options;
-    options.listen = listen;
+    options.listen = address_;
+    options.advertise = address_;
     auto started = link::LinkHost::start(options, *this, metrics_, logger_);
     REQUIRE(started.ok());
     links_ = std::move(*started);
@@ -48,8 +54,17 @@ void NodeInWorld::lose_disk() {
 
 void NodeInWorld::move() {
     REQUIRE(links_ == nullptr);
-    open_links("127.0.0.1:0");
-    address_ = "127.0.0.1:" + std::to_string(links_->port());
+    const int fresh = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    sockaddr_in at{};
+    at.sin_family = AF_INET;
+    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof(at);
+    const int on = 1;
+    REQUIRE(::bind(fresh, reinterpret_cast<sockaddr*>(&at), size) == 0);
+    REQUIRE(::setsockopt(fresh, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0);
+    REQUIRE(::getsockname(fresh, reinterpret_cast<sockaddr*>(&at), &size) == 0);
+    ports_.push_back(fresh);
+    address_ = "127.0.0.1:" + std::to_string(ntohs(at.sin_port));
 }
 
 void NodeInWorld::askers_show(std::vector<std::string> uris) {
@@ -78,7 +93,7 @@ void NodeInWorld::lose_copy(GroupId group) {
 void NodeInWorld::start(std::vector<std::string> seeds, uint32_t expect) {
     seeds_ = std::move(seeds);
     expect_ = expect;
-    if (links_ == nullptr) open_links(address_);
+    open_links();
     GroupHostOptions options;
     options.storage.data_dir = dir_->path();
     options.workers = 2;

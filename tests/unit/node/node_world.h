@@ -73,7 +73,7 @@ class NodeInWorld final : public link::LinkHandler {
     void on_batch(const link::StreamId& from, link::ReceivedBatch batch) noexcept override;
     void on_question(const link::QuestionView& question, link::AnswerDoor door) noexcept override;
 
-    void open_links(const std::string& listen);
+    void open_links();
     [[nodiscard]] Result<Incarnation> bring_up();
     [[nodiscard]] cluster::StateMachine* machine(GroupId group);
     void lead(GroupId group);
@@ -83,6 +83,7 @@ class NodeInWorld final : public link::LinkHandler {
     Metrics& metrics_;
     Logger& logger_;
     std::string address_;
+    std::vector<int> ports_;  // sockets that keep its addresses from others, and do not listen
     std::unique_ptr<TempDir> dir_;
     std::vector<std::string> seeds_;
     uint32_t expect_ = 1;
