@@ -282,16 +282,14 @@ TEST_CASE("a durable mark whose sync fails ends the process, and is not tried ag
     // Nothing is left to be marked. Of what follows the first sync is the log's, the second that of
     // the mark.
     files->fail_sync_in(2);
-    (*host)->worker_of(group.id).post_reserved([&] {
-        (*host)
-            ->group(group.id)
-            ->propose(ToyMachine::command(1, 1, "x"))
-            .ignore_because("then no sync fails, and the test does");
-    });
+    std::atomic<bool> proposed{false};
+    (*host)->worker_of(group.id).post_reserved(
+        [&] { proposed = (*host)->group(group.id)->propose(ToyMachine::command(1, 1, "x")).ok(); });
     {
         std::unique_lock lock(mutex);
         REQUIRE(told.wait_for(lock, kDeadline, [&] { return !failure.empty(); }));
         CHECK(failure.find("durable mark") != std::string::npos);
     }
     (*host)->stop();
+    CHECK(proposed);
 }
