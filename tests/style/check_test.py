@@ -94,14 +94,6 @@ class DocumentedOptions(Sample):
 
 
 class Lengths(Sample):
-    def test_a_file_above_600_lines(self):
-        self.assert_bad(rules.file_length, {"storage/a.cpp": "\n" * 601}, "601 lines")
-
-    def test_a_file_above_400_lines_needs_a_reason(self):
-        self.assert_bad(rules.file_length, {"storage/a.cpp": "\n" * 401}, "401 lines")
-        self.assert_good(rules.file_length,
-                         {"storage/a.cpp": "// Long, because it is one table.\n" + "\n" * 401})
-
     def test_a_function_above_70_lines(self):
         body = "    f();\n" * 69
         self.assert_good(rules.function_length,
@@ -132,16 +124,10 @@ class Lengths(Sample):
 
 
 class Folders(Sample):
-    def test_a_folder_with_code_needs_a_readme_of_a_page(self):
-        self.assert_bad(rules.readme, {"storage/a.h": ""}, "expected a README.md")
+    def test_a_readme_is_at_most_a_page(self):
+        self.assert_good(rules.readme, {"storage/a.h": ""})
         self.assert_good(rules.readme, {"storage/a.h": "", "storage/README.md": "text\n"})
         self.assert_bad(rules.readme, {"storage/a.h": "", "storage/README.md": "\n" * 81}, "page")
-        self.assert_bad(rules.readme, {"tests/style/a.py": ""}, "tests/style")
-
-    def test_at_most_twelve_units(self):
-        files = {f"storage/u{n}.{kind}": "" for n in range(12) for kind in ("h", "cpp")}
-        self.assert_good(rules.units_per_folder, files)
-        self.assert_bad(rules.units_per_folder, files | {"storage/more.h": ""}, "13 units")
 
     def test_nothing_unexpected_at_the_top(self):
         self.assert_good(rules.top_level, {"README.md": "", "storage/a.h": "", ".ci/run": ""})

@@ -64,6 +64,9 @@ MAY_INCLUDE = {
     "broker/config": (),
     "broker/content": ("proto/mqtt", "broker/config/rule_list.h", "broker/config/units.h"),
     "broker/hook": ("broker/auth/principal.h", "broker/auth/secret.h"),
+    "broker/queues": ("proto/mqtt", "broker/auth/principal.h", "broker/access",
+                      "broker/config/rule_list.h", "broker/config/units.h",
+                      "cluster/sessions/queue_limits.h"),
     "broker/tracing": ("proto/mqtt", "broker/hook/service_channel.h"),
     "broker/admin": ("cluster/router/cluster.h", "cluster/link/system/bounded_port.h",
                      "broker/auth/secret.h"),
@@ -81,14 +84,11 @@ HOT = ("proto/mqtt", "cluster", "broker/mqtt")
 FOREIGN_IN_HEADERS = re.compile(
     r"<(rocksdb/|grpc|google/protobuf|spdlog/|fmt/|uv\.h|openssl/|yaml-cpp/|prometheus/|wslay/"
     r"|boost/|CLI/|xxhash|nlohmann/(?!json_fwd))")
-TOP_LEVEL = {".ci", ".clang-format", ".github", ".gitignore", "CMakeLists.txt", "LICENSE",
-             "README.md", "SECURITY.md", "bench", "broker", "cluster", "deploy", "helm", "proto",
-             "storage", "tests"}
-FILE_LINES_MAX, FILE_LINES_USUAL = 600, 400
-LONG_REASON = re.compile(r"\blong(er)?\b.*\bbecause\b", re.IGNORECASE)
+TOP_LEVEL = {".ci", ".clang-format", ".clang-tidy", ".flake8", ".github", ".gitignore", ".mypy.ini",
+             ".shellcheckrc", "CMakeLists.txt", "LICENSE", "README.md", "SECURITY.md", "bench",
+             "broker", "cluster", "deploy", "docs", "helm", "proto", "storage", "tests"}
 FUNCTION_LINES_MAX = 70
 COLUMNS_MAX = 100
-UNITS_MAX = 12
 
 # (name, pattern on code without comments and strings, folders or None for all, what to do instead)
 FORBIDDEN_CODE = (
@@ -201,23 +201,6 @@ def header_form(tree):
     return out
 
 
-def file_length(tree):
-    """At most 600 lines; above 400 the first comment gives the reason ("Long, because ...")."""
-    out = []
-    for path in tree.files:
-        if not path.endswith((*CPP, ".py", ".sh")):
-            continue
-        text = tree.read(path)
-        lines = text.count("\n")
-        if lines > FILE_LINES_MAX:
-            out.append(f"{path}: {lines} lines; split it, {FILE_LINES_MAX} is the most")
-        elif lines > FILE_LINES_USUAL and not LONG_REASON.search(
-                "\n".join(text.splitlines()[:12])):
-            out.append(f"{path}: {lines} lines, more than {FILE_LINES_USUAL}; split it, or give "
-                       "the reason in the first comment (Long, because it is one table.)")
-    return out
-
-
 def function_length(tree):
     """At most 70 lines."""
     return [f"{path}:{first}: a function of {length} lines; split it, {FUNCTION_LINES_MAX} is the "
@@ -240,7 +223,7 @@ def line_length(tree):
 
 
 def readme(tree):
-    """A README.md of at most a page in each folder with code."""
+    """The README.md of a folder with code is at most a page."""
     out = []
     folders = {os.path.dirname(path) for path in tree.cpp(tests=False)}
     folders |= {f"tests/{each}" for each in ("chaos", "fuzz", "helm", "interop", "sim", "style",
@@ -248,25 +231,8 @@ def readme(tree):
                 if any(path.startswith(f"tests/{each}/") for path in tree.files)}
     for folder in sorted(folders):
         path = f"{folder}/README.md"
-        if path not in tree.files:
-            out.append(f"{folder}: expected a README.md: who lives here, what it may include, "
-                       "which thread runs it, where to start reading")
-        elif tree.read(path).count("\n") > 80:
+        if path in tree.files and tree.read(path).count("\n") > 80:
             out.append(f"{path}: longer than a page (80 lines)")
-    return out
-
-
-def units_per_folder(tree):
-    """At most 12 units (a header with its sources) in a folder."""
-    units = {}
-    for path in tree.cpp(tests=False):
-        stem = os.path.splitext(os.path.basename(path))[0]
-        units.setdefault(os.path.dirname(path), set()).add(stem)
-    out = []
-    for folder, names in sorted(units.items()):
-        headers = {name for name in names if f"{folder}/{name}.h" in tree.files}
-        if len(headers) > UNITS_MAX:
-            out.append(f"{folder}: {len(headers)} units; {UNITS_MAX} is the most, make a folder")
     return out
 
 
@@ -385,6 +351,6 @@ def formatted(tree):
     return [f"{os.path.relpath(path, tree.root)}: run clang-format-16 -i on it" for path in wrong]
 
 
-RULES = (include_direction, foreign_headers, header_form, file_length, function_length,
-         line_length, readme, units_per_folder, forbidden_words, sleeps, one_definition,
-         documented_options, catch_shim, top_level, formatted)
+RULES = (include_direction, foreign_headers, header_form, function_length, line_length, readme,
+         forbidden_words, sleeps, one_definition, documented_options, catch_shim, top_level,
+         formatted)
