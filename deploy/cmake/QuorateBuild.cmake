@@ -4,6 +4,7 @@
 option(QUORATE_TESTS "Build the tests" ON)
 option(QUORATE_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_JEMALLOC "Link jemalloc into the server" ON)
+option(QUORATE_UNITY "Compile the sources of a target in batches, which is about twice as fast" ON)
 set(QUORATE_SANITIZE "" CACHE STRING "Sanitizers: empty, address (with undefined) or thread")
 
 set(CMAKE_CXX_STANDARD 20)
@@ -57,12 +58,32 @@ if(QUORATE_FUZZ)
     target_compile_options(quorate_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
+# Messages name files from the project's root, so a compiler cache serves every checkout.
+target_compile_options(quorate_flags INTERFACE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
+
+set(unity_exclusions_file "${CMAKE_CURRENT_LIST_DIR}/unity_exclusions.txt")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${unity_exclusions_file}")
+file(STRINGS "${unity_exclusions_file}" QUORATE_UNITY_EXCLUSIONS REGEX "^[^#]")
+list(TRANSFORM QUORATE_UNITY_EXCLUSIONS PREPEND "${PROJECT_SOURCE_DIR}/")
+
+# Most of the time to compile a source goes into its headers; a batch parses them once.
+function(quorate_unity name)
+    if(NOT QUORATE_UNITY)
+        return()
+    endif()
+    set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 10)
+    set_source_files_properties(${QUORATE_UNITY_EXCLUSIONS} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    # gcc takes an included source for a header and warns about its file-local types.
+    target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+endfunction()
+
 # quorate_library(name SOURCES a.cpp ... DEPS lib ... [PRIVATE_DEPS lib ...])
 # DEPS are what the headers expose, PRIVATE_DEPS what only the sources use.
 function(quorate_library name)
     cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
     add_library(${name} STATIC ${ARG_SOURCES})
     target_link_libraries(${name} PUBLIC quorate_flags ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS})
+    quorate_unity(${name})
 endfunction()
 
 # quorate_executable(name SOURCES a.cpp ... DEPS lib ...)
@@ -70,6 +91,7 @@ function(quorate_executable name)
     cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS})
+    quorate_unity(${name})
 endfunction()
 
 # quorate_test(name SOURCES a.cpp ... DEPS lib ...): a Catch2 program, run by ctest under its name.
@@ -77,6 +99,7 @@ function(quorate_test name)
     cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS} quorate_catch)
+    quorate_unity(${name})
     # gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug
     # 105651); tests concatenate freely.
     target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
