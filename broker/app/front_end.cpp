@@ -483,6 +483,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     sessions_->sweep(now_, among_others ? options_.publish_timeout : options_.attach_timeout);
     if (among_others) subscriptions_->sweep(now_, options_.publish_timeout);
     retained_->sweep();
+    limit_log_.tick(now_);
     update_metrics();
 }
 

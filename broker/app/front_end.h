@@ -47,6 +47,7 @@
 #include "broker/net/listener.h"
 #include "cluster/router/cluster.h"
 #include "proto/base/environment.h"
+#include "proto/base/limit_log.h"
 #include "proto/base/log.h"
 #include "proto/base/mailbox.h"
 #include "proto/base/metrics.h"
@@ -93,8 +94,9 @@ struct FrontEndOptions {
     std::vector<std::string> listener_urls;  // by listener
     // By listener, as new clients find it; null: no TLS.
     std::vector<std::shared_ptr<const TlsContext>> tls;
-    bool denied_ends = false;      // a denied publish ends its client's connection
-    std::string server_reference;  // who else serves clients; empty: nobody knows
+    std::vector<std::string> ordered_topics;  // filters; see mqtt.ordered_topics
+    bool denied_ends = false;                 // a denied publish ends its client's connection
+    std::string server_reference;             // who else serves clients; empty: nobody knows
     LoopTime publish_timeout{10'000};
     LoopTime attach_timeout{15'000};
     uint64_t unauthenticated_max = 4096;
@@ -211,6 +213,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] PublishVerdict publish_traced(Client& client, const InboundPublish& publish);
     // A PUBLISH that was Pending is answered now.
     void end_span(Client& client, uint32_t ticket, mqtt::ReasonCode reason);
+    // Tells the log, once per episode, that a limit acted on a client.
+    void log_limit(const LimitEvent& event) { limit_log_.note(now_, event); }
     void note_limit(LimitLabel limit) { metrics_.add<Metric::Throttled>(limit); }
     // A publish whose match reached its step limit: refused, or of QoS 0 and not for everybody.
     void note_cut_off();
@@ -380,6 +384,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     NodeStatus& status_;
     MetricsShard& metrics_;
     Log log_;
+    LimitLog limit_log_{log_};
     ChannelContext context_;
     ChannelCounters reported_;
     NetCounters reported_net_;

@@ -155,6 +155,8 @@ cluster::QueuePolicy queue_policy(QueueFullOption option) {
             return cluster::QueuePolicy::DropNewest;
         case QueueFullOption::Reject:
             return cluster::QueuePolicy::Reject;
+        case QueueFullOption::Pace:
+            return cluster::QueuePolicy::Pace;
     }
     return cluster::QueuePolicy::DropOldest;
 }
@@ -244,6 +246,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     ASSERT(client_ids.ok(), "the configuration was checked");
     options.client_ids = std::move(client_ids).value();
     options.denied_ends = config.auth.deny_action == DenyAction::Disconnect;
+    options.ordered_topics = mqtt.ordered_topics;
     options.server_reference = config.node.server_reference;
     set_rates(options, config.limits);
     options.retained_bytes_max = config.mqtt.retained_max_bytes.value;

@@ -184,7 +184,7 @@ struct StorageConfig {
     uint32_t disk_stop = 97;
 };
 
-enum class QueueFullOption : uint8_t { DropOldest, DropNewest, Reject };
+enum class QueueFullOption : uint8_t { DropOldest, DropNewest, Reject, Pace };
 
 struct MqttConfig {
     ByteSize max_packet_size = mib(1);
@@ -210,6 +210,9 @@ struct MqttConfig {
     uint32_t max_queued_messages = 10'000;
     ByteSize max_queued_bytes = mib(64);
     QueueFullOption queue_full = QueueFullOption::DropOldest;
+    Milliseconds max_pace_delay{5'000};
+    std::string queue_rules;
+    std::vector<std::string> ordered_topics{"spBv1.0/#"};
     bool queue_qos0 = false;
     uint32_t max_qos0_queue = 1000;
     Milliseconds publish_timeout{10'000};
@@ -304,6 +307,9 @@ struct LimitsConfig {
     uint64_t max_sessions_per_user = 0;
     uint32_t fd_reserve = 256;
     ByteSize memory_high_water{0};
+    ByteSize queue_disk_bytes{0};
+    ByteSize queue_index_bytes{0};
+    ByteSize queue_memory_bytes{0};
     ByteSize http_header = kib(8);
     Milliseconds loop_stall{10'000};
 };

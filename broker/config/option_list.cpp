@@ -9,8 +9,8 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::array<std::string_view, 3> kVerifyNames = {"none", "optional", "require"};
-constexpr std::array<std::string_view, 3> kQueueFullNames = {"drop_oldest", "drop_newest",
-                                                             "reject"};
+constexpr std::array<std::string_view, 4> kQueueFullNames = {"drop_oldest", "drop_newest", "reject",
+                                                             "pace"};
 constexpr std::array<std::string_view, 5> kStrategyNames = {
     "round_robin", "random", "hash_clientid", "hash_topic", "sticky"};
 constexpr std::array<std::string_view, 2> kRateExceededNames = {"wait", "disconnect"};
@@ -196,14 +196,26 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(mqtt.max_shared_groups, 0, kCountMax, Live,
            "Shared subscriptions of a client. More: 0x97."),
     OPTION(mqtt.max_queued_messages, 1, kCountMax, Restart,
-           "Messages of QoS 1 and 2 that wait for a client."),
+           "Messages of QoS 1 and 2 in the queue of one session or shared group."),
     OPTION(mqtt.max_queued_bytes, kKib, kTib, Restart, "Bytes of those messages."),
     CHOICE(mqtt.queue_full, kQueueFullNames, Restart,
-           "What a full queue drops; each drop is counted. `reject`: the newest, and "
-           "the publisher is told 0x97 (version 3: closed), though other "
-           "subscribers have the message. Not told: QoS 2 of a durable session, which was "
+           "What a queue does at its limit; each drop is counted and logged. `pace`: above half "
+           "the limit the publishers of a connected client are slowed, at 1.25 times the limit the "
+           "client is disconnected (0x97), and an offline session drops its oldest message. "
+           "`reject`: drops the newest, and the publisher is told 0x97 (version 3: closed), though "
+           "other subscribers have the message. Not told: QoS 2 of a durable session, which was "
            "acknowledged before; what goes through a shared group; perhaps what is in flight at a "
            "fail-over."),
+    OPTION(mqtt.max_pace_delay, 0, 60 * kSecond, Restart,
+           "Longest time that a PUBACK or PUBREC is delayed to slow a publisher. 0: never."),
+    OPTION(
+        mqtt.queue_rules, 0, 0, Live,
+        "File with queue limits and policies by user, group or client id (docs/flow-control.md). "
+        "A rule applies from a client's next CONNECT. SIGHUP reads the file again."),
+    OPTION(mqtt.ordered_topics, 0, 64, Restart,
+           "Topic filters. In a cluster, what one connection publishes to matching topics is "
+           "delivered in the order sent, also across topics. One node keeps that order for all "
+           "topics."),
     OPTION(
         mqtt.queue_qos0, 0, 0, Restart,
         "Whether QoS 0 messages are kept in memory for a session whose client is away. A restart "
@@ -391,6 +403,16 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Memory the broker may use: at 70 percent it stops reading publishers, at 80 it refuses "
            "connects (0x89), at 90 it closes the clients with the largest buffers. 0: three "
            "quarters of what the machine or its container has."),
+    OPTION(limits.queue_disk_bytes, 0, kTib * 1024, Restart,
+           "Bytes of queued messages in all replicas on this node. Above it the largest queues are "
+           "trimmed, offline ones first. 0: half the size of the data directory's file system."),
+    OPTION(limits.queue_index_bytes, 0, kTib * 1024, Restart,
+           "Memory for the index of those queues, 40 bytes a message; enforced in the same way. 0: "
+           "an eighth of limits.memory_high_water."),
+    OPTION(limits.queue_memory_bytes, 0, kTib * 1024, Restart,
+           "Memory for the queues of sessions that end with their connection, and for bursts of "
+           "QoS 0. Above it the clients with the largest queues are disconnected (0x97). 0: an "
+           "eighth of limits.memory_high_water."),
     OPTION(limits.http_header, 512, 64 * kKib, Restart,
            "Length of the head of an HTTP request, WebSocket upgrades included."),
     OPTION(limits.loop_stall, kSecond, kNeverMax, Live,

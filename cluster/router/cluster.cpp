@@ -149,7 +149,7 @@ void Cluster::Impl::make_threads() {
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes ? &nodes->others() : nullptr,
             options.may_publish_will ? &options.may_publish_will : nullptr, &log,
-            options.host.metrics}));
+            options.host.metrics, options.node.feature_level}));
     }
 }
 
@@ -519,12 +519,18 @@ Result<MetaCode> Cluster::change_rules(const std::string& name,
 std::unique_ptr<LoopPort> Cluster::make_port(
     LoopId loop, LoopSink& sink, std::function<void(std::optional<LoopId> sender)> tell) {
     impl_->exchange->set_loop(loop, std::move(tell));
-    return std::make_unique<NodeLoopPort>(
-        NodeLoopPort::Context{*impl_->exchange, *impl_->directory, impl_->options.layout, loop,
-                              impl_->incarnation, impl_->host->workers(), LoopCredit{},
-                              impl_->retained_in, impl_->nodes ? &impl_->nodes->others() : nullptr,
-                              impl_->options.publish_timeout},
-        sink);
+    NodeLoopPort::Context context{*impl_->exchange,
+                                  *impl_->directory,
+                                  impl_->options.layout,
+                                  loop,
+                                  impl_->incarnation,
+                                  impl_->host->workers(),
+                                  LoopCredit{},
+                                  impl_->retained_in,
+                                  impl_->nodes ? &impl_->nodes->others() : nullptr,
+                                  impl_->options.publish_timeout};
+    context.feature_level = impl_->options.node.feature_level;
+    return std::make_unique<NodeLoopPort>(context, sink);
 }
 
 Incarnation Cluster::incarnation() const {

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/meta/features.h"
 #include "cluster/router/directory.h"
 #include "cluster/router/traffic.h"
 #include "cluster/shard/command.h"
@@ -124,6 +125,8 @@ class LoopPort {
     // Ends a turn: hands over what was staged and lets go of the table. Call before sleeping.
     virtual void flush() = 0;
 
+    // Whether every node of the cluster understands the feature. Once true it stays true.
+    [[nodiscard]] virtual bool has(Feature /*feature*/) const { return true; }
     [[nodiscard]] virtual uint16_t workers() const = 0;
     [[nodiscard]] virtual WorkerId worker_of(ShardId shard) const = 0;
     [[nodiscard]] virtual LoopId loop() const = 0;

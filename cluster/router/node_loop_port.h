@@ -58,6 +58,7 @@ class NodeLoopPort final : public LoopPort {
         const OtherNodes* others = nullptr;  // outlives the port; null: there are none
         std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
         std::chrono::milliseconds qos0_wait{1'000};
+        uint32_t feature_level = kFeatureLevel;  // of a node that is alone
     };
     // `sink` outlives the port.
     NodeLoopPort(const Context& context, LoopSink& sink);
@@ -67,6 +68,10 @@ class NodeLoopPort final : public LoopPort {
     bool publish_to_owner(Ticket ticket, const mqtt::MessageView& message,
                           bool skip_loops) override;
     bool owner_distributes() const override { return context_.others != nullptr; }
+    bool has(Feature feature) const override {
+        return context_.others != nullptr ? context_.others->peers.all_have(feature)
+                                          : allows(context_.feature_level, feature);
+    }
     bool may_accept() override { return may_act(); }
     void publisher_gone(uint64_t publisher) override;
     bool awaits_gone(uint64_t publisher) const override;

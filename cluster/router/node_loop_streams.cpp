@@ -69,7 +69,8 @@ void NodeLoopPort::on_stream_answer(const StreamAnswer& answer) {
     const auto& found = streams_[answer.shard.value()];
     if (found == nullptr) return;
     if (!answer.refused) {
-        found->items.answered(answer.attempt, answer.number, answer.code, answer.receivers);
+        found->items.answered(answer.attempt, answer.number, answer.code, answer.receivers,
+                              answer.hold_ms);
     } else if (found->items.refused(answer.attempt)) {
         found->begin_at = context_.others->clock.now() + kAgain;
     }
@@ -87,7 +88,8 @@ void NodeLoopPort::look_after_streams() {
         for (const PublishStream::Settled& each : stream.items.take_settled()) {
             const auto code =
                 each.timed_out ? mqtt::ReasonCode::ImplementationSpecificError : each.code;
-            if (each.ticket != 0) settled.taken.push_back({each.ticket, each.receivers, code});
+            if (each.ticket != 0)
+                settled.taken.push_back({each.ticket, each.receivers, code, each.hold_ms});
         }
         if (!stream.items.open()) begin(*at, stream);
         unanswered.items += stream.items.unanswered();

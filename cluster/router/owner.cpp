@@ -256,6 +256,7 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         arrived(token, 0, reason_of(answer.code));
         return;
     }
+    operation->hold_ms = std::max(operation->hold_ms, result->hold_ms);
     // To whom it went the first time is not known any more: somebody may have it.
     const bool again = answer.code == AnswerCode::Duplicate || result->repeat;
     arrived(token, again ? 1 : result->queued + result->live_qos0,
@@ -263,6 +264,8 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
 }
 
 void Owner::on_taken(const TakenBatch::Taken& taken) {
+    if (Operation* operation = taken.hold_ms != 0 ? find(taken.ticket) : nullptr)
+        operation->hold_ms = std::max(operation->hold_ms, taken.hold_ms);
     arrived(taken.ticket, taken.receivers, taken.code);
 }
 
@@ -304,11 +307,14 @@ void Owner::finish(Operation& operation) {
     if (operation.abandoned) return;
     if (const auto* loop = std::get_if<LoopAsker>(&operation.asker)) {
         if (loop->ticket != 0) {
-            host_.answer(loop->port, {loop->ticket, operation.receivers, operation.code});
+            host_.answer(loop->port,
+                         {loop->ticket, operation.receivers, operation.code, operation.hold_ms});
         }
     } else {
         // An outbox entry is done also when a limit dropped it: the drop was counted.
-        host_.answer(std::get<HandOverDone>(operation.asker));
+        HandOverDone done = std::get<HandOverDone>(operation.asker);
+        done.hold_ms = operation.hold_ms;
+        host_.answer(done);
     }
 }
 

@@ -138,6 +138,7 @@ class Owner {
         uint32_t awaited = 0;
         uint32_t receivers = 0;
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;
+        uint16_t hold_ms = 0;  // the longest that a destination asked for
         bool retaining = false;
         bool skip_loops = false;
         SharedBytes message;                 // flat, while retaining

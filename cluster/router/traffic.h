@@ -128,6 +128,9 @@ struct TakenBatch {
         Ticket ticket = 0;
         uint32_t receivers = 0;  // sessions that got or will get it; 0: no subscriber matched
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // a failure: the publish is refused
+        // The publisher's loop delays the acknowledgement by this much (G11). Between nodes it is 0
+        // without Feature::FlowControl.
+        uint16_t hold_ms = 0;
     };
     std::vector<Taken> taken;
 };
@@ -334,6 +337,7 @@ struct HandOverDone {
     ShardId source;
     OutboxTarget target;
     OutboxNumber number;
+    uint16_t hold_ms = 0;  // for the publisher's next PUBRECs; see TakenBatch::Taken
 };
 
 // A connection must let go of its session, asked by the session's shard.
@@ -358,6 +362,7 @@ struct StreamAnswer {
     uint64_t number = 0;
     uint32_t receivers = 0;
     mqtt::ReasonCode code = mqtt::ReasonCode::Success;
+    uint16_t hold_ms = 0;  // see TakenBatch::Taken
 };
 
 // A publish for the memory sessions of another node, and what became of it there. Of QoS 0 it has
@@ -373,6 +378,7 @@ struct NodeCopyAnswer {
     CopyVerdict verdict = CopyVerdict::Taken;
     uint32_t receivers = 0;
     bool rejected = false;  // by a full queue, and its publisher is to be told
+    uint16_t hold_ms = 0;   // see TakenBatch::Taken
 };
 
 // A loop's subscribers of a filter begin or end; within a node only.

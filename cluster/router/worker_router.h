@@ -70,6 +70,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
         const WillJudge* wills = nullptr;          // outlives the router; null: all are published
         const Log* log = nullptr;  // both for Owner::watch, among other nodes; or null
         Metrics* metrics = nullptr;
+        uint32_t feature_level = kFeatureLevel;  // of a node that is alone
     };
     explicit WorkerRouter(const Context& context);
 
@@ -135,6 +136,12 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
         // In this order: rules that are read under a lease are those of now.
         if (context_.others != nullptr && !context_.others->leases.valid()) return std::nullopt;
         return (*context_.wills)(message);
+    }
+
+    // Whether every node of the cluster understands the feature. Once true it stays true.
+    [[nodiscard]] bool has(Feature feature) const {
+        return context_.others != nullptr ? context_.others->peers.all_have(feature)
+                                          : allows(context_.feature_level, feature);
     }
 
     [[nodiscard]] Outbound& outbound() { return outbound_; }

@@ -93,7 +93,8 @@ struct EnqueueResult {
     uint32_t rejected = 0;      // a queue was full and the policy is reject
     uint32_t offline_qos0 = 0;  // QoS 0 for a session that is away
     uint32_t no_local = 0;
-    bool repeat = false;  // the outbox entry had been taken before
+    bool repeat = false;   // the outbox entry had been taken before
+    uint16_t hold_ms = 0;  // added by the leader: how long the publisher shall be paced (G11)
 };
 
 // Where a replay goes on after a Replay.

@@ -66,7 +66,7 @@ struct Writer {
             write_code(out, code);
     }
     void operator()(const EnqueueResult& r) const {
-        out.u32(r.queued);
+        write_with_hold(out, r.queued, r.hold_ms);
         out.u32(r.live_qos0);
         out.u32(r.dropped_full);
         out.u32(r.rejected);
@@ -182,7 +182,7 @@ UnsubscribeResult read(RecordReader& in) {
 template <>
 EnqueueResult read(RecordReader& in) {
     EnqueueResult r;
-    r.queued = in.u32();
+    r.queued = read_with_hold(in, r.hold_ms);
     r.live_qos0 = in.u32();
     r.dropped_full = in.u32();
     r.rejected = in.u32();

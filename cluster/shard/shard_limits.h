@@ -9,12 +9,10 @@
 
 #include <cstdint>
 
+#include "cluster/sessions/queue_limits.h"
 #include "proto/base/bytes.h"
 
 namespace quorate::cluster {
-
-// What happens to a message for a full queue. Whatever is dropped is counted.
-enum class QueuePolicy : uint8_t { DropOldest, DropNewest, Reject };
 
 struct ShardLimits {
     uint32_t queue_messages_max = 10'000;     // per session
@@ -50,7 +48,7 @@ struct ShardLimits {
         limits.queue_messages_max = in.u32();
         limits.queue_bytes_max = in.u64();
         limits.queue_full =
-            static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Reject)));
+            static_cast<QueuePolicy>(up_to(static_cast<uint8_t>(QueuePolicy::Pace)));
         limits.queue_qos0 = up_to(1) == 1;
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();

@@ -71,7 +71,7 @@ bool PublishStream::refused(uint32_t attempt) {
 }
 
 void PublishStream::answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode code,
-                             uint32_t receivers) {
+                             uint32_t receivers, uint16_t hold_ms) {
     const auto found = items_.find(number);
     if (found == items_.end()) return;
     Item& item = found->second;
@@ -82,6 +82,7 @@ void PublishStream::answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode
     settled.ticket = item.publish.ticket;
     settled.code = code;
     settled.receivers = receivers;
+    settled.hold_ms = hold_ms;
     settle(number, settled);
 }
 

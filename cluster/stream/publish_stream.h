@@ -62,7 +62,8 @@ class PublishStream {
     // The owner refused an item or the Begin of `attempt`. True when that is news: find out who
     // owns the shard and begin() again, after a pause when it is still the same.
     bool refused(uint32_t attempt);
-    void answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode code, uint32_t receivers);
+    void answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode code, uint32_t receivers,
+                  uint16_t hold_ms = 0);
     // Items whose deadline has passed are settled as timed out and leave the stream. Requires: the
     // deadlines of what was added never fell.
     void expire(std::chrono::nanoseconds now);
@@ -86,6 +87,7 @@ class PublishStream {
         bool timed_out = false;
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;
         uint32_t receivers = 0;
+        uint16_t hold_ms = 0;
     };
     [[nodiscard]] std::vector<Settled> take_settled();
 

@@ -73,7 +73,10 @@
     VALUE(Qos0Queue, "qos0_queue") VALUE(Expired, "expired") VALUE(TooLarge, "too_large") \
     VALUE(Denied, "denied") VALUE(OutboxFull, "outbox_full") VALUE(Timeout, "publish_timeout") \
     VALUE(NoQuorum, "no_quorum") VALUE(Purged, "purged") VALUE(SessionEnded, "session_ended") \
-    VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy")
+    VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy") \
+    VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change")
+#define QUORATE_LABEL_QUEUE_BUDGET(VALUE) \
+    VALUE(Disk, "disk") VALUE(Index, "index") VALUE(Memory, "memory")
 #define QUORATE_LABEL_DIRECTION(VALUE) VALUE(In, "in") VALUE(Out, "out")
 #define QUORATE_LABEL_SCOPE(VALUE) VALUE(Local, "local") VALUE(Remote, "remote")
 #define QUORATE_LABEL_ROUTE_KIND(VALUE) VALUE(Exact, "exact") VALUE(Wildcard, "wildcard")
@@ -172,6 +175,7 @@
     LABEL(SessionStateLabel, "state", QUORATE_LABEL_SESSION_STATE) \
     LABEL(QosLabel, "qos", QUORATE_LABEL_QOS) \
     LABEL(DropReason, "reason", QUORATE_LABEL_DROP_REASON) \
+    LABEL(BudgetLabel, "budget", QUORATE_LABEL_QUEUE_BUDGET) \
     LABEL(DirectionLabel, "dir", QUORATE_LABEL_DIRECTION) \
     LABEL(ScopeLabel, "scope", QUORATE_LABEL_SCOPE) \
     LABEL(RouteKindLabel, "kind", QUORATE_LABEL_ROUTE_KIND) \
@@ -353,6 +357,20 @@
            "Bytes of the messages in the queues of sessions.") \
     METRIC(OldestQueued, GaugeSet, Seconds, "quorate_oldest_queued_age_seconds", NoLabel, \
            "Age of the oldest message that a durable session led here has not acknowledged.") \
+    METRIC(PublishPaced, Counter, None, "quorate_publish_paced_total", NoLabel, \
+           "Acknowledgements that were delayed because a subscriber is slow.") \
+    METRIC(PaceDelay, Counter, Seconds, "quorate_publish_paced_seconds_total", NoLabel, \
+           "Sum of those delays.") \
+    METRIC(PacingQueues, Gauge, None, "quorate_pacing_queues", NoLabel, \
+           "Queues of sessions and shared groups that are pacing their publishers.") \
+    METRIC(Evictions, Counter, None, "quorate_evictions_total", NoLabel, \
+           "Subscribers that were disconnected because their queue was full.") \
+    METRIC(QueueBudgetUsed, Gauge, Bytes, "quorate_queue_budget_used_bytes", BudgetLabel, \
+           "What the queues on this node use of each budget, replicas included.") \
+    METRIC(QueueBudgetLimit, Gauge, Bytes, "quorate_queue_budget_limit_bytes", BudgetLabel, \
+           "Size of each queue budget of this node.") \
+    METRIC(OldestOffline, GaugeSet, Seconds, "quorate_oldest_offline_session_age_seconds", \
+           NoLabel, "Longest time that a durable session led here has been without a client.") \
     METRIC(RetainedMessages, Gauge, None, "quorate_retained_messages", NoLabel, \
            "Retained messages.") \
     METRIC(RetainedBytes, Gauge, Bytes, "quorate_retained_bytes", NoLabel, \

@@ -74,7 +74,8 @@ void CopyDesk::answered(const NodeCopyAnswer& answer) {
 void CopyDesk::tell(const std::vector<CopySender::Done>& done, const NodeCopyAnswer& answer) {
     const auto code = answer.rejected ? mqtt::ReasonCode::QuotaExceeded : mqtt::ReasonCode::Success;
     for (const CopySender::Done& each : done)
-        host_.copied({each.token, answer.receivers, code}, each.stale, answer.fence);
+        host_.copied({each.token, answer.receivers, code, answer.hold_ms}, each.stale,
+                     answer.fence);
 }
 
 void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy) {
@@ -107,6 +108,7 @@ void CopyDesk::taken(const TakenBatch::Taken& taken) {
     const auto found = waiting_.find(taken.ticket);
     if (found == waiting_.end()) return;
     found->second.answer.receivers += taken.receivers;
+    found->second.answer.hold_ms = std::max(found->second.answer.hold_ms, taken.hold_ms);
     if (taken.code != mqtt::ReasonCode::Success) found->second.answer.rejected = true;
     if (--found->second.awaited > 0) return;
     host_.answer(found->second.owner, found->second.answer);

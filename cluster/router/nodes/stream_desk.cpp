@@ -120,11 +120,13 @@ bool StreamDesk::arrived(const HandOver& item) {
     return true;
 }
 
-void StreamDesk::done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code) {
+void StreamDesk::done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code, uint16_t hold_ms) {
     const auto found = open_.find(token);
     if (found == open_.end()) return;
     found->second.answer.receivers = receivers;
     found->second.answer.code = code;
+    found->second.answer.hold_ms = hold_ms;
+    if (found->second.hand_over) found->second.hand_over->hold_ms = hold_ms;
     std::vector<uint64_t> answers;
     shards_.at(found->second.answer.shard).gate.complete(token, answers);
     send(answers);

@@ -76,7 +76,7 @@ class StreamDesk {
                  bool may_act);
     // False: not led here, or no room now.
     [[nodiscard]] bool arrived(const HandOver& item);
-    void done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code);
+    void done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code, uint16_t hold_ms = 0);
     // A destination has heard this shard with a higher term: nothing of this one is answered.
     void stale(ShardId shard, Term term);
     void round(ShardId shard, uint64_t round, bool confirmed);

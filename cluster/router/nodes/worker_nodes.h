@@ -72,7 +72,7 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     [[nodiscard]] bool taken(const PortRef& from, const TakenBatch::Taken& taken);
     // The owner's answer to what came by a stream.
     void distributed(const TakenBatch::Taken& taken) {
-        streams_.done(taken.ticket, taken.receivers, taken.code);
+        streams_.done(taken.ticket, taken.receivers, taken.code, taken.hold_ms);
     }
     void stale(ShardId shard, Term term) { streams_.stale(shard, term); }
     void round(ShardId shard, uint64_t round, bool confirmed) {

@@ -123,12 +123,12 @@ void read_field(RecordReader& in, DeliveryBatch& batch) {
 
 void write_field(RecordWriter& out, const TakenBatch::Taken& taken) {
     out.u64(taken.ticket);
-    out.u32(taken.receivers);
+    write_with_hold(out, taken.receivers, taken.hold_ms);
     out.u8(static_cast<uint8_t>(taken.code));
 }
 void read_field(RecordReader& in, TakenBatch::Taken& taken) {
     taken.ticket = in.u64();
-    taken.receivers = in.u32();
+    taken.receivers = read_with_hold(in, taken.hold_ms);
     taken.code = static_cast<mqtt::ReasonCode>(in.u8());
 }
 
@@ -285,12 +285,12 @@ void read_field(RecordReader& in, HandOver& entry) {
 }
 
 void write_field(RecordWriter& out, const HandOverDone& done) {
-    out.id(done.source);
+    write_with_hold(out, done.source.value(), done.hold_ms);
     done.target.write(out);
     out.id(done.number);
 }
 void read_field(RecordReader& in, HandOverDone& done) {
-    done.source = in.id<ShardId>();
+    done.source = ShardId(read_with_hold(in, done.hold_ms));
     done.target = OutboxTarget::read(in);
     done.number = in.id<OutboxNumber>();
 }
@@ -391,7 +391,7 @@ void write_field(RecordWriter& out, const StreamAnswer& answer) {
     out.u32(answer.attempt);
     write_flag(out, answer.refused);
     out.u64(answer.number);
-    out.u32(answer.receivers);
+    write_with_hold(out, answer.receivers, answer.hold_ms);
     out.u8(static_cast<uint8_t>(answer.code));
 }
 void read_field(RecordReader& in, StreamAnswer& answer) {
@@ -399,7 +399,7 @@ void read_field(RecordReader& in, StreamAnswer& answer) {
     answer.attempt = in.u32();
     answer.refused = read_flag(in);
     answer.number = in.u64();
-    answer.receivers = in.u32();
+    answer.receivers = read_with_hold(in, answer.hold_ms);
     answer.code = static_cast<mqtt::ReasonCode>(in.u8());
 }
 
@@ -426,7 +426,7 @@ void write_field(RecordWriter& out, const NodeCopyAnswer& answer) {
     out.id(answer.at);
     out.u64(answer.number);
     out.u8(static_cast<uint8_t>(answer.verdict));
-    out.u32(answer.receivers);
+    write_with_hold(out, answer.receivers, answer.hold_ms);
     write_flag(out, answer.rejected);
 }
 void read_field(RecordReader& in, NodeCopyAnswer& answer) {
@@ -435,7 +435,7 @@ void read_field(RecordReader& in, NodeCopyAnswer& answer) {
     answer.at = in.id<Incarnation>();
     answer.number = in.u64();
     answer.verdict = read_enum(in, CopyVerdict::Fenced);
-    answer.receivers = in.u32();
+    answer.receivers = read_with_hold(in, answer.hold_ms);
     answer.rejected = read_flag(in);
 }
 

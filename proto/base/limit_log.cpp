@@ -1,0 +1,40 @@
+#include "proto/base/limit_log.h"
+
+#include "proto/base/hash.h"
+
+namespace quorate {
+
+void LimitLog::note(std::chrono::milliseconds now, const LimitEvent& event) {
+    tick(now);
+    const uint64_t cause = hash64(event.message.view()) * 31 + hash64(event.option);
+    uint64_t key = cause * 31 + hash64(event.client);
+    const bool shared = episodes_.size() >= kEpisodesMax && !episodes_.contains(key);
+    if (shared) key = cause;
+    if (const auto open = episodes_.find(key); open != episodes_.end()) {
+        open->second.unreported += event.count;
+        return;
+    }
+    episodes_.emplace(key, Episode{event.message, std::string(shared ? "(several)" : event.client),
+                                   std::string(event.option), now});
+    oldest_first_.push_back(key);
+    log_.warn(event.message,
+              {{"client", event.client}, {"option", event.option}, {"count", event.count}});
+}
+
+void LimitLog::tick(std::chrono::milliseconds now) {
+    while (!oldest_first_.empty()) {
+        const auto oldest = episodes_.find(oldest_first_.front());
+        const Episode& episode = oldest->second;
+        if (now - episode.began < kEpisode) return;
+        if (episode.unreported != 0) {
+            log_.warn(episode.message, {{"client", episode.client},
+                                        {"option", episode.option},
+                                        {"count", episode.unreported},
+                                        {"period_s", kEpisode.count() / 1000}});
+        }
+        episodes_.erase(oldest);
+        oldest_first_.pop_front();
+    }
+}
+
+}  // namespace quorate
