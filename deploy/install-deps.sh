@@ -11,7 +11,8 @@ set -euo pipefail
 say() { printf 'install-deps: %s\n' "$*" >&2; }
 
 # One requirement a word: a package, or alternatives "a|b" of which the first that exists is
-# installed, or "cmd:NAME=PACKAGE" for a command that may come from elsewhere.
+# installed, or "cmd:NAME=PACKAGE" for a command that may come from elsewhere. In
+# "llvm:PACKAGE", @ stands for the LLVM version that llvm_version chooses.
 build_requirements=(
     cmd:g++=g++ cmd:cmake=cmake cmd:ninja=ninja-build 'pkg-config|pkgconf' ccache
     libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
@@ -24,8 +25,8 @@ test_requirements=(
     catch2 cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
     iproute2 nftables python3-yaml
-    'clang-16|clang-19|clang-18|clang' 'clang-format-16|clang-format-14|clang-format'
-    'libclang-rt-16-dev|libclang-rt-19-dev|libclang-rt-18-dev|libclang-rt-dev'
+    llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-format-@ llvm:clang-tidy-@
+    python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
 # What a test is skipped without: a large browser, a bare root, Prometheus' promtool.
 optional_requirements=(
@@ -35,6 +36,20 @@ optional_requirements=(
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
+# The compiler, its sanitizer runtime and its tools must be of one version, 16 or later. Debian 12's
+# plain `clang` is 14. deploy/cmake/presets/clang.cmake looks for the versions in the same order.
+llvm_version() {
+    local version
+    for version in 16 19 18; do
+        if installed "clang-$version" || apt-cache show "clang-$version" 2>/dev/null |
+            grep '^Filename:' >/dev/null; then
+            printf '%s\n' "$version"
+            return
+        fi
+    done
+    printf '16\n'
+}
+
 # Prints the package to install for a requirement, nothing if it is met.
 missing_package() {
     local requirement=$1 alternative
@@ -42,6 +57,10 @@ missing_package() {
         local pair=${requirement#cmd:}
         command -v "${pair%%=*}" >/dev/null || printf '%s\n' "${pair#*=}"
         return
+    fi
+    if [[ $requirement == llvm:* ]]; then
+        requirement=${requirement#llvm:}
+        requirement=${requirement/@/$(llvm_version)}
     fi
     local alternatives
     IFS='|' read -ra alternatives <<<"$requirement"
