@@ -1,0 +1,115 @@
+#!/usr/bin/python3
+"""Runs the linters and type checkers on every file that exempt.txt does not list, or on the
+files given. A file is one test."""
+
+import argparse
+import concurrent.futures
+import os
+import re
+import subprocess
+import sys
+
+import compile_commands
+import tidy
+
+TESTS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+sys.path.insert(0, os.path.join(TESTS, "style"))
+from tree import list_files  # noqa: E402
+
+EXEMPT = "tests/lint/exempt.txt"
+LANGUAGES = {".h": "c++", ".cpp": "c++", ".py": "python", ".sh": "shell", ".js": "javascript",
+             ".mjs": "javascript", ".cjs": "javascript"}
+
+
+def language_of(path):
+    """By the file's extension, or by its #! line where it has none; None for other files."""
+    extension = os.path.splitext(path)[1]
+    if extension:
+        return LANGUAGES.get(extension)
+    with open(path, "rb") as source:
+        found = re.match(rb"#!.*\b(python|(?:ba)?sh\b)", source.readline(200))
+    return found and ("python" if found.group(1) == b"python" else "shell")
+
+
+def exempt_files(root):
+    """Where the files of the list are now, as absolute paths."""
+    lines = compile_commands.read_text(os.path.join(root, EXEMPT)).splitlines()
+    return {os.path.join(root, line.split(" -> ")[-1])
+            for line in lines if line and not line.startswith("#")}
+
+
+def check_script(root, path):
+    """(path, message) of each tool that objects to a file that is not C++."""
+    name, language = os.path.relpath(path, root), language_of(path)
+    if language == "javascript":
+        return [(path, "no linter is set up for JavaScript; add eslint to tests/lint")]
+    commands = [["shellcheck", "--format=gcc", "--external-sources", name]]
+    if language == "python":
+        commands = [[sys.executable, "-m", "flake8", name]]
+        if not name.startswith("tests/"):
+            commands.append([sys.executable, "-m", "mypy", "--no-error-summary", name])
+    findings = []
+    for command in commands:
+        try:
+            done = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True,
+                                  stderr=subprocess.STDOUT, check=False)
+        except FileNotFoundError:
+            return [(path, f"{command[0]} is missing; run deploy/install-deps.sh --tests")]
+        if done.returncode:
+            findings.append((path, done.stdout.strip()))
+    return findings
+
+
+def check(root, build, paths, jobs):
+    cpp = [path for path in paths if language_of(path) == "c++"]
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        findings = tidy.check(root, build, cpp, pool) if cpp else []
+        for found in pool.map(lambda path: check_script(root, path),
+                              [path for path in paths if path not in cpp]):
+            findings += found
+    return findings
+
+
+def parse_arguments():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("-j", type=int, default=os.cpu_count() or 2, metavar="N")
+    parser.add_argument("--root", type=os.path.realpath, default=os.path.dirname(TESTS),
+                        help="the project (default: the one of this script)")
+    parser.add_argument("--build", default=os.environ.get("QUORATE_BUILD_DIR", "build"),
+                        help="a configured build directory, relative to the project")
+    parser.add_argument("files", nargs="*", type=os.path.realpath)
+    arguments = parser.parse_args()
+    for path in arguments.files:
+        if not os.path.isfile(path):
+            parser.error(f"{path} is not a file")
+    return arguments
+
+
+def main():
+    arguments = parse_arguments()
+    root = arguments.root
+    exempt = exempt_files(root)
+    files = arguments.files or [os.path.join(root, name) for name in list_files(root)]
+    paths = [path for path in files if path not in exempt and language_of(path)]
+    skipped = [path for path in arguments.files if path not in paths]
+    for path in skipped:
+        print(f"{os.path.relpath(path, root)}: skipped, exempt or not source code")
+    try:
+        findings = check(root, os.path.join(root, arguments.build), paths, arguments.j)
+    except compile_commands.BuildError as error:
+        print(f"ERROR: {error}")
+        return 2
+    if not arguments.files:
+        findings += [(path, f"{EXEMPT} lists this file, which does not exist; append "
+                      '" -> new/path" to its line, or delete the line')
+                     for path in exempt if not os.path.exists(path)]
+    failed = {path for path, _ in findings}
+    for path in sorted(failed):
+        print(f"FAIL: {os.path.relpath(path, root)}")
+        print(*dict.fromkeys(message for where, message in findings if where == path), sep="\n")
+    print(f"{len(set(paths) - failed)} passed, {len(failed)} failed, {len(skipped)} skipped")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
