@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """Builds what each suite of tests needs, runs it and adds up the figures. Called by run.sh.
-Long, because it is one list of suites.
 
 A suite is a function that returns a Tally and writes its output to a log. A suite that ought to
 exist and does not, or that cannot be built, counts as one failure, never as a pass.
@@ -22,7 +21,11 @@ BUILD = os.path.join(ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"))
 ASAN_BUILD = BUILD + "-asan"
 TSAN_BUILD = BUILD + "-tsan"
 LOGS = os.path.join(BUILD, "test-logs")
-PRESETS = "deploy/cmake/presets"
+RELEASE_OPTIONS = ["-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"]
+# Refuses a clang that is too old.
+ASAN_OPTIONS = ["-C", "deploy/cmake/presets/fuzz.cmake"]
+TSAN_OPTIONS = ["-C", "deploy/cmake/presets/tsan.cmake"]
+SEEDS = os.path.join(ROOT, "tests/fuzz/corpus")
 JOBS = str(int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", os.cpu_count() or 2)))
 # Of the Raft simulation. With so many in a process each interesting thing must have happened.
 SIM_SEEDS = int(os.environ.get("QUORATE_SIM_SEEDS", "2000"))
@@ -59,7 +62,8 @@ CATCH_SOME = re.compile(r"^test cases:.*$", re.MULTILINE)
 # How a failure begins in a log: unittest, Catch2, compilers, the simulator, an assertion, the
 # sanitizers. What is printed of one, and of all of a suite: whoever sees only this has to know why.
 FAILURE = re.compile(r"^(FAIL|ERROR): |FAILED:$|\w+Error: | error: |^commit \w+, layer |"
-                     r"assertion failed|ERROR: \w+Sanitizer|too seldom|ran too long|took too long")
+                     r"assertion failed|(ERROR|WARNING): \w+Sanitizer|too seldom|ran too long|"
+                     r"took too long|^CMake Error|^env: ")
 FAILURE_LINES = 6
 FAILURES_LINES_MAX = 60
 
@@ -124,29 +128,25 @@ def failures(path):
     return shown
 
 
-def has_clang():
-    """Any version that deploy/cmake/presets/fuzz.cmake takes."""
-    return any(shutil.which(name) for name in ("clang++-16", "clang++-19", "clang++-18", "clang++"))
+def configure(log, directory, options):
+    return log.run(["cmake", *options, "-S", ".", "-B", directory, "-G", "Ninja"])[0] == 0
 
 
 def build(log, directory, targets, options):
     """Configures and builds; false when that fails."""
     started = time.monotonic()
-    code, _ = log.run(["cmake", *options, "-S", ".", "-B", directory, "-G", "Ninja"])
-    if code == 0:
-        code, _ = log.run(["cmake", "--build", directory, "-j", JOBS, "--", *targets])
+    built = (configure(log, directory, options)
+             and log.run(["cmake", "--build", directory, "-j", JOBS, "--", *targets])[0] == 0)
     log.build_seconds += time.monotonic() - started
-    return code == 0
+    return built
 
 
 def build_release(log):
-    return build(log, BUILD, [], ["-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"])
+    return build(log, BUILD, [], RELEASE_OPTIONS)
 
 
 def build_asan(log):
-    preset = "fuzz.cmake" if has_clang() else "asan.cmake"
-    return build(log, ASAN_BUILD, ["quorate", "quoratectl", "tests/all"],
-                 ["-C", f"{PRESETS}/{preset}"])
+    return build(log, ASAN_BUILD, ["quorate", "quoratectl", "tests/all"], ASAN_OPTIONS)
 
 
 def symbolizer():
@@ -229,6 +229,28 @@ def suite_style(log):
     return rules
 
 
+def suite_lint(log):
+    if not configure(log, BUILD, RELEASE_OPTIONS):
+        return Tally(failed=1, note="does not configure")
+    tally = reported(log, ["/usr/bin/python3", "tests/lint/lint.py", "-j", JOBS, "--build", BUILD])
+    tally.add(reported(log, ["/usr/bin/python3", "tests/lint/lint_test.py"]))
+    return tally
+
+
+def suite_compile(log):
+    """That asan, fuzz and tsan would build, for a fraction of the cost of building them."""
+    # One small target is linked too, which takes clang's runtime libraries.
+    if not build(log, ASAN_BUILD, ["mqtt_topic_fuzz"], ASAN_OPTIONS):
+        return Tally(failed=1, note="does not build")
+    if not configure(log, TSAN_BUILD, TSAN_OPTIONS):
+        return Tally(failed=1, note="does not configure")
+    syntax = ["/usr/bin/python3", "tests/lint/syntax.py", "-j", JOBS]
+    tally = reported(log, [*syntax, ASAN_BUILD])
+    # The rest of the tsan configuration is what the release build compiles with the same compiler.
+    tally.add(reported(log, [*syntax, "--containing", "__SANITIZE_THREAD__|DASSERT", TSAN_BUILD]))
+    return tally
+
+
 def suite_unit(log):
     if not build_release(log):
         return Tally(failed=1, note="does not build")
@@ -247,8 +269,7 @@ def suite_sim(log):
 
 def suite_search(log):
     """The wider scopes of the search through every state of small Raft groups."""
-    if not build(log, BUILD, ["raft_search_test"],
-                 ["-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"]):
+    if not build(log, BUILD, ["raft_search_test"], RELEASE_OPTIONS):
         return Tally(failed=1, note="does not build")
     code, text = log.run([os.path.join(BUILD, "bin", "raft_search_test")], SEARCH_SECONDS_MAX,
                          {"QUORATE_SEARCH_WIDE": "1"})
@@ -287,7 +308,7 @@ def suite_tsan(log):
     folders = [f"tests/unit/{each}" for each in THREADED
                if os.path.exists(f"{ROOT}/tests/unit/{each}/CMakeLists.txt")]
     if not build(log, TSAN_BUILD, ["quorate", "quoratectl", *(f"{each}/all" for each in folders)],
-                 ["-C", f"{PRESETS}/tsan.cmake"]):
+                 TSAN_OPTIONS):
         return Tally(failed=1, note="does not build")
     env = {"TSAN_OPTIONS":
            # gRPC is not instrumented: what it orders by atomics looks unordered.
@@ -313,19 +334,29 @@ def suite_attacks(log):
 
 
 # One cluster at a time: each has three servers that expect to be heard within a second.
+def suite_cluster(log):
+    if not build_release(log):
+        return Tally(failed=1, note="does not build")
+    return reported(log, ["/usr/bin/python3", "tests/system/run.py", "-j", "1", "test_cluster"])
+
+
+def suite_cluster_conformance(log):
+    if not build_release(log):
+        return Tally(failed=1, note="does not build")
+    return reported(log, ["/usr/bin/python3", "tests/system/run.py", "-j", "1", "test_conformance"],
+                    {"QUORATE_TEST_NODES": "3"})
+
+
 def suite_chaos(log):
     if not build_release(log):
         return Tally(failed=1, note="does not build")
     tally = reported(log, ["/usr/bin/python3", "tests/chaos/selftest.py"])
-    tally.add(reported(log, ["/usr/bin/python3", "tests/system/run.py", "-j", "1",
-                             "test_cluster"]))
     tally.add(reported(log, ["/usr/bin/python3", "tests/chaos/run.py"], seconds=CHAOS_SECONDS_MAX))
     return tally
 
 
 def suite_helm(log):
-    if not build(log, BUILD, ["quorate", "quoratectl", "quorate-bench"],
-                 ["-DCMAKE_BUILD_TYPE=Release", "-DQUORATE_TESTS=ON"]):
+    if not build(log, BUILD, ["quorate", "quoratectl", "quorate-bench"], RELEASE_OPTIONS):
         return Tally(failed=1, note="does not build")
     if log.run(["bash", "-c", "cd tests/helm && { [ node_modules/.package-lock.json -nt "
                 "package-lock.json ] || npm ci --ignore-scripts; }"])[0]:
@@ -333,10 +364,14 @@ def suite_helm(log):
     helm = helm_binary(log)
     if helm is None:
         return Tally(skipped=1, note="no helm on PATH, and no micromamba that could bring it")
-    # Who leaves out clusters of real processes leaves out the installed chart too.
+    # The installed chart takes as long as a chaos run, and is left out with it.
     without = ["--without", "test_install"] if "chaos" in LEFT_OUT else []
-    return reported(log, ["env", f"HELM={helm}", "/usr/bin/python3", "tests/system/run.py",
-                          "--folder", "tests/helm", *without])
+    tally = reported(log, ["env", f"HELM={helm}", "/usr/bin/python3", "tests/system/run.py",
+                           "--folder", "tests/helm", *without])
+    if without:
+        tally.skipped += 1
+        tally.note = tally.note or "test_install is left out with chaos"
+    return tally
 
 
 def helm_binary(log):
@@ -359,15 +394,32 @@ def suite_interop(log):
     return reported(log, ["/usr/bin/python3", "tests/interop/run.py"])
 
 
+def fuzz_targets(directory):
+    return {each.removesuffix("_fuzz") for each in os.listdir(os.path.join(directory, "bin"))
+            if each.endswith("_fuzz")}
+
+
+def suite_seeds(log):
+    """The seeds of each fuzz target through its replay program. A target is one test."""
+    if not build_release(log):
+        return Tally(failed=1, note="does not build")
+    seeded = set(os.listdir(SEEDS))
+    unseeded = sorted(fuzz_targets(BUILD) - seeded)
+    total = Tally(skipped=len(unseeded), note=f"no seeds: {' '.join(unseeded)}" if unseeded else "")
+    for name in sorted(seeded):
+        # Through env, so that seeds without a program are a failure in the log.
+        code, _ = log.run(["env", os.path.join(BUILD, "bin", f"{name}_fuzz"),
+                           os.path.join(SEEDS, name)], 600)
+        total.add(Tally(passed=1) if code == 0 else Tally(failed=1))
+    return none_if_empty(total)
+
+
 def suite_fuzz(log):
-    if not has_clang():
-        return Tally(skipped=1, note="needs clang")
     if not build_asan(log):
         return Tally(failed=1, note="does not build")
     total = Tally()
-    programs = os.path.join(ASAN_BUILD, "bin")
-    for name in sorted(each for each in os.listdir(programs) if each.endswith("_fuzz")):
-        total.add(fuzz_one(log, os.path.join(programs, name), name.removesuffix("_fuzz")))
+    for name in sorted(fuzz_targets(ASAN_BUILD)):
+        total.add(fuzz_one(log, os.path.join(ASAN_BUILD, "bin", f"{name}_fuzz"), name))
     return none_if_empty(total)
 
 
@@ -377,7 +429,7 @@ def fuzz_one(log, program, name):
     os.makedirs(found, exist_ok=True)
     command = [program, f"-max_total_time={FUZZ_SECONDS}", "-timeout=10", "-rss_limit_mb=2048",
                "-print_final_stats=1", f"-artifact_prefix={LOGS}/{name}-", found]
-    seeds = os.path.join(ROOT, "tests/fuzz/corpus", name)
+    seeds = os.path.join(SEEDS, name)
     if os.path.isdir(seeds):
         command.append(seeds)
     dictionary = os.path.join(ROOT, f"tests/fuzz/{name}.dict")
@@ -396,12 +448,17 @@ def suite_clean_root(log):
 
 SUITES = {
     "style": suite_style,
+    "lint": suite_lint,
     "unit": suite_unit,
+    "seeds": suite_seeds,
     "sim": suite_sim,
     "search": suite_search,
+    "compile": suite_compile,
     "asan": suite_asan,
     "tsan": suite_tsan,
     "system": suite_system,
+    "cluster": suite_cluster,
+    "cluster-conformance": suite_cluster_conformance,
     "attacks": suite_attacks,
     "interop": suite_interop,
     "helm": suite_helm,
@@ -415,13 +472,18 @@ LEFT_OUT = set(os.environ.get("QUORATE_SKIP", "").split())
 
 
 def main():
-    names = sys.argv[1:] or [name for name in SUITES if name not in BY_NAME_ONLY | LEFT_OUT]
-    unknown = [name for name in names if name not in SUITES]
+    names = sys.argv[1:] or list(SUITES)
+    unknown = [name for name in [*names, *sorted(LEFT_OUT)] if name not in SUITES]
     if unknown:
         print(f"unknown suite {unknown[0]}; expected some of: {' '.join(SUITES)}", file=sys.stderr)
         return 2
     total, failed = Tally(), []
     for name in names:
+        if not sys.argv[1:] and name in BY_NAME_ONLY | LEFT_OUT:
+            why = "runs by name only" if name in BY_NAME_ONLY else "left out by QUORATE_SKIP"
+            print(f"{name}: {Tally(skipped=1)} ({why}: tests/run.sh {name})", flush=True)
+            total.skipped += 1
+            continue
         started, used = time.monotonic(), processor_seconds()
         log = Log(name)
         tally = SUITES[name](log)

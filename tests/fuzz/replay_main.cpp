@@ -1,15 +1,19 @@
 // What a fuzz target is without libFuzzer, in any build: repeats the inputs that it is given as
-// files, or makes up random ones, from `-seed=` as many as `-runs=` says. One that fails names its
-// seed.
+// files or directories, or makes up random ones, from `-seed=` as many as `-runs=` says. Each file
+// is named before it runs; a random input that fails names its seed.
+#include <algorithm>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
 #include <string_view>
+#include <system_error>
+#include <vector>
 
 #include "proto/base/environment.h"
 
@@ -37,6 +41,23 @@ void run_random(uint64_t seed) {
     run(input);
 }
 
+bool run_file(const std::filesystem::path& path) {
+    std::ifstream file(path, std::ios::binary);
+    if (!file) return false;
+    std::fprintf(stderr, "running %s\n", path.c_str());
+    run(std::string(std::istreambuf_iterator<char>(file), {}));
+    return true;
+}
+
+// False when something cannot be read, or a directory is empty.
+bool run_path(const std::filesystem::path& path) {
+    std::error_code error;
+    if (!std::filesystem::is_directory(path, error)) return run_file(path);
+    std::vector<std::filesystem::path> paths(std::filesystem::directory_iterator(path, error), {});
+    std::sort(paths.begin(), paths.end());
+    return !paths.empty() && std::all_of(paths.begin(), paths.end(), run_path);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -48,9 +69,9 @@ int main(int argc, char** argv) {
             seed = std::strtoull(argv[i] + 6, nullptr, 10);
         } else if (argument.starts_with("-runs=")) {
             runs = std::strtoull(argv[i] + 6, nullptr, 10);
-        } else {
-            std::ifstream file(argv[i], std::ios::binary);
-            run(std::string(std::istreambuf_iterator<char>(file), {}));
+        } else if (!run_path(argument)) {
+            std::fprintf(stderr, "ERROR: cannot read inputs from %s\n", argv[i]);
+            return 1;
         }
     }
     (void)std::signal(SIGABRT, name_seed);

@@ -34,6 +34,8 @@ def run_one(name, folder):
     failed = len({identity.split(" (")[0] for identity in broken})
     failed += len(result.unexpectedSuccesses)
     skipped = len(result.skipped)
+    for test, reason in result.skipped:
+        print(f"\nSKIPPED {test.id()}: {reason}")
     figures = {"passed": max(0, result.testsRun - failed - skipped), "failed": failed,
                "skipped": skipped, "seconds": round(time.monotonic() - started, 1)}
     print("\nRESULT " + json.dumps(figures), flush=True)
@@ -79,6 +81,10 @@ def main():
             name, figures, output = future.result()
             if figures["failed"]:
                 print(output, flush=True)
+            else:
+                for line in output.splitlines():
+                    if line.startswith("SKIPPED "):
+                        print(line)
             print("{}: {passed} passed, {failed} failed, {skipped} skipped ({seconds} s)".format(
                 name, **figures), flush=True)
             for key in totals:

@@ -4,8 +4,7 @@ import collections
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.broker import Broker
-from lib.case import BrokerCase, V4_AND_V5, quorate_only, statement
+from lib.case import BrokerCase, V4_AND_V5, make_broker, quorate_only, statement
 from lib.transport import Timeout
 
 
@@ -265,8 +264,8 @@ class Strategies(SharedCase):
     def test_strategies_choose_as_documented(self):
         for strategy in ("hash_clientid", "hash_topic", "sticky", "random", "round_robin"):
             with self.subTest(strategy=strategy):
-                broker = Broker({"shared.strategy": strategy, "cluster.shards": 4,
-                                 "mqtt.max_inflight": 100})
+                broker = make_broker({"shared.strategy": strategy, "cluster.shards": 4,
+                                      "mqtt.max_inflight": 100})
                 self.addCleanup(broker.stop)
                 broker.start()
                 self.check(broker, strategy)

@@ -202,6 +202,10 @@ class Broker:
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
+    def exit_status(self):
+        """None while the process runs."""
+        return self.process.poll()
+
     # clients
 
     def stream(self, transport_name=None, **options):

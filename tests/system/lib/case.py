@@ -2,6 +2,7 @@
 
 A test file shares one broker per set of options among its tests; each test works with client
 ids and topics of its own. Files are independent of one another and run in parallel.
+With QUORATE_TEST_NODES=3 that broker is a cluster of three, see lib/spread_broker.py.
 """
 
 import itertools
@@ -12,10 +13,12 @@ import unittest
 from lib import mqtt_wire as wire
 from lib.broker import BACKEND, Broker
 from lib.client import Closed
+from lib.spread_broker import SpreadBroker
 from lib.transport import Timeout
 from lib.wait import in_time, let_pass, wait_until
 
 V4_AND_V5 = (4, 5)
+NODES = int(os.environ.get("QUORATE_TEST_NODES", "1"))
 _shared = {}
 _serial = itertools.count(1)
 
@@ -40,10 +43,22 @@ def quorate_only(item):
     return unittest.skipIf(BACKEND != "quorate", "tests what only Quorate has")(item)
 
 
+def one_node_only(reason):
+    """Skips the test on a cluster; `reason` says why it cannot apply there."""
+    return unittest.skipIf(NODES > 1, f"one node only: {reason}")
+
+
+def make_broker(options, transports=("tcp",), listener=None):
+    """The broker under test, not yet started: one process, or a cluster of NODES."""
+    if NODES > 1:
+        return SpreadBroker(NODES, options, transports, listener)
+    return Broker(options, transports, listener)
+
+
 def shared_broker(options, transports, listener):
     key = repr((sorted(options.items()), transports, listener))
     if key not in _shared:
-        broker = Broker(options, transports, listener)
+        broker = make_broker(options, transports, listener)
         unittest.addModuleCleanup(broker.stop)
         unittest.addModuleCleanup(_shared.pop, key, None)
         _shared[key] = broker.start()
@@ -67,7 +82,7 @@ class BrokerCase(unittest.TestCase):
         self.names = itertools.count(1)
 
     def tearDown(self):
-        status = self.broker.process.poll()
+        status = self.broker.exit_status()
         self.assertIsNone(status, f"the broker died, status {status}:\n{self.log_tail()}")
 
     def log_tail(self):

@@ -19,8 +19,8 @@ MOVE_DEADLINE = 30.0
 class Node(Broker):
     """One of them: a broker that knows where its neighbours are."""
 
-    def __init__(self, number, options):
-        super().__init__(options)
+    def __init__(self, number, options, transports=("tcp",), listener=None):
+        super().__init__(options, transports, listener)
         self.number = number
         self.seeds = []
 
@@ -59,12 +59,12 @@ class Node(Broker):
 class Nodes:
     """`expect` nodes form the cluster; all of them are seeds of each other."""
 
-    def __init__(self, count=3, options=None):
+    def __init__(self, count=3, options=None, transports=("tcp",), listener=None):
         options = {"cluster.shards": 8, "cluster.bootstrap_expect": count, "node.loops": 2,
                    "node.workers": 2, "storage.write_buffer": "8MiB",
                    "storage.block_cache": "8MiB", **(options or {})}
         self.options, self.made = options, count
-        self.nodes = [Node(number + 1, options) for number in range(count)]
+        self.nodes = [Node(number + 1, options, transports, listener) for number in range(count)]
         for node in self.nodes:
             node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
 
