@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""The data directory and the backup that a release wrote open whole on one node."""
+
+import subprocess
+import unittest
+
+from lib import fixture_case
+from lib.broker import Broker
+from lib.case import quorate_only
+from lib.fixture_state import OPTIONS, ask
+from lib.nodes import CTL
+
+
+@quorate_only
+class OneNode(fixture_case.FixtureCase):
+    release = "cdd5ea1"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        node = Broker({**OPTIONS, "node.name": "n1"})
+        node.data_dir = str(cls.unpack(f"{cls.release}/one-node.tar.xz") / "n1")
+        cls.addClassCleanup(node.stop)
+        cls.nodes = [node.start()]
+
+
+class OneNodeAfterAFlushAndAKill(OneNode):
+    """The build under test also reads back what it made of the release's records."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        ask(CTL, cls.nodes[0], "raft", "snapshot")
+        cls.nodes[0].restart_after_kill()
+
+
+@quorate_only
+class Backup(fixture_case.FixtureCase):
+    release = "cdd5ea1"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        backup = str(cls.unpack(f"{cls.release}/backup.tar.xz") / "backup")
+        node = Broker(OPTIONS)
+        cls.addClassCleanup(node.stop)
+        ask(CTL, node, "backup", "verify", backup)
+        subprocess.run([*node.command(), "--restore", backup], cwd=node.home, timeout=120,
+                       check=True)
+        cls.nodes = [node.start()]
+
+
+if __name__ == "__main__":
+    unittest.main()
