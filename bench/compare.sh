@@ -8,6 +8,7 @@ root=$(cd "$(dirname "$0")/.." && pwd)
 bench=$root/build/bin/quorate-bench
 quorate=$root/build/bin/quorate
 mosquitto=/usr/sbin/mosquitto
+baseline=
 runs=3
 seconds=3
 warmup=1
@@ -19,10 +20,11 @@ usage() {
     cat <<USAGE
 usage: bench/compare.sh [--only CELL[,CELL...]] [--runs N] [--seconds S] [--warmup S]
                         [--quorate BIN] [--mosquitto BIN] [--bench BIN] [--set KEY=VALUE]...
-                        [--keep DIR]
+                        [--keep DIR] [--baseline BIN]
   --only   cells: pairs0 pairs1 pairs2 fanout0 fanout1 fanin0 fanin1 shared1 rate0 rate1
   --set    a further option for quorate
   --keep   leave every run's JSON report in DIR
+  --baseline  compare with this build of quorate instead of mosquitto
 Exit code: 0 all targets met, 1 some not, 2 wrong usage or a broker did not start.
 USAGE
 }
@@ -35,6 +37,7 @@ while [ $# -gt 0 ]; do
         --warmup) warmup=$2; shift 2 ;;
         --quorate) quorate=$2; shift 2 ;;
         --mosquitto) mosquitto=$2; shift 2 ;;
+        --baseline) baseline=$2; shift 2 ;;
         --bench) bench=$2; shift 2 ;;
         --set) settings+=(--set "$2"); shift 2 ;;
         --keep) keep=$2; shift 2 ;;
@@ -43,7 +46,10 @@ while [ $# -gt 0 ]; do
     esac
 done
 
-for program in "$bench" "$quorate" "$mosquitto"; do
+rival=mosquitto
+if [ -n "$baseline" ]; then rival=baseline; fi
+
+for program in "$bench" "$quorate" "${baseline:-$mosquitto}"; do
     if [ ! -x "$program" ]; then
         echo "compare.sh: $program is not there; build it or name it" >&2
         exit 2
@@ -112,7 +118,9 @@ start_broker() {
         printf 'listener %s 127.0.0.1\nallow_anonymous true\nlog_type none\n' "$port" >"$home/conf"
         "$mosquitto" -c "$home/conf" >"$home/out" 2>&1 &
     else
-        "$quorate" --set node.data_dir="$home/data" \
+        local binary=$quorate
+        if [ "$1" = baseline ]; then binary=$baseline; fi
+        "$binary" --set node.data_dir="$home/data" \
             --set "listeners=[{url: \"tcp://127.0.0.1:$port\"}]" \
             --set metrics.listen="127.0.0.1:${ports[1]}" \
             --set admin.listen="127.0.0.1:${ports[2]}" \
@@ -164,14 +172,19 @@ measure() {
 for run in $(seq "$runs"); do
     for cell in "${chosen[@]}"; do
         read -r name load <<<"$cell"
-        order="mosquitto quorate"
-        if [ $((run % 2)) -eq 0 ]; then order="quorate mosquitto"; fi
+        order="$rival quorate"
+        if [ $((run % 2)) -eq 0 ]; then order="quorate $rival"; fi
         for broker in $order; do
             measure "$broker" "$name" "$run" "$load"
         done
         echo "run $run of $runs: $name done" >&2
     done
 done
+
+if [ -n "$baseline" ]; then
+    /usr/bin/python3 "$root/bench/compare_builds.py" "$results"
+    exit
+fi
 
 commit=$(git -C "$root" describe --always --dirty 2>/dev/null || echo unknown)
 peer=$("$mosquitto" -h 2>&1 | sed -n '1s/ version / /p') || true

@@ -7,6 +7,8 @@ of all nodes of a cluster together. All is on loopback, each cluster is started 
 run. See bench/README.md for what the peers do about disks.
 
 usage: bench/compare_cluster.py [--only CELL,...] [--brokers NAME,...] [--runs N] [--seconds S]
+                                [--quorate BIN] [--bench BIN] [--baseline BIN]
+With --baseline the only peer is that build of Quorate, and the target is its CPU per message.
 Needs Debian's nats-server and rabbitmq-server; a broker that is not installed is an error.
 Exit code: 0 when each target was met, 1 when not, 2 when a broker did not start.
 """
@@ -25,8 +27,11 @@ import tempfile
 import time
 import urllib.request
 
+import compare_builds
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "build", "bin")
+PROGRAMS = {"quorate": os.path.join(BIN, "quorate"), "bench": os.path.join(BIN, "quorate-bench")}
 START_SECONDS = 120
 CALM_SECONDS = 4
 DURABLE = ["pairs", "--clients", "50", "--qos", "1", "--v", "4", "--persistent"]
@@ -104,6 +109,8 @@ class Cluster:
 
 class Quorate(Cluster):
     led, moved_at = None, 0.0
+    program = "quorate"  # a key of PROGRAMS
+    settings = {}  # further options
 
     def start(self):
         links, admin = free_ports(self.nodes), free_ports(self.nodes)
@@ -116,12 +123,13 @@ class Quorate(Cluster):
                 "metrics.listen": f"127.0.0.1:{self.metrics[n]}",
                 "admin.listen": f"127.0.0.1:{admin[n]}", "log.level": "error",
                 "limits.connect_rate": "off", "limits.connect_rate_per_address": "off",
+                **self.settings,
             }
             if self.nodes > 1:
                 options.update({"cluster.listen": f"127.0.0.1:{links[n]}", "cluster.seeds": seeds,
                                 "cluster.bootstrap_expect": str(self.nodes)})
             sets = [part for key, value in options.items() for part in ("--set", f"{key}={value}")]
-            self.launch(n, [os.path.join(BIN, "quorate"), *sets])
+            self.launch(n, [PROGRAMS[self.program], *sets])
         until(self.ready, "every node of quorate being ready")
         until(self.spread, "leaders being spread over the nodes")
 
@@ -150,6 +158,10 @@ class Quorate(Cluster):
 
 class QuorateAlone(Quorate):
     nodes = 1
+
+
+class Baseline(Quorate):
+    program = "baseline"
 
 
 class Nats(Cluster):
@@ -257,13 +269,13 @@ BROKERS = {"quorate": Quorate, "nats": Nats, "rabbitmq": RabbitMq, "quorate-alon
 
 def measure(broker, cell, seconds):
     home = tempfile.mkdtemp(prefix="quorate-bench-")
-    cluster = BROKERS[broker](home)
+    cluster = (Baseline if broker == "baseline" else BROKERS[broker])(home)
     try:
         cluster.start()
         until(cluster.acknowledges, f"{broker} acknowledging a publish on every node")
         hosts = ",".join(f"127.0.0.1:{port}" for port in cluster.mqtt)
         done = subprocess.run(
-            [os.path.join(BIN, "quorate-bench"), *CELLS[cell], "--host", hosts, "--pid",
+            [PROGRAMS["bench"], *CELLS[cell], "--host", hosts, "--pid",
              ",".join(map(str, cluster.pids())), "--seconds", str(seconds), "--warmup", "2",
              "--drain", "20", "--verify", "--json"],
             capture_output=True, text=True, check=False)
@@ -372,7 +384,11 @@ def main():
     parser.add_argument("--brokers", default=",".join(BROKERS))
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--quorate", default=PROGRAMS["quorate"], type=os.path.abspath)
+    parser.add_argument("--bench", default=PROGRAMS["bench"], type=os.path.abspath)
+    parser.add_argument("--baseline", type=os.path.abspath)
     chosen = parser.parse_args()
+    PROGRAMS.update(quorate=chosen.quorate, bench=chosen.bench, baseline=chosen.baseline)
     brokers = chosen.brokers.split(",")
     results = {}
     for run in range(chosen.runs):
@@ -380,12 +396,16 @@ def main():
             wanted = [broker for broker in brokers if broker in (
                 ("quorate", "quorate-alone") if cell == "qos0" else
                 ("quorate", "nats", "rabbitmq"))]
+            if chosen.baseline:
+                wanted = ["quorate", "baseline"]
             for broker in wanted if run % 2 == 0 else reversed(wanted):
                 report = measured(broker, cell, chosen.seconds)
                 if report is None:
                     return 2
                 results.setdefault((cell, broker), []).append(report)
                 print(f"run {run + 1} of {chosen.runs}: {cell} {broker}", file=sys.stderr)
+    if chosen.baseline:
+        return 0 if compare_builds.print_table(results) else 1
     print("| load | broker | messages/s | CPU-us, all nodes | ack p50 ms | ack p99 ms | "
           "e2e p50 ms | e2e p99 ms | found |\n|---|---|---|---|---|---|---|---|---|")
     for (cell, broker), reports in results.items():
