@@ -2,7 +2,7 @@
 # test.
 add_compile_options(-O0)
 set(folders base audit backup mqtt storage link raft lease sessions topics meta control shard stream group node
-            steward router net channel access config content auth hook tracing admin app inspect ctl bench
+            steward router net channel access config content queues auth hook tracing admin app inspect ctl bench
             formats)
 # Compiles much of cluster once more, with mistakes, whose tests are not about memory.
 if(NOT QUORATE_SANITIZE)

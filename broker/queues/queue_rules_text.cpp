@@ -1,0 +1,155 @@
+// Reads the file of mqtt.queue_rules.
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <utility>
+
+#include <fmt/format.h>
+#include <yaml-cpp/yaml.h>
+
+#include "broker/config/rule_list.h"
+#include "broker/config/units.h"
+#include "broker/queues/queue_rules.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker {
+namespace {
+
+using cluster::QueuePolicy;
+
+// The ranges of the options of the same names.
+constexpr uint64_t kQueuedBytesMin = uint64_t{1} << 10U;
+constexpr uint64_t kQueuedBytesMax = uint64_t{1} << 40U;
+
+constexpr std::array<std::pair<std::string_view, QueuePolicy>, 4> kPolicies = {{
+    {"pace", QueuePolicy::Pace},
+    {"drop_oldest", QueuePolicy::DropOldest},
+    {"drop_newest", QueuePolicy::DropNewest},
+    {"reject", QueuePolicy::Reject},
+}};
+
+std::string_view scalar_of(const YAML::Node& value) {
+    return value.IsScalar() ? std::string_view(value.Scalar()) : std::string_view();
+}
+
+// The first line with content behind a `---` or `...` that ends the first document, which is the
+// only one that the YAML reader looks at. 0: there is none.
+std::size_t second_document_line(std::string_view text) {
+    constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+    if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+    bool begun = false;
+    bool ended = false;
+    for (std::size_t number = 1; !text.empty(); ++number) {
+        std::string_view line = text.substr(0, text.find('\n'));
+        text.remove_prefix(std::min(text.size(), line.size() + 1));
+        if (line.starts_with("---") || line.starts_with("...")) {
+            ended = begun;
+            line.remove_prefix(3);
+        }
+        const std::size_t first = line.find_first_not_of(" \t\r");
+        if (first == std::string_view::npos || line[first] == '#' || line[0] == '%') continue;
+        if (ended) return number;
+        begun = true;
+    }
+    return 0;
+}
+
+class QueueRuleReader final : public RuleReader {
+  public:
+    explicit QueueRuleReader(const cluster::QueueLimits& defaults) : defaults_(defaults) {}
+
+    [[nodiscard]] std::vector<QueueRule> take_rules() { return std::move(rules_); }
+
+  private:
+    void begin(uint32_t /*line*/) override {
+        rule_ = {};
+        rule_.limits = defaults_;
+    }
+
+    void take(const std::string& key, const YAML::Node& name, const YAML::Node& value) override {
+        if (key == "user") {
+            rule_.users = patterns(key, value);
+        } else if (key == "group") {
+            rule_.groups = patterns(key, value);
+        } else if (key == "client_id") {
+            rule_.client_ids = patterns(key, value);
+        } else if (key == "max_queued_messages") {
+            const uint64_t count = parse_count(scalar_of(value)).value_or(0);
+            if (count == 0 || count > UINT32_MAX) {
+                return refuse(name, value, "a whole number from 1 to 4294967295");
+            }
+            rule_.limits.messages_max = static_cast<uint32_t>(count);
+        } else if (key == "max_queued_bytes") {
+            const uint64_t bytes = parse_size(scalar_of(value)).value_or(ByteSize{}).value;
+            if (bytes < kQueuedBytesMin || bytes > kQueuedBytesMax) {
+                return refuse(name, value, "a size such as 50GiB, from 1KiB to 1024GiB");
+            }
+            rule_.limits.bytes_max = bytes;
+        } else if (key == "queue_full") {
+            const auto* const known = std::ranges::find_if(
+                kPolicies, [&value](const auto& each) { return each.first == scalar_of(value); });
+            if (known == kPolicies.end()) {
+                return refuse(name, value, "pace, drop_oldest, drop_newest or reject");
+            }
+            rule_.limits.policy = known->second;
+        } else {
+            fail(name, fmt::format("unknown key \"{}\"; expected user, group, client_id, "
+                                   "max_queued_messages, max_queued_bytes or queue_full",
+                                   key.substr(0, kShownMax)));
+        }
+    }
+
+    void finish(const YAML::Node& node) override {
+        // A rule that lost its selector by a slip of indentation would apply to every client.
+        if (!has("user") && !has("group") && !has("client_id")) {
+            fail(node, "expected user, group or client_id; client_id: \"*\" selects every client");
+        }
+        if (!has("max_queued_messages") && !has("max_queued_bytes") && !has("queue_full")) {
+            fail(node, "expected max_queued_messages, max_queued_bytes or queue_full");
+        }
+        rules_.push_back(std::move(rule_));
+    }
+
+    std::vector<std::string> patterns(const std::string& key, const YAML::Node& value) {
+        std::vector<std::string> all = texts(key, value);
+        if (!std::ranges::all_of(all, mqtt::valid_utf8)) {
+            fail(value, key + ": expected UTF-8 text; save the file as UTF-8");
+        }
+        pattern_count_ += all.size();
+        if (pattern_count_ > QueueRules::kPatternsMax) {
+            fail(value, fmt::format("expected at most {} names and patterns in the file",
+                                    QueueRules::kPatternsMax));
+        }
+        return all;
+    }
+
+    void refuse(const YAML::Node& name, const YAML::Node& value, std::string_view expected) {
+        fail(name, fmt::format("{}: expected {}, got \"{}\"", name.Scalar(), expected,
+                               scalar_of(value).substr(0, kShownMax)));
+    }
+
+    static constexpr std::size_t kShownMax = 40;
+
+    cluster::QueueLimits defaults_;
+    QueueRule rule_;
+    std::vector<QueueRule> rules_;
+    std::size_t pattern_count_ = 0;
+};
+
+}  // namespace
+
+Result<QueueRules> QueueRules::parse(std::string_view text, std::string_view file,
+                                     const cluster::QueueLimits& defaults) {
+    QueueRuleReader reader(defaults);
+    const Status read =
+        reader.read({text, file, kRulesMax, "{user: archiver, max_queued_bytes: 50GiB}"});
+    if (!read.ok()) return read.error();
+    if (const std::size_t line = second_document_line(text); line != 0) {
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("{}:{}: expected one YAML document; remove the --- or ... above",
+                                 file, line)};
+    }
+    return QueueRules(reader.take_rules());
+}
+
+}  // namespace quorate::broker

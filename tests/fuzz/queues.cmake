@@ -1,0 +1,1 @@
+quorate_fuzzer(queue_rules_fuzz SOURCES queue_rules_fuzz.cpp DEPS quorate_queues)
