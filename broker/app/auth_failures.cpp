@@ -73,21 +73,41 @@ void AuthFailures::take(uint64_t key, int64_t cost, int64_t now) {
     }
 }
 
-bool AuthFailures::banned(std::string_view user, const PeerAddress& peer, Time now) const {
+AttemptMark AuthFailures::mark_of(AttemptMark::Kind kind, std::string_view text) const {
+    return {kind, hash64(text, seed_ + static_cast<uint64_t>(kind))};
+}
+
+int64_t AuthFailures::cost_of(AttemptMark mark) const {
+    const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
+    if (mark.kind != AttemptMark::Kind::ClientId) return cost;
+    return std::min(2 * cost, period_ms_.load(std::memory_order_relaxed));
+}
+
+bool AuthFailures::banned(std::string_view user, const PeerAddress& peer, Time now,
+                          AttemptMark mark) const {
     const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
     if (cost == 0) return false;
     const int64_t full = now.count() + period_ms_.load(std::memory_order_relaxed);
+    const auto exhausted = [&](uint64_t key, int64_t next) {
+        return std::max(whole_at(key), now.count()) + next > full;
+    };
     const Keys of = keys(user, peer);
-    return std::max(whole_at(of.user), now.count()) + cost > full ||
-           std::max(whole_at(of.address), now.count()) +
-                   address_cost_ms_.load(std::memory_order_relaxed) >
-               full;
+    return exhausted(of.user, cost) ||
+           exhausted(of.address, address_cost_ms_.load(std::memory_order_relaxed)) ||
+           (mark.kind != AttemptMark::Kind::None && exhausted(of.user ^ mark.hash, cost_of(mark)));
 }
 
-void AuthFailures::failed(std::string_view user, const PeerAddress& peer, Time now) {
+void AuthFailures::failed(std::string_view user, const PeerAddress& peer, Time now,
+                          AttemptMark mark) {
     const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
     if (cost == 0) return;
     const Keys of = keys(user, peer);
+    if (mark.kind != AttemptMark::Kind::None) {
+        const uint64_t own = of.user ^ mark.hash;
+        const bool repeat = mark.kind == AttemptMark::Kind::Password && whole_at(own) != 0;
+        take(own, cost_of(mark), now.count());
+        if (repeat) return;
+    }
     take(of.user, cost, now.count());
     take(of.address, address_cost_ms_.load(std::memory_order_relaxed), now.count());
 }

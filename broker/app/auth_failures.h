@@ -1,6 +1,11 @@
 // Who failed to authenticate too often: a bucket of attempts for each user name of an address, and
 // a larger one for the address, whatever names it gives.
 //
+// A device that repeats an old password is not guessing, and must not lock out the devices that
+// share its user and address. So a wrong password has a bucket of its own, and is charged to user
+// and address only the first time. Where repeats cannot be recognised (SCRAM), every failure is
+// charged, but one client id gets half of the user's rate.
+//
 // The buckets that are least whole are remembered, in a table of a fixed size, so that its memory
 // does not grow with the number of attackers, and nobody pays for what another did.
 //
@@ -17,6 +22,13 @@
 
 namespace quorate::broker {
 
+// What tells the attempts of one user and address apart.
+struct AttemptMark {
+    enum class Kind : uint8_t { None, Password, ClientId };
+    Kind kind = Kind::None;
+    uint64_t hash = 0;
+};
+
 class AuthFailures {
   public:
     using Time = std::chrono::milliseconds;  // monotonic, the same origin for all threads
@@ -28,8 +40,11 @@ class AuthFailures {
     // So many failures in so much time are let through; 0: no limit.
     void set_rate(uint64_t count, Time period);
     // Whether the next attempt is to be refused unseen.
-    [[nodiscard]] bool banned(std::string_view user, const PeerAddress& peer, Time now) const;
-    void failed(std::string_view user, const PeerAddress& peer, Time now);
+    [[nodiscard]] bool banned(std::string_view user, const PeerAddress& peer, Time now,
+                              AttemptMark mark = {}) const;
+    void failed(std::string_view user, const PeerAddress& peer, Time now, AttemptMark mark = {});
+    // Hashed with the secret seed, so that nobody can choose guesses that count as one.
+    [[nodiscard]] AttemptMark mark_of(AttemptMark::Kind kind, std::string_view text) const;
 
   private:
     static constexpr std::size_t kSets = 2'048;
@@ -43,7 +58,8 @@ class AuthFailures {
         uint64_t user = 0;
     };
     [[nodiscard]] Keys keys(std::string_view user, const PeerAddress& peer) const;
-    // When that bucket is whole, in milliseconds; 0: it is.
+    [[nodiscard]] int64_t cost_of(AttemptMark mark) const;
+    // When that bucket is whole, in milliseconds; 0: it is not in the table.
     [[nodiscard]] int64_t whole_at(uint64_t key) const;
     void take(uint64_t key, int64_t cost, int64_t now);
 

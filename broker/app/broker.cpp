@@ -82,6 +82,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     if (auto failure = open_spans()) return failure;
     if (auto failure = open_access()) return failure;
     if (auto failure = open_content()) return failure;
+    if (auto failure = open_queue_rules()) return failure;
     if (auto failure = open_auth()) return failure;
     const FrontEndOptions options = loop_options();
     for (uint16_t i = 0; i < loops; ++i) {
@@ -205,6 +206,7 @@ std::optional<Broker::Failure> Broker::open_listeners() {
     uint16_t index = 0;
     for (const ListenerConfig& listener : config_.listeners) {
         ListenerOptions options = listener_options(config_, listener, index++);
+        options.unauthenticated = &status_.unauthenticated;
         if (listener.url.secure()) {
             auto context = TlsContext::create(tls_options(listener.tls));
             if (!context.ok()) return Failure{2, context.error().message};
@@ -220,6 +222,7 @@ std::optional<Broker::Failure> Broker::open_listeners() {
         for (std::size_t i = 0; i < loops_.size(); ++i) {
             auto made = std::make_unique<Listener>(loops_[i]->loop, *listener_groups_.back(), i,
                                                    *loops_[i]->front_end, router);
+            made->on_limit(std::bind_front(&FrontEnd::log_limit, loops_[i]->front_end.get()));
             if (Status status = made->start(); !status.ok()) {
                 return Failure{1, status.error().message};
             }

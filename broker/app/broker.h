@@ -152,6 +152,9 @@ class Broker {
     // Content rules, of their file.
     [[nodiscard]] std::optional<Failure> open_content();
     [[nodiscard]] bool reload_content(Config& config);
+    // Queue rules, of their file.
+    [[nodiscard]] std::optional<Failure> open_queue_rules();
+    [[nodiscard]] bool reload_queue_rules(Config& config);
     [[nodiscard]] std::optional<Failure> open_audit();
     [[nodiscard]] std::optional<Failure> open_spans();
     // What this node itself does; nothing without an audit log. Thread: any.
@@ -211,10 +214,11 @@ class Broker {
     std::unique_ptr<cluster::Cluster> cluster_;
     std::vector<std::unique_ptr<TlsContextSlot>> tls_;
     std::vector<std::unique_ptr<ListenerGroup>> listener_groups_;
-    std::unique_ptr<AuditLog> audit_;              // null: none is kept
-    std::unique_ptr<AuthHook> hook_;               // null: no chain asks it
-    std::unique_ptr<SpanExporter> spans_;          // null: nobody is told of traces
-    std::shared_ptr<const ContentRules> content_;  // null: none
+    std::unique_ptr<AuditLog> audit_;                // null: none is kept
+    std::unique_ptr<AuthHook> hook_;                 // null: no chain asks it
+    std::unique_ptr<SpanExporter> spans_;            // null: nobody is told of traces
+    std::shared_ptr<const ContentRules> content_;    // null: none
+    std::shared_ptr<const QueueRules> queue_rules_;  // null: none
     const uint64_t auth_seed_;
     AuthFiles auth_;
     ClusterBans cluster_bans_;

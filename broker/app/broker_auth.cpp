@@ -10,7 +10,7 @@
 namespace quorate::broker {
 namespace {
 
-constexpr std::size_t kWaitingMax = 128;  // passwords a thread of the pool
+constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
 
 }  // namespace
 
@@ -132,8 +132,9 @@ void Broker::start_passwords(const Config& config) {
         rehashes_ = std::make_unique<WorkPool>(1, kWaitingMax);
     }
     if (passwords_ != nullptr || !config.auth.passwords()) return;
-    const uint32_t workers = password_workers(config);
-    passwords_ = std::make_unique<WorkPool>(workers, kWaitingMax * workers);
+    // Every client that may be without a session may wait for its password check.
+    passwords_ =
+        std::make_unique<WorkPool>(password_workers(config), config.limits.max_unauthenticated);
 }
 
 FrontEndOptions Broker::loop_options() const {

@@ -259,6 +259,7 @@ ReloadOutcome Broker::reload() {
     note(reload_auth(merged.config), "the old users, keys or bans");
     note(reload_admin(), "the old tokens of administrators");
     note(reload_content(merged.config), "the old content rules");
+    note(reload_queue_rules(merged.config), "the old queue rules");
     for (const ReloadChange& change : merged.refused) {
         outcome.problems.push_back(change.option + " changes with a restart only");
         log_.warn("an option cannot change while the broker runs; the old value stays",

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "broker/content/content_rules.h"
 
 namespace quorate::broker {
@@ -83,6 +84,7 @@ PublishVerdict FrontEnd::without_lease(Client& client, const InboundPublish& pub
         return {PublishVerdict::Kind::Busy, {}};
     }
     metrics_.add<Metric::PublishDropped>(DropReason::NoQuorum);
+    log_unanswered(*this, client);
     if (client.durable_ && publish.message.qos == mqtt::QoS::ExactlyOnce) {
         // An earlier connection may have had it accepted: see SessionDesk::refuse_late_puts.
         ending_.push_back({{client.slot(), client.generation()},
@@ -144,27 +146,24 @@ void FrontEnd::look_again() {
         }
         Client* client = clients_[look_at_].get();
         if (client == nullptr || client->closed_) continue;
-        looked += 1 + client->filters_.size();
+        looked += 1 + subscriptions_->count_of(*client);
         client->will_denied_ = false;
         if (const Client::Extras* extras = client->extras_.get()) {
-            looked += extras->memberships.size() + extras->held.size();
             client->will_denied_ =
                 !extras->will_topic.empty() &&
                 !access_.may_leave_will(*client, extras->will_topic, extras->will_kind);
         }
         look_again(*client);
     }
+    if (subscriptions_ != nullptr && subscriptions_->reviewing()) {
+        post([this] { look_again(); });
+        return;
+    }
     looks_again_ = false;
 }
 
 void FrontEnd::look_again(Client& client) {
-    if (subscriptions_->look_again(client)) return;
-    // No other packet could tell it that a subscription has ended.
-    if (client.channel().version() == mqtt::ProtocolVersion::V5) {
-        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
-                                    "a subscription is not allowed any more");
-    }
-    after_event(client);
+    if (!subscriptions_->look_again(client)) subscriptions_->tell_revoked(client);
 }
 
 }  // namespace quorate::broker

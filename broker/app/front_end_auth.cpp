@@ -53,6 +53,19 @@ AuthResult refused_by(std::optional<AuthMethod> method) {
     return AuthResult::Refused;
 }
 
+// `attempt`: a FrontEnd::Attempt.
+void log_connect_limit(FrontEnd& front_end, const auto& attempt, std::string_view option) {
+    front_end.log_limit({"connection refused: a limit was reached",
+                         attempt.client_id.empty() ? attempt.peer.host() : attempt.client_id,
+                         option});
+}
+
+// Of a refusal by FrontEnd::admit().
+std::string_view admission_option(mqtt::ReasonCode reason) {
+    return reason == mqtt::ReasonCode::QuotaExceeded ? "limits.max_connections_per_address"
+                                                     : "limits.connect_rate_per_listener";
+}
+
 }  // namespace
 
 AuthOutcome FrontEnd::authenticate(Client& client, const AuthenticateRequest& request) {
@@ -66,29 +79,30 @@ AuthOutcome FrontEnd::authenticate(Client& client, const AuthenticateRequest& re
         return outcome;
     }
     const Connection* const connection = client.connection();
+    Attempt attempt = attempt_of(client, request);
     if (connection != nullptr && connection->too_fast()) {
         metrics_.add<Metric::Throttled>(LimitLabel::ConnectRateAddress);
+        log_connect_limit(*this, attempt, "limits.connect_rate_per_address");
         return refused(mqtt::ReasonCode::ConnectionRateExceeded);
     }
-    if (connection != nullptr) {
-        const mqtt::ReasonCode admitted = admit(client, *connection);
-        if (mqtt::is_failure(admitted)) return refused(admitted);
+    const auto admitted = connection != nullptr ? admit(client, *connection) : mqtt::ReasonCode();
+    if (mqtt::is_failure(admitted)) {
+        log_connect_limit(*this, attempt, admission_option(admitted));
+        return refused(admitted);
     }
     // What it has shown was judged by what held when its socket was accepted.
     if (connection != nullptr && was_withdrawn(*connection))
         return refused(mqtt::ReasonCode::NotAuthorized);
     if (overloaded(2)) {
         metrics_.add<Metric::Throttled>(LimitLabel::Memory);
+        log_connect_limit(*this, attempt, "limits.memory_high_water");
         return refused(mqtt::ReasonCode::ServerBusy);
     }
     if (!request.method.empty()) return begin_exchange(client, request);
-    Attempt attempt = attempt_of(client, request);
     if (on_ban_list(attempt, attempt.username)) return refused(mqtt::ReasonCode::Banned);
-    const TlsPeer* const peer =
-        client.connection() != nullptr ? client.connection()->tls() : nullptr;
-    if (auto proof = AuthChain::proof_of_key(peer)) {
+    const TlsPeer* const peer = connection != nullptr ? connection->tls() : nullptr;
+    if (auto proof = AuthChain::proof_of_key(peer))
         return let_in(client, attempt, std::move(proof));
-    }
     AuthDecision decision;
     if (options_.auth != nullptr) {
         Credentials shown;
@@ -198,12 +212,14 @@ AuthOutcome FrontEnd::let_in(Client& client, const Attempt& attempt,
     if (connects &&
         !status_.connects.take(who, options_.connects, options_.connects_period, now_)) {
         metrics_.add<Metric::Throttled>(LimitLabel::Flapping);
+        log_connect_limit(*this, attempt, "limits.flapping_rate");
         log_refusal(attempt, "it connects too often; see limits.flapping_rate");
         return refused(mqtt::ReasonCode::Banned);
     }
     if (client.proof_ == nullptr &&
         !status_.budgets.connect_as(options_.shared, outcome.identity, now_)) {
         metrics_.add<Metric::Throttled>(LimitLabel::ConnectRateUser);
+        log_connect_limit(*this, attempt, "limits.connect_rate_per_user");
         log_refusal(attempt, "its user connects too often; see limits.connect_rate_per_user");
         return refused(mqtt::ReasonCode::ConnectionRateExceeded);
     }
@@ -230,6 +246,7 @@ bool FrontEnd::on_ban_list(const Attempt& attempt, std::string_view user) {
 bool FrontEnd::banned(const Attempt& attempt) {
     if (!status_.auth_failures.banned(attempt.username, attempt.peer, now_)) return false;
     metrics_.add<Metric::Throttled>(LimitLabel::AuthFailures);
+    log_connect_limit(*this, attempt, "limits.auth_failure_rate");
     log_refusal(attempt, "too many failures before; see limits.auth_failure_rate");
     return true;
 }
@@ -260,18 +277,27 @@ void FrontEnd::log_refusal(const Attempt& attempt, const char* why) const {
 
 AuthOutcome FrontEnd::check_password(Client& client, Attempt attempt, PasswordCheck check) {
     const Waiting who{client.slot(), client.generation()};
-    const bool taken =
-        options_.passwords->submit([this, who, attempt = std::move(attempt),
-                                    check = std::move(check), rehash = options_.rehash]() mutable {
-            auto proof = check.run();
-            if (proof != nullptr && proof->of_cluster && check.outdated() && rehash) {
-                rehash(proof->username, check.take_password());
-            }
-            post([this, who, attempt = std::move(attempt), proof = std::move(proof)]() mutable {
-                on_password_checked(who, attempt, std::move(proof));
+    const auto queued_at = SystemClock().now();
+    auto task = [this, who, attempt, queued_at, check = std::move(check),
+                 rehash = options_.rehash]() mutable {
+        // Guesses that were queued before their ban cost nothing, and tell nothing by their time.
+        const auto waited = std::chrono::duration_cast<LoopTime>(SystemClock().now() - queued_at);
+        if (status_.auth_failures.banned(attempt.username, attempt.peer, attempt.since + waited)) {
+            return post([this, who, attempt = std::move(attempt)] {
+                (void)banned(attempt);  // counts and logs it
+                settle(who, refused(mqtt::ReasonCode::Banned));
             });
+        }
+        auto proof = check.run();
+        if (proof != nullptr && proof->of_cluster && check.outdated() && rehash) {
+            rehash(proof->username, check.take_password());
+        }
+        post([this, who, attempt = std::move(attempt), proof = std::move(proof)]() mutable {
+            on_password_checked(who, attempt, std::move(proof));
         });
-    if (!taken) {
+    };
+    if (!options_.passwords->submit(std::move(task), attempt.peer.network_hash(0))) {
+        log_connect_limit(*this, attempt, "auth.password_workers");
         metrics_.add<Metric::Auth>(AuthResult::PasswordBusy);
         metrics_.add<Metric::QueueRefused>(StageLabel::Pool);
         return refused(mqtt::ReasonCode::ServerBusy);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "broker/net/connection_set.h"
 #include "cluster/router/leader/user_tally.h"
 
@@ -47,6 +48,7 @@ void FrontEnd::throttle(Client& client, std::vector<Waiting>& list, LimitLabel l
     client.busy_ = true;
     list.push_back({client.slot(), client.generation()});
     metrics_.add<Metric::Throttled>(limit);
+    log_throttled(*this, client, limit, options_.publish_rate_ends);
 }
 
 // The client's PUBLISH waits until a tick finds memory again; what else it sends is read on.
@@ -185,6 +187,8 @@ bool FrontEnd::enter_unauthenticated(Client& client) {
     client.counted_unauthenticated_ = true;
     if (waiting <= options_.unauthenticated_max) return true;
     metrics_.add<Metric::Throttled>(LimitLabel::Unauthenticated);
+    log_limit_on(*this, client, "connection refused: too many unauthenticated sockets",
+                 "limits.max_unauthenticated");
     return false;
 }
 
@@ -200,12 +204,15 @@ void FrontEnd::hold_unauthenticated(Client& client, std::size_t bytes) {
         return;
     }
     metrics_.add<Metric::Throttled>(LimitLabel::UnauthenticatedBytes);
+    log_limit_on(*this, client, "connection closed: unauthenticated sockets hold too many bytes",
+                 "limits.max_unauthenticated_bytes");
     connection->abort();
 }
 
 void FrontEnd::leave_unauthenticated(Client& client) {
     if (!client.counted_unauthenticated_) return;
     client.counted_unauthenticated_ = false;
+    if (Connection* connection = client.connection()) connection->set_established();
     status_.unauthenticated.fetch_sub(1, std::memory_order_relaxed);
     status_.unauthenticated_bytes.fetch_sub(client.unauthenticated_bytes_,
                                             std::memory_order_relaxed);
@@ -213,11 +220,20 @@ void FrontEnd::leave_unauthenticated(Client& client) {
 }
 
 bool FrontEnd::takeover_too_fast(const Client& client) {
+    // One takeover is a client that reconnects; a second one soon after is a fight.
+    constexpr std::chrono::seconds kFightWithin{30};
+    const std::string_view id = client.channel_.client_id();
+    if (!status_.takeovers.take(~client.publisher(), 1, kFightWithin, now_)) {
+        log_limit({"session taken over repeatedly: two clients may use the same client id", id,
+                   "limits.takeover_rate"});
+    }
     if (status_.takeovers.take(client.publisher(), options_.takeovers, options_.takeover_period,
                                now_)) {
         return false;
     }
     metrics_.add<Metric::Throttled>(LimitLabel::Takeovers);
+    log_limit(
+        {"takeover delayed: the session is taken over too often", id, "limits.takeover_rate"});
     return true;
 }
 

@@ -101,7 +101,8 @@ cluster::SharedStrategy strategy(SharedStrategy from) {
 ConnectLimits connect_limits(const Config& config) {
     const Rate& loop = config.limits.connect_rate;
     const Rate& address = config.limits.connect_rate_per_address;
-    return {count_of(loop), count_of(address), loop.per, address.per};
+    return {count_of(loop), count_of(address), loop.per, address.per,
+            config.limits.max_unauthenticated};
 }
 
 uint32_t handshakes_open_max(const Config& config, uint16_t loops) {
@@ -211,9 +212,8 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     limits.decode.client_id_bytes_max = static_cast<uint32_t>(mqtt.max_client_id_bytes.value);
     limits.decode.topics.bytes_max = static_cast<uint32_t>(mqtt.max_topic_bytes.value);
     limits.decode.topics.levels_max = mqtt.max_topic_levels;
-    // No client may have more, and each is judged by all access rules.
-    limits.decode.filters_per_packet_max =
-        std::min(limits.decode.filters_per_packet_max, std::max(mqtt.max_subscriptions, 64U));
+    limits.decode.allow_control_characters = mqtt.allow_control_characters;
+    limits.decode.filters_per_packet_max = std::clamp(mqtt.max_subscriptions, 64U, 1U << 20U);
     limits.decode.properties.user_properties_max = mqtt.max_user_properties;
     limits.decode.properties.user_property_bytes_max =
         static_cast<uint32_t>(mqtt.max_user_property_bytes.value);
@@ -229,6 +229,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
         mqtt.max_keep_alive == kNever
             ? std::chrono::seconds(0)
             : std::chrono::duration_cast<std::chrono::seconds>(mqtt.max_keep_alive);
+    limits.tcp_keep_alive = std::chrono::ceil<std::chrono::seconds>(config.limits.tcp_keep_alive);
     limits.session_expiry_max = seconds_or_never(mqtt.session_expiry_max);
     limits.connect_timeout = config.limits.connect_timeout;
     limits.max_queued_messages = mqtt.max_queued_messages;
@@ -264,6 +265,11 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.traces.one_in = config.tracing.one_in;
     options.traces.begin_one_in = config.tracing.begin_one_in;
     return options;
+}
+
+cluster::QueueLimits default_queue_limits(const Config& config) {
+    return {config.mqtt.max_queued_messages, config.mqtt.max_queued_bytes.value,
+            queue_policy(config.mqtt.queue_full)};
 }
 
 AuthOptions auth_options(const Config& config, uint64_t seed) {

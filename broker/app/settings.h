@@ -14,6 +14,7 @@
 #include "broker/config/config.h"
 #include "broker/hook/auth_hook.h"
 #include "broker/net/listener.h"
+#include "broker/queues/queue_rules.h"
 #include "cluster/router/cluster.h"
 #include "proto/base/log.h"
 
@@ -39,6 +40,10 @@ struct AuthFiles {
                                         std::vector<ConfigProblem>& problems);
 // Null: mqtt.content_rules names no file.
 [[nodiscard]] Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& config);
+// What the mqtt.* options give a session that no queue rule selects.
+[[nodiscard]] cluster::QueueLimits default_queue_limits(const Config& config);
+// Null: mqtt.queue_rules names no file.
+[[nodiscard]] Result<std::shared_ptr<const QueueRules>> read_queue_rules(const Config& config);
 // `seed`: see there.
 [[nodiscard]] AuthOptions auth_options(const Config& config, uint64_t seed);
 [[nodiscard]] uint32_t password_workers(const Config& config);

@@ -1,4 +1,4 @@
-// Users, keys of tokens, bans and content rules, read from their files.
+// Users, keys of tokens, bans, content rules and queue rules, read from their files.
 #include <string>
 #include <utility>
 
@@ -69,6 +69,16 @@ Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& con
     Result<ContentRules> rules = parse_content_rules({*text, file, read});
     if (!rules) return rules.error();
     return std::make_shared<const ContentRules>(std::move(rules).value());
+}
+
+Result<std::shared_ptr<const QueueRules>> read_queue_rules(const Config& config) {
+    const std::string& file = config.mqtt.queue_rules;
+    if (file.empty()) return std::shared_ptr<const QueueRules>();
+    const Result<std::string> text = read_secret_file(file, kContentBytesMax);
+    if (!text) return text.error();
+    Result<QueueRules> rules = QueueRules::parse(*text, file, default_queue_limits(config));
+    if (!rules) return rules.error();
+    return std::make_shared<const QueueRules>(std::move(rules).value());
 }
 
 }  // namespace quorate::broker

@@ -11,6 +11,8 @@
 #include "broker/admin/admin_access.h"
 #include "broker/app/access/access_file.h"
 #include "broker/app/settings.h"
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
@@ -68,6 +70,21 @@ void check_file(const std::string& file, int mode, const std::string& option,
     problems.push_back(
         {option, fmt::format("expected a file to {}, \"{}\": {}",
                              mode == R_OK ? "read" : "append to", file, std::strerror(failure))});
+}
+
+void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {
+    const std::vector<std::string>& filters = config.mqtt.ordered_topics;
+    for (std::size_t i = 0; i < filters.size(); ++i) {
+        const std::string& filter = filters[i];
+        const bool printable = mqtt::valid_utf8(filter) && !mqtt::has_control_character(filter);
+        if (printable && mqtt::valid_topic_filter(filter) && !filter.starts_with("$share/"))
+            continue;
+        problems.push_back(
+            {fmt::format("mqtt.ordered_topics[{}]", i),
+             fmt::format("expected a topic filter without $share, with + as a whole level and # as "
+                         "the whole last level, got \"{:.64}\"",
+                         printable ? filter : "unprintable text")});
+    }
 }
 
 void check_memory(const Config& config, std::vector<ConfigProblem>& problems) {
@@ -132,6 +149,10 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     if (const auto rules = read_content_rules(config); !rules.ok()) {
         problems.push_back({"mqtt.content_rules", rules.error().message});
     }
+    if (const auto rules = read_queue_rules(config); !rules.ok()) {
+        problems.push_back({"mqtt.queue_rules", rules.error().message});
+    }
+    check_ordered_topics(config, problems);
     if (const auto rule = ClientIdRule::parse(config.auth.client_ids); !rule.ok()) {
         problems.push_back({"auth.client_ids", rule.error().message});
     }

@@ -74,6 +74,7 @@ std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
                                                  std::vector<AuthFault>& faults) {
     auto made = std::make_shared<AuthChain>();
     made->chains_ = options.chains;
+    made->verified_ = std::make_shared<VerifiedPasswords>();
     made->certificate_name_ = options.certificate_name;
     made->scram_key_ =
         options.scram_key.empty() ? fmt::format("{:x}", options.seed) : options.scram_key;
@@ -246,7 +247,9 @@ std::optional<AuthDecision> AuthChain::ask_passwords(AuthMethod method,
         return std::nullopt;
     const PasswordUser* const user = users->find(*shown.username);
     if (user == nullptr) return std::nullopt;
-    return to_check(*shown.password, user->hash, proof_of(*user, method));
+    AuthDecision decision = to_check(*shown.password, user->hash, proof_of(*user, method));
+    if (decision.check) decision.check->use(verified_, shown.now.loop);
+    return decision;
 }
 
 bool AuthChain::shows_token(const Credentials& shown) const {

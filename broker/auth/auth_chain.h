@@ -21,6 +21,7 @@
 #include "broker/auth/principal.h"
 #include "broker/auth/secret.h"
 #include "broker/auth/token_verifier.h"
+#include "broker/auth/verified_passwords.h"
 #include "broker/net/stages/tls_context.h"
 
 namespace quorate::broker {
@@ -61,9 +62,16 @@ class PasswordCheck {
                   std::unique_ptr<const Proof> proof)
         : password_(password), hash_(hash), proof_(std::move(proof)) {}
 
+    // Lets run() skip the slow hash for a password that was verified shortly before `now`.
+    void use(std::shared_ptr<VerifiedPasswords> verified, VerifiedPasswords::Time now) {
+        verified_ = std::move(verified);
+        now_ = now;
+    }
     // Null when it is refused. Once.
     [[nodiscard]] std::unique_ptr<const Proof> run() {
-        return hash_.matches(password_.view()) ? std::move(proof_) : nullptr;
+        const bool right = verified_ != nullptr ? verified_->matches(hash_, password_.view(), now_)
+                                                : hash_.matches(password_.view());
+        return right ? std::move(proof_) : nullptr;
     }
     [[nodiscard]] bool outdated() const { return hash_.outdated(); }
     // After run().
@@ -73,6 +81,8 @@ class PasswordCheck {
     SecretText password_;
     PasswordHash hash_;
     std::unique_ptr<const Proof> proof_;
+    std::shared_ptr<VerifiedPasswords> verified_;
+    VerifiedPasswords::Time now_{0};
 };
 
 struct AuthDecision {
@@ -149,6 +159,7 @@ class AuthChain {
     std::shared_ptr<const PasswordFile> cluster_users_;  // null: there are none
     TokenVerifier tokens_;                               // without keys when no chain asks it
     std::string scram_key_;                              // of what nobody can answer
+    std::shared_ptr<VerifiedPasswords> verified_;        // null: none are kept
 };
 
 }  // namespace quorate::broker

@@ -9,6 +9,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr int kNiceness = 5;  // on Linux a thread has one of its own
+constexpr std::size_t kFewTasks = 32;
 
 }  // namespace
 
@@ -21,11 +22,13 @@ WorkPool::~WorkPool() {
     stop();
 }
 
-bool WorkPool::submit(Task task) {
+bool WorkPool::submit(Task task, uint64_t source) {
     {
         const std::lock_guard lock(mutex_);
         if (stopped_ || waiting_.size() >= waiting_max_) return false;
-        waiting_.push_back(std::move(task));
+        const bool scarce = waiting_.size() > waiting_max_ - waiting_max_ / 4;
+        if (scarce && waiting_.count(source) >= kFewTasks) return false;
+        waiting_.push(source, std::move(task));
     }
     more_.notify_one();
     return true;
@@ -45,19 +48,18 @@ void WorkPool::work() {
             std::unique_lock lock(mutex_);
             more_.wait(lock, [this] { return stopped_ || !waiting_.empty(); });
             if (stopped_) return;
-            task = std::move(waiting_.front());
-            waiting_.pop_front();
+            if (auto next = waiting_.pop()) task = std::move(*next);
         }
         task();
     }
 }
 
 void WorkPool::stop() {
-    std::deque<Task> dropped;
+    FairQueue<Task> dropped;
     {
         const std::lock_guard lock(mutex_);
         stopped_ = true;
-        dropped.swap(waiting_);
+        std::swap(dropped, waiting_);
     }
     more_.notify_all();
     for (std::thread& thread : threads_) {

@@ -8,11 +8,11 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "proto/base/fair_queue.h"
 #include "proto/base/task.h"
 
 namespace quorate::broker {
@@ -24,8 +24,9 @@ class WorkPool {
     WorkPool(const WorkPool&) = delete;
     WorkPool& operator=(const WorkPool&) = delete;
 
-    // False, and nothing will happen, when too many wait or the pool has stopped.
-    [[nodiscard]] bool submit(Task task);
+    // False, and nothing will happen, when too many wait or the pool has stopped. Sources take
+    // turns, and the last quarter of the room is kept for those with few tasks waiting.
+    [[nodiscard]] bool submit(Task task, uint64_t source = 0);
     [[nodiscard]] std::size_t waiting() const;
     // Tasks that run end, those that wait are dropped. Once it returns no task runs.
     void stop();
@@ -36,8 +37,8 @@ class WorkPool {
     const std::size_t waiting_max_;
     mutable std::mutex mutex_;
     std::condition_variable more_;
-    std::deque<Task> waiting_;  // guarded by mutex_
-    bool stopped_ = false;      // the same
+    FairQueue<Task> waiting_;  // guarded by mutex_
+    bool stopped_ = false;     // the same
     std::vector<std::thread> threads_;
 };
 

@@ -187,7 +187,7 @@ struct StorageConfig {
 enum class QueueFullOption : uint8_t { DropOldest, DropNewest, Reject, Pace };
 
 struct MqttConfig {
-    ByteSize max_packet_size = mib(1);
+    ByteSize max_packet_size = mib(3);
     ByteSize max_connect_packet_size = kib(64);
     uint32_t max_qos = 2;
     bool retain = true;
@@ -197,15 +197,16 @@ struct MqttConfig {
     uint32_t max_inflight = 1024;
     uint32_t topic_alias_maximum = 32;
     uint32_t topic_alias_maximum_out = 32;
-    Milliseconds max_keep_alive{3'600'000};
-    Milliseconds session_expiry_max{7LL * 24 * 3'600'000};
+    Milliseconds max_keep_alive = kNever;
+    Milliseconds session_expiry_max = kNever;
     Milliseconds message_expiry_max = kNever;
     uint32_t max_topic_levels = 64;
     ByteSize max_topic_bytes{4096};
+    bool allow_control_characters = false;
     ByteSize max_client_id_bytes{256};
     uint32_t max_user_properties = 64;
     ByteSize max_user_property_bytes = kib(16);
-    uint32_t max_subscriptions = 1000;
+    uint32_t max_subscriptions = 100'000;
     uint32_t max_shared_groups = 1000;
     uint32_t max_queued_messages = 10'000;
     ByteSize max_queued_bytes = mib(64);
@@ -219,7 +220,7 @@ struct MqttConfig {
     uint32_t max_outbox_messages = 100'000;
     uint64_t retained_max = 1'000'000;
     uint64_t retained_max_per_user = 0;
-    ByteSize retained_max_bytes = mib(1);
+    ByteSize retained_max_bytes = max_packet_size;  // follows it unless set; see load_config
     uint32_t retained_scans = 16;
     uint32_t retained_scan_min_levels = 0;
     std::string response_information;
@@ -284,7 +285,7 @@ enum class RateExceeded : uint8_t { Wait, Disconnect };
 struct LimitsConfig {
     Milliseconds connect_timeout{10'000};
     Rate connect_rate{1000, Milliseconds(1000)};
-    Rate connect_rate_per_address{100, Milliseconds(1000)};
+    Rate connect_rate_per_address;
     uint32_t max_unauthenticated = 4096;
     ByteSize max_unauthenticated_bytes = mib(64);
     uint32_t max_tls_handshakes = 0;
@@ -303,6 +304,7 @@ struct LimitsConfig {
     uint32_t max_connections_per_address = 0;
     ByteSize output_buffer = mib(1);
     Milliseconds slow_reader_timeout{30'000};
+    Milliseconds tcp_keep_alive{300'000};
     uint64_t max_sessions = 0;
     uint64_t max_sessions_per_user = 0;
     uint32_t fd_reserve = 256;

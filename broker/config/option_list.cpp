@@ -51,6 +51,11 @@ constexpr uint64_t kTib = 1024 * 1024 * kMib;
         #member, [](Config& c) -> OptionRef { return choice(c.member, names); }, 0, 0, \
             Change::change, false, text                                                \
     }
+#define FILTERS(member, max, change, text)                                                        \
+    OptionRow {                                                                                   \
+        #member, [](Config& c) -> OptionRef { return &c.member; }, 0, max, Change::change, false, \
+            text, ListOf::TopicFilters                                                            \
+    }
 
 constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(
@@ -176,9 +181,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Topic aliases a client may set. Higher: 0x94."),
     OPTION(mqtt.topic_alias_maximum_out, 0, 65'535, Live,
            "Topic aliases set towards a client that allows them."),
-    OPTION(mqtt.max_keep_alive, kSecond, 65'535 * kSecond, Live,
-           "Longest keep-alive. MQTT 5 clients are told (Server Keep Alive); others, and those "
-           "that ask for none, are closed after 1.5 times this."),
+    OPTION(mqtt.max_keep_alive, kSecond, kNeverMax, Live,
+           "Longest keep-alive. `never`: every keep-alive is honoured, also 0 (none). With a "
+           "duration, a client that asks for more or for none is closed after 1.5 times this "
+           "without a packet; only MQTT 5 clients are told (Server Keep Alive)."),
     OPTION(mqtt.session_expiry_max, 0, kNeverMax, Live,
            "Longest life of a session without its client, also of MQTT 3 sessions with Clean "
            "Session 0."),
@@ -187,6 +193,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "missing Message Expiry Interval is brought down to it."),
     OPTION(mqtt.max_topic_levels, 1, 1024, Live, "Levels of a topic or filter. More: 0x90, 0x8F."),
     OPTION(mqtt.max_topic_bytes, 1, 65'535, Live, "Length of a topic or filter."),
+    OPTION(mqtt.allow_control_characters, 0, 0, Live,
+           "Whether topics, will topics, filters and forwarded text properties may contain control "
+           "characters and Unicode non-characters, on which many clients disconnect. If not: 0x90 "
+           "for a topic, 0x8F for a filter, 0x81 for a property."),
     OPTION(mqtt.max_client_id_bytes, 23, 65'535, Live,
            "Length of a client identifier. Longer: 0x85."),
     OPTION(mqtt.max_user_properties, 0, 65'535, Live, "User properties of a packet. More: 0x97."),
@@ -212,10 +222,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
         mqtt.queue_rules, 0, 0, Live,
         "File with queue limits and policies by user, group or client id (docs/flow-control.md). "
         "A rule applies from a client's next CONNECT. SIGHUP reads the file again."),
-    OPTION(mqtt.ordered_topics, 0, 64, Restart,
-           "Topic filters. In a cluster, what one connection publishes to matching topics is "
-           "delivered in the order sent, also across topics. One node keeps that order for all "
-           "topics."),
+    FILTERS(mqtt.ordered_topics, 64, Restart,
+            "Topic filters. In a cluster, what one connection publishes to matching topics is "
+            "delivered in the order sent, also across topics. One node keeps that order for all "
+            "topics."),
     OPTION(
         mqtt.queue_qos0, 0, 0, Restart,
         "Whether QoS 0 messages are kept in memory for a session whose client is away. A restart "
@@ -234,7 +244,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "and remove them; new ones are refused (0x97). Advisable as soon as strangers can "
            "connect: `10000`."),
     OPTION(mqtt.retained_max_bytes, 0, 268'435'460, Live,
-           "Size of one retained message. Larger: 0x97."),
+           "Payload size of one retained message. Larger: 0x97. Unless set, it is "
+           "`mqtt.max_packet_size`."),
     OPTION(mqtt.retained_scans, 1, 65'535, Live,
            "Scans of retained messages at a time; further subscriptions wait for theirs."),
     OPTION(mqtt.retained_scan_min_levels, 0, 64, Live,
@@ -280,8 +291,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "by `quorate --hash-password` or mosquitto_passwd. Read again on SIGHUP: whose line has "
            "changed or gone is disconnected."),
     OPTION(auth.password_workers, 0, 256, Restart,
-           "Threads that check passwords, each with up to 64 MiB; 0: one a core. When 128 a thread "
-           "wait, CONNECT is refused (0x89)."),
+           "Threads that check passwords, each with up to 64 MiB; 0: one a core. Addresses take "
+           "turns. When as many wait as `limits.max_unauthenticated`, CONNECT is refused (0x89)."),
     OPTION(
         auth.jwt.keys, 0, 0, Live,
         "Keys that sign JSON Web Tokens, which clients give as their password: a JWK Set (RSA, "
@@ -338,18 +349,19 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(limits.connect_timeout, 100, 10 * kMinute, Live,
            "From the accept of a socket to a complete CONNECT, TLS and HTTP included."),
     OPTION(limits.connect_rate, 0, kCountMax, Live,
-           "New connections a core; further ones wait in the backlog of the socket."),
-    OPTION(
-        limits.connect_rate_per_address, 0, kCountMax, Live,
-        "New connections of one address; of further ones a few a second are told (0x9F), the rest "
-        "is reset. Switch it off behind a proxy that hides addresses."),
+           "New connections a core; further ones wait, and their addresses take turns."),
+    OPTION(limits.connect_rate_per_address, 0, kCountMax, Live,
+           "Hard limit on new connections of one address; of further ones a few a second are told "
+           "(0x9F), the rest is reset. Leave it off where many devices share an address."),
     OPTION(limits.max_unauthenticated, 1, kCountMax, Live,
-           "Sockets that have not completed CONNECT; the newest is closed."),
+           "Sockets that have not completed CONNECT; the newest is closed. Above three quarters of "
+           "it, new connections of an address that has 32 of them wait."),
     OPTION(limits.max_unauthenticated_bytes, kMib, kTib, Live,
            "Bytes received on those sockets and not yet used; whoever exceeds it is closed."),
     OPTION(limits.max_tls_handshakes, 0, kCountMax, Live,
-           "TLS connections whose handshake is open; above it new ones wait in the backlog. 0: 500 "
-           "a loop. Whatever is set here, at most four a loop are computed in one turn, which is "
+           "TLS connections whose handshake is open; above it new ones wait, above three quarters "
+           "those of an address with 32 unauthenticated sockets. 0: 500 a loop. Whatever is set "
+           "here, at most four a loop are computed in one turn, which is "
            "four a core."),
     OPTION(limits.takeover_rate, 0, kCountMax, Live,
            "How often one client id may take its session over before it is slowed down."),
@@ -358,7 +370,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "another. Advisable as soon as strangers can connect: `15/min`."),
     OPTION(limits.auth_failure_rate, 0, kCountMax, Live,
            "Failed authentications of one user and address; more: refused unseen (0x8A) until the "
-           "rate allows another attempt."),
+           "rate allows another attempt. A wrong password that is repeated counts once against "
+           "the user, so a device with an old password does not lock out others."),
     OPTION(
         limits.publish_rate, 0, kCountMax, Live,
         "PUBLISH packets of one client; above it limits.publish_rate_exceeded says what happens."),
@@ -389,6 +402,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Bytes that wait to be written to one client; above it QoS 0 messages are dropped."),
     OPTION(limits.slow_reader_timeout, kSecond, kNeverMax, Live,
            "A client that reads nothing for so long while bytes wait is closed."),
+    OPTION(limits.tcp_keep_alive, kSecond, 9 * kHour, Live,
+           "Idle time after which TCP keepalive probes a client that has no MQTT keep-alive (0). "
+           "A peer that does not answer is closed after about twice this time."),
     OPTION(limits.max_sessions, 0, kNeverMax, Live,
            "Sessions of the whole broker; 0: no limit. At the limit new ones get 0x97 at CONNECT, "
            "those that exist are resumed; connects that come at one moment may pass it together."),
@@ -462,6 +478,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
 
 #undef OPTION
 #undef CHOICE
+#undef FILTERS
 
 // Levenshtein distance; paths are short.
 size_t edits(std::string_view from, std::string_view to) {

@@ -36,6 +36,9 @@ enum class Change : uint8_t {
     Bootstrap,  // fixed when the data directory is made
 };
 
+// What the items of a list of texts are.
+enum class ListOf : uint8_t { Addresses, TopicFilters };
+
 struct OptionRow {
     std::string_view path;
     OptionRef (*at)(Config&);
@@ -46,6 +49,7 @@ struct OptionRow {
     Change change;
     bool secret;  // the value is never printed
     std::string_view text;
+    ListOf items = ListOf::Addresses;
 };
 
 [[nodiscard]] std::span<const OptionRow> option_rows();
@@ -70,6 +74,8 @@ struct OptionRow {
 
 // What the reference shows: "size", "duration or `never`", "one of a, b".
 [[nodiscard]] std::string type_text(const OptionRow& row);
+// The same for a value that has no row in the list, such as a key of a listener.
+[[nodiscard]] std::string type_text(const OptionRow& row, const OptionRef& ref);
 // The value as it would be written in YAML; "(secret)" for a secret that is set.
 [[nodiscard]] std::string value_text(const OptionRow& row, const Config& config);
 

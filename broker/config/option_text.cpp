@@ -173,6 +173,10 @@ std::string listener_keys_text() {
 
 std::string type_text(const OptionRow& row) {
     Config defaults;
+    return type_text(row, row.at(defaults));
+}
+
+std::string type_text(const OptionRow& row, const OptionRef& ref) {
     return std::visit(
         Overloaded{
             [](bool*) { return std::string("true or false"); },
@@ -188,11 +192,14 @@ std::string type_text(const OptionRow& row) {
             [](HostPort*) { return std::string("host:port"); },
             [](SyncPolicy*) { return std::string("`always` or `interval:` duration"); },
             [](ChoiceRef choice) { return joined(choice.names); },
-            [](std::vector<std::string>*) { return std::string("list of host:port"); },
+            [&](std::vector<std::string>*) {
+                return std::string(row.items == ListOf::TopicFilters ? "list of topic filters"
+                                                                     : "list of host:port");
+            },
             [](std::vector<AuthMethodOption>*) { return "list of " + auth_method_names(); },
             [](std::vector<ListenerConfig>*) { return std::string("list of listeners"); },
         },
-        row.at(defaults));
+        ref);
 }
 
 std::string value_text(const OptionRow& row, const Config& config) {

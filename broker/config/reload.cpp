@@ -46,15 +46,21 @@ void merge_listeners(const Config& fresh, const ConfigPlaces& places, Reload& ou
 Reload merge_reload(const Config& running, const Config& fresh, const ConfigPlaces& places) {
     Reload out;
     out.config = running;
+    // Unless set, the retained limit follows the packet limit in force, which needs a restart.
+    Config wanted = fresh;
+    if (!places.contains("mqtt.retained_max_bytes") &&
+        fresh.mqtt.retained_max_bytes == fresh.mqtt.max_packet_size) {
+        wanted.mqtt.retained_max_bytes = running.mqtt.max_packet_size;
+    }
     for (const OptionRow& row : option_rows()) {
         if (row.path == kListeners) {
             merge_listeners(fresh, places, out);
             continue;
         }
-        if (same_option(row, running, fresh)) continue;
+        if (same_option(row, running, wanted)) continue;
         const ReloadChange change{std::string(row.path), place_of(places, row.path)};
         if (row.change == Change::Live) {
-            copy_option(row, fresh, out.config);
+            copy_option(row, wanted, out.config);
             out.applied.push_back(change);
         } else {
             out.refused.push_back(change);

@@ -97,13 +97,13 @@ class Assignment {
     }
     Refusal operator()(ChoiceRef choice) const {
         const auto name = std::ranges::find(choice.names, text_);
-        if (name == choice.names.end()) return "one of " + type_text(row_);
+        if (name == choice.names.end()) return "one of " + type_text(row_, choice);
         *choice.value = static_cast<uint8_t>(name - choice.names.begin());
         return std::nullopt;
     }
-    Refusal operator()(std::vector<std::string>* /*list*/) const { return type_text(row_); }
-    Refusal operator()(std::vector<AuthMethodOption>* /*list*/) const { return type_text(row_); }
-    Refusal operator()(std::vector<ListenerConfig>* /*list*/) const { return type_text(row_); }
+    Refusal operator()(std::vector<std::string>* list) const { return type_text(row_, list); }
+    Refusal operator()(std::vector<AuthMethodOption>* list) const { return type_text(row_, list); }
+    Refusal operator()(std::vector<ListenerConfig>* list) const { return type_text(row_, list); }
 
   private:
     const OptionRow& row_;

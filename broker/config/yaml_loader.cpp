@@ -103,6 +103,7 @@ class Reader {
     void wrong_value(const YAML::Node& node, std::string_view option, const std::string& expected) {
         const std::string got = node.IsScalar() ? shown(node.Scalar())
                                 : node.IsMap()  ? "a mapping"
+                                : node.IsNull() ? "nothing"
                                                 : "a list";
         wrong(node, option, fmt::format("expected {}, got \"{}\"", expected, got));
     }
@@ -118,6 +119,7 @@ class Reader {
         if (auto* const* list = std::get_if<std::vector<ListenerConfig>*>(&ref)) {
             assign_listeners(row, node, **list);
         } else if (auto* const* texts = std::get_if<std::vector<std::string>*>(&ref)) {
+            if (row.items == ListOf::TopicFilters) return assign_filters(row, node, **texts);
             assign_list(row, node, **texts);
         } else if (auto* const* methods = std::get_if<std::vector<AuthMethodOption>*>(&ref)) {
             read_methods(node, row.path, **methods);
@@ -128,7 +130,7 @@ class Reader {
 
     void assign_single(const OptionRow& row, const OptionRef& ref, const YAML::Node& node) {
         if (!node.IsScalar()) {
-            wrong_value(node, row.path, type_text(row));
+            wrong_value(node, row.path, type_text(row, ref));
         } else if (const auto expected = assign_scalar(row, ref, node.Scalar())) {
             wrong_value(node, row.path, *expected);
         }
@@ -151,11 +153,31 @@ class Reader {
         value = std::move(out);
     }
 
+    // Their syntax is MQTT's: see check_surroundings.
+    void assign_filters(const OptionRow& row, const YAML::Node& node,
+                        std::vector<std::string>& value) {
+        if (!node.IsSequence() || node.size() > row.max) {
+            wrong_value(
+                node, row.path,
+                fmt::format("a list of at most {} topic filters, such as [\"a/#\"]", row.max));
+            return;
+        }
+        std::vector<std::string> out;
+        for (const auto& item : node) {
+            if (item.IsScalar() && !item.Scalar().empty()) {
+                out.push_back(item.Scalar());
+            } else {
+                wrong_value(item, row.path, "a topic filter, in quotes if it begins with #");
+            }
+        }
+        value = std::move(out);
+    }
+
     void read_methods(const YAML::Node& node, std::string_view option,
                       std::vector<AuthMethodOption>& out) {
         std::vector<std::string> names;
-        for (const auto& item : node)
-            names.push_back(item.IsScalar() ? item.Scalar() : std::string());
+        for (size_t i = 0; node.IsSequence() && i < node.size(); ++i)
+            names.push_back(node[i].IsScalar() ? node[i].Scalar() : std::string());
         auto methods = node.IsSequence() ? auth_methods_of(names) : std::nullopt;
         if (methods) {
             out = std::move(*methods);
@@ -341,7 +363,11 @@ class Reader {
 void read_text(std::string_view yaml, const std::string& path, const std::string& place, bool lines,
                Loading& into) {
     try {
-        const YAML::Node document = YAML::Load(std::string(yaml));
+        // The filter # is a comment in YAML, and an empty value would keep the default.
+        const OptionRow* row = find_option(path);
+        const bool filter = row != nullptr && row->items == ListOf::TopicFilters;
+        const YAML::Node document = filter && yaml.starts_with('#') ? YAML::Node(std::string(yaml))
+                                                                    : YAML::Load(std::string(yaml));
         // yaml-cpp takes whatever begins with a comma for an empty document.
         const auto at = static_cast<std::size_t>(document.Mark().pos);
         if (document.IsNull() && at < yaml.size() && yaml[at] == ',')
@@ -384,6 +410,12 @@ void read_set(const std::string& setting, Loading& into) {
     }
     const std::string path = setting.substr(0, equals);
     read_text(setting.substr(equals + 1), path, "--set " + shown(path), false, into);
+}
+
+// Defaults that depend on another option.
+void derive_defaults(Loading& loading) {
+    if (loading.places.contains("mqtt.retained_max_bytes")) return;
+    loading.config.mqtt.retained_max_bytes = loading.config.mqtt.max_packet_size;
 }
 
 Result<Config> finish(Loading loaded) {
@@ -433,6 +465,7 @@ std::string problem_text(const ConfigProblem& problem, const ConfigPlaces& place
 Result<Config> parse_config(std::string_view yaml, std::string_view file_name) {
     Loading loading;
     read_text(yaml, "", std::string(file_name), true, loading);
+    derive_defaults(loading);
     return finish(std::move(loading));
 }
 
@@ -458,6 +491,7 @@ Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places) {
     for (const std::string& each : sources.sets)
         read_set(each, loading);
     if (places != nullptr) *places = loading.places;
+    derive_defaults(loading);
     return finish(std::move(loading));
 }
 

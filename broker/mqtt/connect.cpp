@@ -15,6 +15,10 @@ using mqtt::PropertyId;
 using mqtt::ProtocolVersion;
 using mqtt::ReasonCode;
 
+// Added to the connect timeout while the server owes the verdict: when a fleet connects at once, a
+// password waits behind thousands of others, through no fault of its client.
+constexpr LoopTime kVerdictWait = std::chrono::minutes(2);
+
 AuthenticateRequest first_step(const mqtt::Connect& connect) {
     AuthenticateRequest request;
     request.version = connect.version;
@@ -57,6 +61,7 @@ void Channel::on_connect(const mqtt::Frame& frame) {
         result = check_connect(connect);
     }
     if (!result.ok()) {
+        client_id_ = connect.client_id.substr(0, context_.limits.decode.client_id_bytes_max);
         refuse_connect({CloseKind::ConnectRefused, result.reason, result.why}, result.why, {});
         return;
     }
@@ -134,6 +139,7 @@ void Channel::judge(const AuthOutcome& outcome, const mqtt::Connect* connect) {
             return;
         case AuthOutcome::Kind::Pending:
             awaiting_client_ = false;
+            last_packet_ += kVerdictWait;
             return;
     }
     if (handshake_) handshake_->data = outcome.data;

@@ -9,6 +9,8 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/hash.h"
+
 namespace quorate::broker {
 
 void UniqueFd::reset() {
@@ -90,6 +92,11 @@ std::string PeerAddress::host() const {
             return text;
     }
     return "unknown";
+}
+
+uint64_t PeerAddress::network_hash(uint64_t seed) const {
+    const std::size_t significant = family == Family::V4 ? 4 : 8;
+    return hash64(std::string_view(reinterpret_cast<const char*>(bytes.data()), significant), seed);
 }
 
 std::string PeerAddress::text() const {

@@ -88,6 +88,8 @@ struct PeerAddress {
     [[nodiscard]] std::string host() const;
     // "192.0.2.1:5012", "[2001:db8::1]:5012", "unix", "unknown".
     [[nodiscard]] std::string text() const;
+    // A hash of what limits count as one address: an IPv4 address or an IPv6 /64.
+    [[nodiscard]] uint64_t network_hash(uint64_t seed) const;
     [[nodiscard]] bool operator==(const PeerAddress&) const = default;
 };
 

@@ -15,6 +15,7 @@ struct ConnectLimits {
     uint32_t per_address = 100;  // of a /32 or a /64; ignored behind PROXY protocol and for Unix
     std::chrono::milliseconds loop_period{1'000};
     std::chrono::milliseconds address_period{1'000};
+    uint32_t unauthenticated_max = 4'096;  // of the node; see ListenerOptions::unauthenticated
 };
 
 // A bucket that fills with time. Thread: its owner's.
@@ -48,6 +49,7 @@ class ConnectLimiter {
 
     // For connections from now on.
     void set_limits(ConnectLimits limits);
+    [[nodiscard]] const ConnectLimits& limits() const { return limits_; }
 
     // Whether a connection may be accepted now, whoever it comes from.
     [[nodiscard]] bool loop_ready(std::chrono::nanoseconds now) const;

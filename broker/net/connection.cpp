@@ -3,6 +3,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include "broker/net/connection_set.h"
@@ -60,6 +62,7 @@ Connection::Connection(ConnectionSet& set, Origin origin, ConnectionHandler& han
       handler_(&handler),
       transport_(std::move(origin.transport)),
       count_(std::move(origin.count)),
+      newcomer_(std::move(origin.newcomer)),
       output_(set.pool()),
       socket_(std::move(origin.socket)),
       peer_(origin.peer),
@@ -99,6 +102,19 @@ std::string Connection::close_detail() const {
 
 std::size_t Connection::pending_output() const {
     return output_.size() + (transport_ ? transport_->pending() : 0);
+}
+
+void Connection::probe_when_idle(std::chrono::seconds idle) {
+    if (kind_ == TransportKind::Unix) return;
+    constexpr int kProbes = 5;
+    const auto set = [this](int level, int name, int value) {
+        setsockopt(socket_.get(), level, name, &value, sizeof(value));
+    };
+    const auto idle_s = static_cast<int>(idle.count());
+    set(IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
+    set(IPPROTO_TCP, TCP_KEEPINTVL, std::max(1, idle_s / kProbes));
+    set(IPPROTO_TCP, TCP_KEEPCNT, kProbes);
+    set(SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
 void Connection::set_send_buffer(std::size_t bytes) {

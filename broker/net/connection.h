@@ -96,6 +96,7 @@ class Connection final : public PollHandle::Target {
         TransportKind kind = TransportKind::Tcp;
         std::unique_ptr<TransportStack> transport;  // null: plain
         OpenCount count;
+        OpenCount newcomer;     // see ListenerGroup::newcomers
         bool too_fast = false;  // see AcceptedSocket
     };
     Connection(ConnectionSet& set, Origin origin, ConnectionHandler& handler);
@@ -183,6 +184,12 @@ class Connection final : public PollHandle::Target {
     void set_slot(uint32_t slot) { slot_ = slot; }
     [[nodiscard]] uint32_t slot() const { return slot_; }
 
+    // Its client has a session: it does not count against the share of its address any more.
+    void set_established() { newcomer_ = OpenCount(); }
+    // Turns TCP keepalive on: after `idle` without traffic the kernel probes the peer, and after as
+    // long again without an answer the connection ends as PeerReset.
+    void probe_when_idle(std::chrono::seconds idle);
+
     // Kernel buffers of the socket, for tests and tuning; 0 leaves the system's choice.
     void set_send_buffer(std::size_t bytes);
 
@@ -221,6 +228,7 @@ class Connection final : public PollHandle::Target {
     ConnectionHandler* handler_;  // null when on_closed() was called
     std::unique_ptr<TransportStack> transport_;
     OpenCount count_;
+    OpenCount newcomer_;
     void* user_ = nullptr;
     OutputBuffer output_;           // plain connections: the wire's bytes; others: MQTT bytes
     std::vector<std::byte> input_;  // received, not consumed; no memory when empty

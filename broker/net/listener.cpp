@@ -30,6 +30,15 @@ namespace {
 // New clients a turn: the established ones are waiting meanwhile.
 constexpr int kAcceptsPerTurn = 64;
 constexpr std::chrono::milliseconds kRetryInterval{100};
+// Accepted sockets that wait for capacity, on each loop; more stay in the kernel's backlog.
+constexpr std::size_t kWaitingSocketsMax = 4'096;
+constexpr std::chrono::milliseconds kWaitingInterval{5};
+// An address with fewer connections that are not established may use the reserved quarter.
+constexpr uint64_t kNewcomersShare = 32;
+
+bool in_last_quarter(uint64_t used, uint64_t capacity) {
+    return used >= capacity - capacity / 4;
+}
 
 struct SocketAddress {
     sockaddr_storage storage{};
@@ -105,7 +114,9 @@ int highest_usable_descriptor(uint32_t reserved) {
 }  // namespace
 
 ListenerGroup::ListenerGroup(Passkey, ListenerOptions options)
-    : options_(std::move(options)), connections_max_(options_.connections_max) {
+    : options_(std::move(options)),
+      seed_(system_seed()),
+      connections_max_(options_.connections_max) {
     if (!options_.address.path.empty()) options_.websocket.path = options_.address.path;
 }
 
@@ -194,6 +205,7 @@ Listener::Listener(EventLoop& loop, ListenerGroup& group, std::size_t loop_numbe
       router_(router),
       limiter_(group.options().connect_limits, system_seed()),
       retry_(loop, [this] { try_again(); }),
+      next_look_(loop, [this] { let_waiting_in(); }),
       highest_descriptor_(highest_usable_descriptor(group.options().reserved_descriptors)) {
     if (loop_number < group.sockets_.size()) socket_ = std::move(group.sockets_[loop_number]);
 }
@@ -214,6 +226,8 @@ Status Listener::start() {
 
 void Listener::stop() {
     retry_.stop();
+    next_look_.stop();
+    waiting_ = {};
     poll_.reset();
     socket_.reset();
 }
@@ -242,8 +256,8 @@ void Listener::on_events(unsigned events) {
     static_cast<void>(events);
     const ListenerOptions& options = group_.options();
     for (int i = 0; i < kAcceptsPerTurn; ++i) {
-        if (Pause reason = obstacle(); reason != Pause::None) {
-            pause_because(reason);
+        if (waiting_.size() >= kWaitingSocketsMax) {
+            pause_because(Pause::Crowd);
             return;
         }
         SocketAddress address;
@@ -257,7 +271,6 @@ void Listener::on_events(unsigned events) {
                 pause_because(Pause::Descriptors);
             break;
         }
-        limiter_.count_loop(loop_.now());
         AcceptedSocket accepted;
         accepted.socket = UniqueFd(fd);
         accepted.peer = PeerAddress::from(*address.get());
@@ -283,6 +296,8 @@ void Listener::take_in(AcceptedSocket accepted) {
     accepted.too_fast = admission == Admission::Tell && !uses_tls(options.address.kind);
     if (admission != Admission::Yes && !accepted.too_fast) {
         counts.refused_rate.fetch_add(1, std::memory_order_relaxed);
+        report("connection refused: its address connects too often", accepted.peer,
+               "limits.connect_rate_per_address");
         linger reset{1, 0};  // a refused flood shall not leave TIME_WAIT behind
         setsockopt(accepted.socket.get(), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
         return;
@@ -291,11 +306,37 @@ void Listener::take_in(AcceptedSocket accepted) {
     if (!group_.enabled() || counts.connections.load(std::memory_order_relaxed) >
                                  group_.connections_max_.load(std::memory_order_relaxed)) {
         counts.refused_full.fetch_add(1, std::memory_order_relaxed);
+        if (group_.enabled()) {
+            report("connection refused: the listener is full", accepted.peer,
+                   fmt::format("listeners[{}].max_connections", options.index));
+        }
         return;
     }
     counts.accepted.fetch_add(1, std::memory_order_relaxed);
     // Output is gathered by us; Nagle's delay on top of it costs 40 ms against delayed ACKs.
     if (is_inet) set_option(accepted.socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
+    const uint64_t network = accepted.peer.network_hash(group_.seed_);
+    const Pause general = obstacle();
+    const Pause reason = general != Pause::None ? general : obstacle_for(network);
+    if (reason == Pause::None && waiting_.empty()) return let_in(std::move(accepted));
+    note_delay(reason, accepted.peer);
+    if (waiting_.empty()) next_look_.start(kWaitingInterval);
+    waiting_.push(network, std::move(accepted));
+}
+
+void Listener::let_waiting_in() {
+    for (int i = 0; i < kAcceptsPerTurn && obstacle() == Pause::None; ++i) {
+        auto next = waiting_.pop_if(
+            [this](uint64_t network) { return obstacle_for(network) == Pause::None; });
+        if (!next) break;
+        let_in(std::move(*next));
+    }
+    if (!waiting_.empty()) next_look_.start(kWaitingInterval);
+}
+
+void Listener::let_in(AcceptedSocket accepted) {
+    limiter_.count_loop(loop_.now());
+    accepted.newcomer = OpenCount(group_.newcomers(accepted.peer.network_hash(group_.seed_)));
     if (router_ != nullptr) {
         router_->on_accepted(std::move(accepted));
     } else {
@@ -311,6 +352,7 @@ void Listener::adopt(AcceptedSocket accepted) {
     origin.listener = accepted.listener;
     origin.kind = options.address.kind;
     origin.count = std::move(accepted.count);
+    origin.newcomer = std::move(accepted.newcomer);
     origin.too_fast = accepted.too_fast;
     TransportStack::Options stack;
     stack.proxy_protocol = options.proxy_protocol;
@@ -331,21 +373,48 @@ Listener::Pause Listener::obstacle() const {
     return Pause::None;
 }
 
+// Behind a proxy and on a Unix socket all clients look alike; as one address they take the same
+// turns.
+Listener::Pause Listener::obstacle_for(uint64_t network) const {
+    const ListenerOptions& options = group_.options();
+    if (group_.newcomers(network).load(std::memory_order_relaxed) < kNewcomersShare) {
+        return Pause::None;
+    }
+    if (uses_tls(options.address.kind) && in_last_quarter(loop_.connections().open_handshakes(),
+                                                          loop_.options().handshakes_open_max)) {
+        return Pause::Handshakes;
+    }
+    const bool scarce = options.unauthenticated != nullptr &&
+                        in_last_quarter(options.unauthenticated->load(std::memory_order_relaxed),
+                                        limiter_.limits().unauthenticated_max);
+    return scarce ? Pause::Unauthenticated : Pause::None;
+}
+
+void Listener::note_delay(Pause reason, const PeerAddress& peer) {
+    ListenerGroup::Atomics& counts = group_.counts_;
+    if (reason == Pause::Rate) {
+        counts.paused_rate.fetch_add(1, std::memory_order_relaxed);
+        report("connection delayed: too many new connections", peer, "limits.connect_rate");
+    } else if (reason == Pause::Handshakes) {
+        counts.paused_handshakes.fetch_add(1, std::memory_order_relaxed);
+        report("connection delayed: too many open TLS handshakes", peer,
+               "limits.max_tls_handshakes");
+    } else if (reason == Pause::Unauthenticated) {
+        report("connection delayed: too many unauthenticated sockets", peer,
+               "limits.max_unauthenticated");
+    }
+}
+
+void Listener::report(LogText message, const PeerAddress& peer, std::string_view option) const {
+    if (report_) report_({message, peer.host(), option});
+}
+
 void Listener::pause_because(Pause reason) {
     pause_ = reason;
-    ListenerGroup::Atomics& counts = group_.counts_;
-    switch (reason) {
-        case Pause::None:
-            return;
-        case Pause::Rate:
-            counts.paused_rate.fetch_add(1, std::memory_order_relaxed);
-            break;
-        case Pause::Descriptors:
-            counts.paused_descriptors.fetch_add(1, std::memory_order_relaxed);
-            break;
-        case Pause::Handshakes:
-            counts.paused_handshakes.fetch_add(1, std::memory_order_relaxed);
-            break;
+    if (reason == Pause::Descriptors) {
+        group_.counts_.paused_descriptors.fetch_add(1, std::memory_order_relaxed);
+        report("connections delayed: no file descriptors are left", PeerAddress(),
+               "limits.fd_reserve");
     }
     update_watch();
     retry_.start(kRetryInterval);
@@ -357,7 +426,8 @@ bool Listener::descriptors_left() const {
 }
 
 void Listener::try_again() {
-    bool gone = pause_ == Pause::Descriptors ? descriptors_left() : obstacle() == Pause::None;
+    bool gone =
+        pause_ == Pause::Descriptors ? descriptors_left() : waiting_.size() < kWaitingSocketsMax;
     if (!gone) {
         retry_.start(kRetryInterval);
         return;

@@ -1,10 +1,12 @@
 // Listening sockets: one configured listener has a socket on every loop (SO_REUSEPORT).
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,6 +17,8 @@
 #include "broker/net/event_loop.h"
 #include "broker/net/stages/http_upgrade.h"
 #include "broker/net/stages/tls_context.h"
+#include "proto/base/fair_queue.h"
+#include "proto/base/limit_log.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker {
@@ -27,6 +31,8 @@ struct ListenerOptions {
     uint32_t connections_max = 100'000;  // on all loops; one more is closed at once and counted
     int backlog = 4'096;
     ConnectLimits connect_limits;
+    // Sockets of the node that have no session yet; outlives the listener. Null: not counted.
+    const std::atomic<uint64_t>* unauthenticated = nullptr;
     uint32_t reserved_descriptors = 256;  // accepting pauses when only so many are left
     // Of WebSocket listeners: `path` is the address's.
     UpgradeRules websocket;
@@ -92,7 +98,16 @@ class ListenerGroup {
         std::atomic<uint64_t> paused_handshakes{0};
     };
 
+    static constexpr std::size_t kNetworks = 4'096;
+
+    // Connections of an address that are not established yet. Addresses share a fixed table.
+    [[nodiscard]] std::atomic<uint64_t>& newcomers(uint64_t network) {
+        return newcomers_[network % kNetworks];
+    }
+
     ListenerOptions options_;
+    const uint64_t seed_;
+    std::array<std::atomic<uint64_t>, kNetworks> newcomers_{};
     std::vector<UniqueFd> sockets_;  // one per loop; a Unix listener has only the first
     bool unlink_on_close_ = false;
     std::atomic<uint32_t> connections_max_;
@@ -107,6 +122,7 @@ struct AcceptedSocket {
     uint16_t listener = 0;
     bool too_fast = false;  // its CONNECT is refused: others of its address came before
     OpenCount count;
+    OpenCount newcomer;
 };
 
 // Decides where an accepted socket shall live. Without one it stays on the loop that accepted it,
@@ -120,6 +136,12 @@ class AcceptRouter {
 };
 
 // A listener on one loop.
+//
+// An accepted socket becomes a connection when there is capacity for it: a token of the loop's
+// rate, and on a TLS listener room for a handshake. Until then it waits, unread and without a
+// deadline, and the addresses of those that wait take turns. The last quarter of the room for
+// handshakes and for unauthenticated sockets is kept for addresses that have few of them. So a
+// fleet behind one address gets in whole, and cannot keep others out.
 //
 // Thread: its loop's (start() also before the loop runs). Owner: the front-end of that loop; it
 // outlives the connections it made, so destroy it after the loop has stopped.
@@ -143,6 +165,8 @@ class Listener final : public PollHandle::Target {
     void resume();
     // For what is accepted from now on.
     void set_limits(const ConnectLimits& limits, uint32_t reserved_descriptors);
+    // Is told when a limit delays or refuses a socket.
+    void on_limit(std::function<void(const LimitEvent&)> report) { report_ = std::move(report); }
 
     // Makes a connection of a socket that this or another loop accepted. It counts against
     // connections_max from its acceptance on.
@@ -151,13 +175,19 @@ class Listener final : public PollHandle::Target {
     [[nodiscard]] const ListenerGroup& group() const { return group_; }
 
   private:
-    enum class Pause : uint8_t { None, Rate, Descriptors, Handshakes };
+    enum class Pause : uint8_t { None, Rate, Descriptors, Handshakes, Unauthenticated, Crowd };
 
     void on_events(unsigned events) override;
-    // Why nothing may be accepted at the moment.
+    // Why no socket may become a connection at the moment.
     [[nodiscard]] Pause obstacle() const;
+    // Why none of this address may, although others might.
+    [[nodiscard]] Pause obstacle_for(uint64_t network) const;
     [[nodiscard]] bool descriptors_left() const;
     void take_in(AcceptedSocket accepted);
+    void let_in(AcceptedSocket accepted);
+    void let_waiting_in();
+    void note_delay(Pause reason, const PeerAddress& peer);
+    void report(LogText message, const PeerAddress& peer, std::string_view option) const;
     void pause_because(Pause reason);
     void try_again();
     void update_watch();
@@ -169,7 +199,10 @@ class Listener final : public PollHandle::Target {
     UniqueFd socket_;
     std::unique_ptr<PollHandle> poll_;
     ConnectLimiter limiter_;
-    Timer retry_;  // looks every 100 ms whether the obstacle is gone
+    Timer retry_;                        // looks every 100 ms whether the obstacle is gone
+    FairQueue<AcceptedSocket> waiting_;  // by network
+    Timer next_look_;                    // runs while sockets wait
+    std::function<void(const LimitEvent&)> report_;
     int highest_descriptor_;
     Pause pause_ = Pause::None;
     bool asked_to_pause_ = false;

@@ -50,6 +50,29 @@ void forget_unused_shares(DurableState& durable) {
     });
 }
 
+uint32_t count_shared(const DurableState& durable) {
+    constexpr std::string_view kShared = "$share/";
+    uint32_t count = 0;
+    for (auto at = durable.subscriptions.lower_bound(kShared);
+         at != durable.subscriptions.end() && at->first.starts_with(kShared); ++at) {
+        ++count;
+    }
+    return count;
+}
+
+// A replay of an earlier connection that closely follows `filter`. One that lies further on is
+// found when a replay before it ends; searching all would be quadratic for a session with many
+// filters.
+std::optional<OwedReplay> owed_soon_after(const Session& session, std::string_view filter) {
+    constexpr int kLookedAtMax = 64;
+    const auto& replays = session.durable->replays;
+    auto at = replays.upper_bound(filter);
+    for (int looked = 0; looked < kLookedAtMax && at != replays.end(); ++looked, ++at) {
+        if (at->second.id.epoch != session.epoch) return OwedReplay{at->first, at->second};
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 void ShardState::Impl::on(const Subscribe& body) {
@@ -57,13 +80,18 @@ void ShardState::Impl::on(const Subscribe& body) {
     if (session == nullptr) return;
     SubscribeResult result;
     result.filters.reserve(body.requests.size());
+    uint32_t shared = count_shared(*session->durable);
     for (const SubscriptionRequest& request : body.requests) {
-        result.filters.push_back(subscribe(*session, request, body.shared_max));
-        if (result.filters.back().wait_for.value() != 0) actions_->routes_wanted = true;
+        const uint32_t shared_room = body.shared_max - std::min(shared, body.shared_max);
+        const RequestedSubscription& made =
+            result.filters.emplace_back(subscribe(*session, request, shared_room));
+        if (made.shared && made.is_new && !mqtt::is_failure(made.code)) ++shared;
+        if (made.wait_for.value() != 0) actions_->routes_wanted = true;
     }
     answer(AnswerCode::Applied, std::move(result));
 }
 
+// `shared_max`: how many more shared subscriptions the session may have.
 RequestedSubscription ShardState::Impl::subscribe(Session& session,
                                                   const SubscriptionRequest& request,
                                                   uint32_t shared_max) {
@@ -80,9 +108,7 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
         result.code = mqtt::ReasonCode::QuotaExceeded;
         return result;
     }
-    const auto is_shared = [](const auto& known) { return known.second.share != 0; };
-    if (result.is_new && parsed->shared() &&
-        std::ranges::count_if(durable.subscriptions, is_shared) >= int64_t{shared_max}) {
+    if (result.is_new && parsed->shared() && shared_max == 0) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
         return result;
     }
@@ -237,7 +263,7 @@ void ShardState::Impl::on(const Replay& body) {
         result.left.reset();
     }
     set_replay(*session, body.filter, result.left);
-    if (!result.left) result.then = owed_after(*session, body.filter);
+    if (!result.left) result.then = owed_soon_after(*session, body.filter);
     answer(AnswerCode::Applied, std::move(result));
 }
 

@@ -36,7 +36,8 @@ const char* first_byte_error(uint8_t type, uint8_t flags) {
 }
 
 DecodeResult check_topic(ProtocolVersion version, const PublishView& publish,
-                         const TopicLimits& limits) {
+                         const DecodeLimits& all) {
+    const TopicLimits& limits = all.topics;
     const std::string_view topic = publish.topic;
     if (topic.empty()) {
         if (publish.topic_alias != 0) return {};
@@ -51,6 +52,10 @@ DecodeResult check_topic(ProtocolVersion version, const PublishView& publish,
     if (topic.size() > limits.bytes_max) return {ReasonCode::TopicNameInvalid, "topic too long"};
     if (traits.slashes >= limits.levels_max) {
         return {ReasonCode::TopicNameInvalid, "topic has too many levels"};
+    }
+    if ((traits.control || !traits.ascii) && !all.allow_control_characters &&
+        has_control_character(topic)) {
+        return {ReasonCode::TopicNameInvalid, "control character in a topic"};
     }
     return {};
 }
@@ -71,6 +76,9 @@ DecodeResult read_publish_properties(WireReader& reader, const DecodeLimits& lim
     }
     out.topic_alias = static_cast<uint16_t>(alias);
     out.forward = forwarded_properties(out.properties, scratch);
+    if (!limits.allow_control_characters && has_control_character(PropertyView(out.forward))) {
+        return malformed("control character in a property");
+    }
     return {};
 }
 
@@ -154,7 +162,7 @@ DecodeResult decode_publish(ProtocolVersion version, const Frame& frame, const D
         if (!result.ok()) return result;
     }
     out.payload = reader.rest();
-    const DecodeResult result = check_topic(version, out, limits.topics);
+    const DecodeResult result = check_topic(version, out, limits);
     if (!result.ok()) return result;
     if (limits.check_payload_format && !out.properties.empty() &&
         out.properties.number(PropertyId::PayloadFormatIndicator) == 1U &&

@@ -27,7 +27,10 @@ struct DecodeLimits {
     uint32_t filters_per_packet_max = 4096;  // 0x97 above, for SUBSCRIBE and UNSUBSCRIBE
     uint16_t topic_alias_maximum = 32;       // 0x94 above, in PUBLISH
     bool check_payload_format = true;        // 0x99 for a payload that is not the UTF-8 it claims
-    Sender sender = Sender::Client;          // who wrote the packets
+    // If not: 0x90 for a topic or Will Topic, 0x8F for a filter of SUBSCRIBE, 0x81 for a property
+    // that is forwarded. See has_control_character().
+    bool allow_control_characters = true;
+    Sender sender = Sender::Client;  // who wrote the packets
 };
 
 // One whole packet: its type, the lower four bits of its first byte, and what follows the header.

@@ -103,12 +103,24 @@ DecodeResult read_will(WireReader& reader, ProtocolVersion version, const Decode
         will.delay_interval_s = block.number(PropertyId::WillDelayInterval).value_or(0);
         will.message_expiry_s = block.number(PropertyId::MessageExpiryInterval);
         will.forward = forwarded_properties(block, scratch);
+        if (!limits.allow_control_characters && has_control_character(block)) {
+            return malformed("control character in a property");
+        }
     }
     if (!reader.text(will.topic)) return malformed("will topic does not fit the packet");
     if (!reader.text(will.payload)) return malformed("will payload does not fit the packet");
     if (!valid_utf8(will.topic)) return malformed("will topic is not valid UTF-8");
-    if (!valid_topic_name(will.topic) || !within_limits(will.topic, limits.topics)) {
+    if (!valid_topic_name(will.topic)) {
         return {ReasonCode::TopicNameInvalid, "will topic is not a topic name"};
+    }
+    if (will.topic.size() > limits.topics.bytes_max) {
+        return {ReasonCode::TopicNameInvalid, "topic too long"};
+    }
+    if (level_count(will.topic) > limits.topics.levels_max) {
+        return {ReasonCode::TopicNameInvalid, "topic has too many levels"};
+    }
+    if (!limits.allow_control_characters && has_control_character(will.topic)) {
+        return {ReasonCode::TopicNameInvalid, "control character in a topic"};
     }
     if (limits.check_payload_format &&
         will.properties.number(PropertyId::PayloadFormatIndicator) == 1U &&

@@ -106,7 +106,8 @@ DecodeResult decode_subscribe(ProtocolVersion version, const Frame& frame,
         if (!reader.u8(options)) return malformed("no subscription options");
         const DecodeResult result = read_options(version, options, request);
         if (!result.ok()) return result;
-        if (!within_limits(request.filter, limits.topics)) {
+        if (!within_limits(request.filter, limits.topics) ||
+            (!limits.allow_control_characters && has_control_character(request.filter))) {
             request.refused = ReasonCode::TopicFilterInvalid;
         }
     }

@@ -221,9 +221,11 @@ DecodeResult check_properties(PropertyOwner owner, std::string_view bytes,
         if (property.id == PropertyId::UserProperty) {
             ++user_count;
             user_bytes += property.text.size() + property.value.size();
-            if (user_count > limits.user_properties_max ||
-                user_bytes > limits.user_property_bytes_max) {
+            if (user_count > limits.user_properties_max) {
                 return {ReasonCode::QuotaExceeded, "too many user properties"};
+            }
+            if (user_bytes > limits.user_property_bytes_max) {
+                return {ReasonCode::QuotaExceeded, "user properties too long"};
             }
         }
         const bool is_text =
@@ -256,6 +258,17 @@ std::string_view forwarded_properties(PropertyView properties, std::string& scra
         }
     }
     return copied ? std::string_view(scratch) : run;
+}
+
+bool has_control_character(PropertyView properties) {
+    std::string_view rest = properties.bytes();
+    for (Property property; next_property(rest, property);) {
+        if (type_of(property.id) == PropertyType::BinaryData) continue;
+        if (has_control_character(property.text) || has_control_character(property.value)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void PropertyWriter::byte(PropertyId id, uint8_t value) {

@@ -161,6 +161,10 @@ struct PropertyLimits {
 // between them.
 [[nodiscard]] std::string_view forwarded_properties(PropertyView properties, std::string& scratch);
 
+// Whether a text property of a checked block has what has_control_character() finds. Binary data
+// may hold anything.
+[[nodiscard]] bool has_control_character(PropertyView properties);
+
 // Appends properties to a string, in call order. The caller chooses ids of the right type:
 // Requires: `type_of(id)` fits the function; texts have at most 65,535 bytes.
 class PropertyWriter {

@@ -107,11 +107,13 @@ bool valid_utf8_payload(std::string_view payload) {
 TextTraits traits_of(std::string_view text) {
     uint64_t high = 0;
     uint64_t null = 0;
+    uint64_t control = 0;
     uint64_t wildcard = 0;
     TextTraits traits;
     const auto take = [&](uint64_t word) {
         high |= word;
         null |= any_zero(word);
+        control |= ((word - kOnes * 0x20) & ~word & kHighs) | any_zero(word ^ kLows);
         // `#` and `+` differ in one bit alone.
         wildcard |= any_zero((word & ~(kOnes * 0x08)) ^ (kOnes * 0x23));
         const uint64_t slashes = zero_bytes(word ^ (kOnes * 0x2F)) >> 7;
@@ -124,8 +126,26 @@ TextTraits traits_of(std::string_view text) {
     if (left > 0) take(load_tail(at + left, left, text.size()));
     traits.ascii = (high & kHighs) == 0;
     traits.null = null != 0;
+    traits.control = control != 0;
     traits.wildcard = wildcard != 0;
     return traits;
+}
+
+bool has_control_character(std::string_view text) {
+    const TextTraits traits = traits_of(text);
+    if (traits.control || traits.ascii) return traits.control;
+    for (std::size_t at = 0; at < text.size();) {
+        const auto first = static_cast<uint8_t>(text[at++]);
+        if (first < 0x80) continue;
+        const int size = std::countl_one(first);
+        uint32_t code = first & (0x7FU >> size);
+        for (int i = 1; i < size && at < text.size(); ++i)
+            code = (code << 6U) | (static_cast<uint8_t>(text[at++]) & 0x3FU);
+        if (code <= 0x9F || (code >= 0xFDD0 && code <= 0xFDEF) || (code & 0xFFFEU) == 0xFFFEU) {
+            return true;
+        }
+    }
+    return false;
 }
 
 }  // namespace quorate::mqtt

@@ -18,7 +18,9 @@ LocalSubscriptions::Added LocalSubscriptions::add(std::string_view filter,
         list.push_back(subscriber);
         ++size_;
     } else {
+        const uint32_t place = same->place;
         *same = subscriber;
+        same->place = place;
     }
     ++version_;
     return added;
@@ -29,13 +31,21 @@ LocalSubscriptions::Removed LocalSubscriptions::remove(std::string_view filter, 
     if (list == nullptr) return {};
     const auto same = std::ranges::find(*list, client, &LocalSubscriber::client);
     if (same == list->end()) return {};
+    const uint32_t place = same->place;
     *same = list->back();
     list->pop_back();
     --size_;
     ++version_;
     const bool last = list->empty();
     if (last) tree_.erase(filter);
-    return {last, true};
+    return {last, true, place};
+}
+
+void LocalSubscriptions::set_place(std::string_view filter, uint32_t client, uint32_t place) {
+    std::vector<LocalSubscriber>* list = tree_.find(filter);
+    if (list == nullptr) return;
+    const auto same = std::ranges::find(*list, client, &LocalSubscriber::client);
+    if (same != list->end()) same->place = place;
 }
 
 const LocalSubscriber* LocalSubscriptions::find(std::string_view filter, uint32_t client) {

@@ -23,6 +23,7 @@ struct LocalSubscriber {
     bool no_local = false;
     bool retain_as_published = false;
     bool partly = false;  // it matches topics that its client may not have
+    uint32_t place = 0;   // in its client's list of filters; kept when the subscription is replaced
 };
 
 // A client that gets a topic's messages, with its overlapping subscriptions merged: one copy, the
@@ -51,10 +52,12 @@ class LocalSubscriptions {
     struct Removed {
         bool last = false;     // nobody on this loop has the filter any more
         bool existed = false;  // the client had it
+        uint32_t place = 0;    // LocalSubscriber::place
     };
 
     Added add(std::string_view filter, const LocalSubscriber& subscriber);
     Removed remove(std::string_view filter, uint32_t client);
+    void set_place(std::string_view filter, uint32_t client, uint32_t place);
     // Null when the client does not have the filter; valid until the next change.
     [[nodiscard]] const LocalSubscriber* find(std::string_view filter, uint32_t client);
 

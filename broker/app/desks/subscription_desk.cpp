@@ -7,6 +7,7 @@
 #include "broker/app/client.h"
 #include "broker/app/desks/retained_desk.h"
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/hash.h"
 
@@ -42,6 +43,9 @@ uint64_t SubscriptionDesk::next_token() {
 }
 
 bool SubscriptionDesk::subscribed(const Client& client, const std::string& filter) {
+    // The tree searches the subscribers of the filter, which may be many more than a few filters.
+    constexpr std::size_t kFewFilters = 32;
+    if (client.filters_.size() > kFewFilters) return local_.find(filter, client.slot()) != nullptr;
     return std::ranges::find(client.filters_, filter) != client.filters_.end();
 }
 
@@ -101,30 +105,81 @@ void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
     request.replays.assign(request.entries.size(), {});
     request.subscription_id = packet.subscription_id;
     request.partly.assign(request.entries.size(), false);
-    judge(client, request);
-    if (client.durable_) {
-        subscribe_durable(client, id, request);
-    } else {
-        for (std::size_t i = 0; i < request.entries.size(); ++i) {
-            if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
-            if (request.entries[i].share_name.empty()) {
-                subscribe_local(client, id, request, i);
-            } else {
-                join_group(client, id, request, i);
-            }
+    request.rules = front_end_.rules_version();
+    start(client, id, request);
+}
+
+void SubscriptionDesk::start(Client& client, uint64_t id, Request& request) {
+    if (!backlog_.contains(client.slot()) && take_slice(client, id, request)) return arrived(id);
+    backlog_[client.slot()].push_back(id);
+    plan_work();
+}
+
+bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request) {
+    const std::vector<SubscribeEntry>& entries = request.entries;
+    const Slice slice{request.taken, slice_end(request.taken, entries.size(), [&](std::size_t i) {
+                          return entries[i].share_name.size() + entries[i].filter.size();
+                      })};
+    request.taken = slice.end;
+    if (request.subscribe) judge(client, request, slice);
+    if (client.durable_ && request.subscribe) {
+        subscribe_durable(client, id, request, slice);
+    } else if (client.durable_) {
+        unsubscribe_durable(client, id, request, slice);
+    }
+    for (std::size_t i = slice.begin; !client.durable_ && i < slice.end; ++i) {
+        if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
+        if (!request.subscribe) {
+            request.codes[i] = unsubscribe_one(client, entries[i]);
+        } else if (entries[i].share_name.empty()) {
+            subscribe_local(client, id, request, i);
+        } else {
+            join_group(client, id, request, i);
         }
     }
+    return slice.end == entries.size();
+}
+
+void SubscriptionDesk::plan_work() {
+    if (!std::exchange(work_planned_, true)) front_end_.post([this] { work(); });
+}
+
+void SubscriptionDesk::work() {
+    work_planned_ = false;
+    if (!backlog_.empty()) work_on_backlog();
+    if (!reviews_.empty()) work_on_review();
+    if (!backlog_.empty() || !reviews_.empty()) plan_work();
+}
+
+void SubscriptionDesk::work_on_backlog() {
+    auto next = backlog_.upper_bound(last_served_);
+    if (next == backlog_.end()) next = backlog_.begin();
+    last_served_ = next->first;
+    const uint64_t id = next->second.front();
+    Request& request = requests_.at(id);
+    Client* client = client_of(request.client, request.generation);
+    if (client != nullptr && !request.told && !take_slice(*client, id, request)) return;
+    next->second.pop_front();
+    if (next->second.empty()) backlog_.erase(next);
     arrived(id);
 }
 
-void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& request) {
+void SubscriptionDesk::note_refused(Client& client, bool groups) {
+    front_end_.note_limit(groups ? LimitLabel::SharedGroups : LimitLabel::Subscriptions);
+    log_limit_on(front_end_, client, "subscription refused: the client has too many",
+                 groups ? "mqtt.max_shared_groups" : "mqtt.max_subscriptions");
+}
+
+void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& request,
+                                         Slice slice) {
     cluster::Subscribe body;
     body.session = client.session_;
     body.epoch = client.epoch_;
     body.shared_max = limits_.shared_max;
     std::vector<std::string> filters;
-    filters.reserve(request.entries.size());
-    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+    filters.reserve(slice.end - slice.begin);
+    CommandOf command{id, std::nullopt};
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const SubscribeEntry& entry = request.entries[i];
         if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
         filters.push_back(whole_filter(entry.share_name, entry.filter));
@@ -132,25 +187,25 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
                                  entry.retain_as_published, entry.retain_handling,
                                  request.subscription_id,
                                  scan_allowed(entry.filter, limits_.scan_levels_min)});
-        request.durable_entries.push_back(i);
+        command.entries.push_back(i);
     }
     if (filters.empty()) return;
     const uint64_t token = next_token();
     if (!port_.command(client.shard_, token, body)) return;  // every code stays QuotaExceeded
-    commands_[token] = {id, std::nullopt};
+    commands_[token] = std::move(command);
     ++request.awaited;
 }
 
 void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& request,
                                        std::size_t index) {
     const SubscribeEntry& entry = request.entries[index];
-    const bool known = subscribed(client, entry.filter);
-    if (!known && client.filters_.size() >= limits_.subscriptions_max) {
-        return front_end_.note_limit(LimitLabel::Subscriptions);
+    if (client.filters_.size() >= limits_.subscriptions_max && !subscribed(client, entry.filter)) {
+        return note_refused(client, false);
     }
     const auto added =
         local_.add(entry.filter, {client.slot(), request.subscription_id, entry.qos, entry.no_local,
-                                  entry.retain_as_published, request.partly[index]});
+                                  entry.retain_as_published, request.partly[index],
+                                  static_cast<uint32_t>(client.filters_.size())});
     if (added.is_new) {
         if (client.filters_.empty()) client.filters_.reserve(1);
         client.filters_.push_back(entry.filter);
@@ -177,7 +232,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     auto& memberships = client.extras().memberships;
     const auto known = std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
     if (known == memberships.end() && memberships.size() >= limits_.shared_max) {
-        return front_end_.note_limit(LimitLabel::SharedGroups);
+        return note_refused(client, true);
     }
     const std::string_view group = *cluster::shared_group_of(filter);
     const ShardId shard = cluster::shard_of_group(group, port_.layout());
@@ -239,40 +294,49 @@ void SubscriptionDesk::unsubscribe(Client& client, const UnsubscribeRequest& pac
         named.filter = entry.filter;
         named.share_name = entry.share_name;
     }
-    if (client.durable_) {
-        front_end_.sessions().flush_acks(client);
-        cluster::Unsubscribe body;
-        body.session = client.session_;
-        body.epoch = client.epoch_;
-        std::vector<std::string> filters;
-        filters.reserve(packet.entries.size());
-        for (const UnsubscribeEntry& entry : packet.entries) {
-            filters.push_back(whole_filter(entry.share_name, entry.filter));
-            body.filters.push_back(filters.back());
-            if (entry.share_name.empty()) retained_.cancel(client, entry.filter);
-        }
-        request.codes.assign(packet.entries.size(), mqtt::ReasonCode::QuotaExceeded);
-        const uint64_t token = next_token();
-        if (port_.command(client.shard_, token, body)) {
-            commands_[token] = {id, std::nullopt};
-            ++request.awaited;
-        }
-    } else {
-        for (const UnsubscribeEntry& entry : packet.entries) {
-            unsubscribe_one(client, request, entry);
-        }
-    }
-    arrived(id);
+    request.codes.assign(packet.entries.size(), mqtt::ReasonCode::QuotaExceeded);
+    start(client, id, request);
 }
 
-void SubscriptionDesk::unsubscribe_one(Client& client, Request& request,
-                                       const UnsubscribeEntry& entry) {
+void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request& request,
+                                           Slice slice) {
+    front_end_.sessions().flush_acks(client);
+    cluster::Unsubscribe body;
+    body.session = client.session_;
+    body.epoch = client.epoch_;
+    std::vector<std::string> filters;
+    filters.reserve(slice.end - slice.begin);
+    CommandOf command{id, std::nullopt};
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const SubscribeEntry& entry = request.entries[i];
+        filters.push_back(whole_filter(entry.share_name, entry.filter));
+        body.filters.push_back(filters.back());
+        command.entries.push_back(i);
+        if (entry.share_name.empty()) retained_.cancel(client, entry.filter);
+    }
+    const uint64_t token = next_token();
+    if (!port_.command(client.shard_, token, body)) return;
+    commands_[token] = std::move(command);
+    ++request.awaited;
+}
+
+// The last filter takes its place.
+void SubscriptionDesk::forget_filter(Client& client, uint32_t place) {
+    std::vector<std::string>& filters = client.filters_;
+    if (place + 1 < filters.size()) {
+        filters[place] = std::move(filters.back());
+        local_.set_place(filters[place], client.slot(), place);
+    }
+    filters.pop_back();
+}
+
+mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const SubscribeEntry& entry) {
     bool existed = false;
     if (entry.share_name.empty()) {
         retained_.cancel(client, entry.filter);
         const auto removed = local_.remove(entry.filter, client.slot());
         existed = removed.existed;
-        if (existed) std::erase(client.filters_, entry.filter);
+        if (existed) forget_filter(client, removed.place);
         if (removed.last) remove_route(entry.filter);
     } else if (client.extras_ != nullptr) {
         const std::string filter = whole_filter(entry.share_name, entry.filter);
@@ -285,12 +349,19 @@ void SubscriptionDesk::unsubscribe_one(Client& client, Request& request,
             memberships.erase(found);
         }
     }
-    request.codes.push_back(existed ? mqtt::ReasonCode::Success
-                                    : mqtt::ReasonCode::NoSubscriptionExisted);
+    return existed ? mqtt::ReasonCode::Success : mqtt::ReasonCode::NoSubscriptionExisted;
 }
 
 void SubscriptionDesk::drop_all(Client& client) {
     retained_.drop(client);
+    held_.erase(client.slot());
+    reviews_.erase(client.slot());
+    if (const auto left = backlog_.extract(client.slot())) {
+        for (const uint64_t id : left.mapped()) {
+            requests_.at(id).told = true;  // nobody is left to answer
+            arrived(id);
+        }
+    }
     for (const std::string& filter : client.filters_) {
         if (local_.remove(filter, client.slot()).last) remove_route(filter);
     }
@@ -306,7 +377,7 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
     if ((token & 1U) != 0) return false;
     const auto found = commands_.find(token);
     if (found == commands_.end()) return true;
-    const CommandOf command = found->second;
+    const CommandOf command = std::move(found->second);
     commands_.erase(found);
     const auto at = requests_.find(command.request);
     if (at == requests_.end()) return true;
@@ -316,19 +387,22 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
             request.codes[*command.entry] = mqtt::ReasonCode::QuotaExceeded;
         }
     } else if (const auto* subscribed = std::get_if<cluster::SubscribeResult>(&answer.result)) {
-        if (request.told) undo_durable(command.request, request, *subscribed);
+        if (request.told) undo_durable(command, request, *subscribed);
         for (std::size_t i = 0; i < subscribed->filters.size(); ++i) {
-            const std::size_t entry = request.durable_entries[i];
+            const std::size_t entry = command.entries[i];
             request.codes[entry] = subscribed->filters[i].code;
             request.replays[entry] = subscribed->filters[i].replay;
             if (request.codes[entry] != mqtt::ReasonCode::QuotaExceeded) continue;
             // The shard does not say which of the two a shared one has met: the lower, most likely.
             const bool groups = !request.entries[entry].share_name.empty() &&
                                 limits_.shared_max <= limits_.subscriptions_max;
-            front_end_.note_limit(groups ? LimitLabel::SharedGroups : LimitLabel::Subscriptions);
+            if (Client* client = client_of(request.client, request.generation)) {
+                note_refused(*client, groups);
+            }
         }
     } else if (const auto* removed = std::get_if<cluster::UnsubscribeResult>(&answer.result)) {
-        request.codes = removed->codes;
+        for (std::size_t i = 0; i < std::min(removed->codes.size(), command.entries.size()); ++i)
+            request.codes[command.entries[i]] = removed->codes[i];
     }
     arrived(command.request);
     return true;
@@ -354,7 +428,10 @@ void SubscriptionDesk::remove_route(const std::string& filter) {
 
 void SubscriptionDesk::arrived(uint64_t id) {
     const auto found = requests_.find(id);
-    if (found == requests_.end() || --found->second.awaited > 0) return;
+    if (found == requests_.end()) return;
+    // A large request is late when it stands still, not when it takes long.
+    if (found->second.entries.size() > kSliceFilters) found->second.since = front_end_.now();
+    if (--found->second.awaited > 0) return;
     if (!found->second.told) return answer(id);
     (void)close(id);
 }
@@ -374,6 +451,8 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     request.told = true;
     Client* client = client_of(request.client, request.generation);
     if (client == nullptr) return;
+    log_limit_on(front_end_, *client, "subscription change refused: no quorum answered in time",
+                 "mqtt.publish_timeout");
     if (request.subscribe && !client->durable_) undo_local(*client, id, request);
     const std::vector<mqtt::ReasonCode> codes(request.codes.size(),
                                               mqtt::ReasonCode::ImplementationSpecificError);
@@ -394,12 +473,11 @@ void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& re
         if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
         const SubscribeEntry& entry = request.entries[i];
         if (named_since(id, request, entry)) continue;
-        Request ended;
-        unsubscribe_one(client, ended, {entry.filter, entry.share_name});
+        unsubscribe_one(client, entry);
     }
 }
 
-void SubscriptionDesk::undo_durable(uint64_t id, const Request& request,
+void SubscriptionDesk::undo_durable(const CommandOf& command, const Request& request,
                                     const cluster::SubscribeResult& made) {
     Client* client = client_of(request.client, request.generation);
     if (client == nullptr || !client->attached_) return;
@@ -410,8 +488,8 @@ void SubscriptionDesk::undo_durable(uint64_t id, const Request& request,
     filters.reserve(made.filters.size());
     for (std::size_t i = 0; i < made.filters.size(); ++i) {
         if (!made.filters[i].is_new || mqtt::is_failure(made.filters[i].code)) continue;
-        const SubscribeEntry& asked = request.entries[request.durable_entries[i]];
-        if (named_since(id, request, asked)) continue;
+        const SubscribeEntry& asked = request.entries[command.entries[i]];
+        if (named_since(command.request, request, asked)) continue;
         filters.push_back(whole_filter(asked.share_name, asked.filter));
         body.filters.push_back(filters.back());
     }
@@ -435,7 +513,7 @@ void SubscriptionDesk::answer(uint64_t id) {
         } else {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
-        if (client->durable_) note_held(*client, request);
+        if (client->durable_ && client->attached_) note_held(*client, request);
         front_end_.after_event(*client);
     }
 }

@@ -1,5 +1,6 @@
 // SUBSCRIBE under access rules: who may, and who still may when they have changed (G9).
 #include <algorithm>
+#include <utility>
 
 #include "broker/app/client.h"
 #include "broker/app/desks/subscription_desk.h"
@@ -23,9 +24,8 @@ SubscribeEntry entry_of(const std::string& whole_filter, mqtt::QoS qos) {
 
 }  // namespace
 
-void SubscriptionDesk::judge(Client& client, Request& request) {
-    request.rules = front_end_.rules_version();
-    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+void SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const AccessVerdict verdict = front_end_.access().may_subscribe(client, request.entries[i]);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
         request.partly[i] = verdict.partly;
@@ -35,77 +35,140 @@ void SubscriptionDesk::judge(Client& client, Request& request) {
 }
 
 void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {
-    client.extras().held = held;
-    (void)look_at_held(client);
+    for (const cluster::HeldSubscription& each : held)
+        held_[client.slot()].emplace(each.filter, each.qos);
+    (void)begin_review(client, false);
 }
 
 bool SubscriptionDesk::look_again(Client& client) {
-    if (client.durable_) return look_at_held(client);
-    std::vector<UnsubscribeEntry> revoked;
-    client.partly_ = false;
-    for (const std::string& filter : client.filters_) {
-        const LocalSubscriber* found = local_.find(filter, client.slot());
-        if (found == nullptr) continue;
-        SubscribeEntry entry;
-        entry.filter = filter;
-        entry.qos = found->qos;
-        const AccessVerdict verdict = front_end_.access().may_subscribe(client, entry);
-        if (!verdict.allowed) revoked.push_back({filter, {}});
-        client.partly_ = client.partly_ || verdict.partly;
-        if (verdict.partly == found->partly) continue;
-        LocalSubscriber changed = *found;
-        changed.partly = verdict.partly;
-        local_.add(filter, changed);
+    return begin_review(client, true);
+}
+
+std::size_t SubscriptionDesk::count_of(const Client& client) const {
+    const auto held = held_.find(client.slot());
+    return client.filters_.size() + (held != held_.end() ? held->second.size() : 0) +
+           (client.extras_ != nullptr ? client.extras_->memberships.size() : 0);
+}
+
+void SubscriptionDesk::tell_revoked(Client& client) {
+    if (client.channel().version() == mqtt::ProtocolVersion::V5) {
+        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                    "a subscription is not allowed any more");
+    }
+    front_end_.after_event(client);
+}
+
+bool SubscriptionDesk::begin_review(Client& client, bool tell) {
+    if (client.durable_ && front_end_.access().free(client)) return true;
+    Review review{client.filters_, 0, tell, false};
+    if (const auto earlier = reviews_.extract(client.slot())) {
+        review.revoked = earlier.mapped().revoked && earlier.mapped().tell;
     }
     if (client.extras_ != nullptr) {
-        for (const auto& membership : client.extras_->memberships) {
-            const SubscribeEntry entry = entry_of(membership.filter, membership.qos);
-            const AccessVerdict verdict = front_end_.access().may_subscribe(client, entry);
-            if (!verdict.allowed) revoked.push_back({entry.filter, entry.share_name});
-            client.partly_ = client.partly_ || verdict.partly;
+        for (const auto& membership : client.extras_->memberships)
+            review.filters.push_back(membership.filter);
+    }
+    if (const auto held = held_.find(client.slot()); held != held_.end()) {
+        for (const auto& [filter, qos] : held->second)
+            review.filters.push_back(filter);
+    }
+    const bool was_partly = client.partly_;
+    client.partly_ = false;
+    if (review_slice(client, review)) return !review.revoked;
+    client.partly_ = client.partly_ || was_partly;
+    reviews_.emplace(client.slot(), std::move(review));
+    plan_work();
+    return true;
+}
+
+void SubscriptionDesk::work_on_review() {
+    auto next = reviews_.extract(reviews_.begin());
+    Client* client = front_end_.client(next.key());
+    if (client == nullptr) return;
+    if (!review_slice(*client, next.mapped())) {
+        reviews_.insert(std::move(next));
+    } else if (next.mapped().revoked && next.mapped().tell) {
+        tell_revoked(*client);
+    }
+}
+
+bool SubscriptionDesk::review_slice(Client& client, Review& review) {
+    const std::span<const std::string> all(review.filters);
+    const std::size_t end =
+        slice_end(review.done, all.size(), [all](std::size_t i) { return all[i].size(); });
+    const auto slice = all.subspan(review.done, end - review.done);
+    const bool kept = client.durable_ ? review_held(client, slice) : review_local(client, slice);
+    review.revoked = review.revoked || !kept;
+    review.done = end;
+    return end == all.size();
+}
+
+bool SubscriptionDesk::review_local(Client& client, std::span<const std::string> filters) {
+    bool kept = true;
+    for (const std::string& filter : filters) {
+        SubscribeEntry entry = entry_of(filter, mqtt::QoS::AtMostOnce);
+        const LocalSubscriber* found = nullptr;
+        if (entry.share_name.empty()) {
+            found = local_.find(filter, client.slot());
+            if (found == nullptr) continue;
+            entry.qos = found->qos;
+        } else {
+            const auto& memberships = client.extras().memberships;
+            const auto member =
+                std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
+            if (member == memberships.end()) continue;
+            entry.qos = member->qos;
+        }
+        const AccessVerdict verdict = front_end_.access().may_subscribe(client, entry);
+        client.partly_ = client.partly_ || verdict.partly;
+        if (!verdict.allowed) {
+            unsubscribe_one(client, entry);
+            kept = false;
+        } else if (found != nullptr && verdict.partly != found->partly) {
+            LocalSubscriber changed = *found;
+            changed.partly = verdict.partly;
+            local_.add(filter, changed);
         }
     }
-    Request ended;
-    for (const UnsubscribeEntry& entry : revoked)
-        unsubscribe_one(client, ended, entry);
-    return revoked.empty();
+    return kept;
 }
 
 // The truth is in the session's shard; what it holds was told at CONNECT and with each SUBACK.
 // Until it has ended them, and if its lane has no room for that, their messages are denied one by
 // one.
-bool SubscriptionDesk::look_at_held(Client& client) {
-    if (client.extras_ == nullptr || front_end_.access().free(client)) return true;
-    auto& held = client.extras_->held;
-    const auto revoked = std::ranges::stable_partition(held, [&](const auto& each) {
-        return front_end_.access().may_subscribe(client, entry_of(each.filter, each.qos)).allowed;
-    });
-    if (revoked.empty()) return true;
+bool SubscriptionDesk::review_held(Client& client, std::span<const std::string> filters) {
+    const auto known = held_.find(client.slot());
+    if (known == held_.end()) return true;
+    auto& held = known->second;
     cluster::Unsubscribe body;
     body.session = client.session_;
     body.epoch = client.epoch_;
-    for (const auto& each : revoked)
-        body.filters.push_back(each.filter);
+    for (const std::string& filter : filters) {
+        const auto found = held.find(filter);
+        if (found == held.end()) continue;
+        if (!front_end_.access().may_subscribe(client, entry_of(filter, found->second)).allowed) {
+            body.filters.push_back(filter);
+        }
+    }
+    if (body.filters.empty()) return true;
     front_end_.sessions().flush_acks(client);
     if (port_.command(client.shard_, next_token(), body)) {
-        held.erase(revoked.begin(), revoked.end());
+        for (const std::string_view filter : body.filters)
+            held.erase(std::string(filter));
     }
     return false;
 }
 
 void SubscriptionDesk::note_held(Client& client, const Request& request) {
-    auto& held = client.extras().held;
+    auto& held = held_[client.slot()];
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
         if (mqtt::is_failure(request.codes[i])) continue;
         const SubscribeEntry& entry = request.entries[i];
-        const std::string filter = whole_filter(entry.share_name, entry.filter);
-        const auto found = std::ranges::find(held, filter, &cluster::HeldSubscription::filter);
-        if (!request.subscribe) {
-            if (found != held.end()) held.erase(found);
-        } else if (found == held.end()) {
-            held.push_back({filter, entry.qos});
+        std::string filter = whole_filter(entry.share_name, entry.filter);
+        if (request.subscribe) {
+            held.insert_or_assign(std::move(filter), entry.qos);
         } else {
-            found->qos = entry.qos;
+            held.erase(filter);
         }
     }
     // It was on its way to the shard when the rules changed.

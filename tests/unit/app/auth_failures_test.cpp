@@ -79,6 +79,49 @@ TEST_CASE("An IPv6 customer does not get another chance with another address of 
     CHECK(failures.banned("u", address(2, PeerAddress::Family::V6), milliseconds(5)));
 }
 
+TEST_CASE("A device that repeats an old password locks out only itself") {
+    AuthFailures failures(1);
+    failures.set_rate(10, minutes(1));
+    const AttemptMark old = failures.mark_of(AttemptMark::Kind::Password, "old");
+    const AttemptMark right = failures.mark_of(AttemptMark::Kind::Password, "right");
+    int checked = 0;
+    for (milliseconds now{5}; now < minutes(10); now += milliseconds(100)) {
+        if (!failures.banned("u", address(1), now, old)) {
+            failures.failed("u", address(1), now, old);
+            ++checked;
+        }
+        REQUIRE_FALSE(failures.banned("u", address(1), now, right));
+    }
+    CHECK(checked <= 110);
+}
+
+TEST_CASE("A device that fails at SCRAM again and again leaves room for others") {
+    AuthFailures failures(1);
+    failures.set_rate(10, minutes(1));
+    const AttemptMark stale = failures.mark_of(AttemptMark::Kind::ClientId, "stale");
+    const AttemptMark other = failures.mark_of(AttemptMark::Kind::ClientId, "other");
+    for (milliseconds now{5}; now < minutes(10); now += milliseconds(100)) {
+        if (!failures.banned("u", address(1), now, stale))
+            failures.failed("u", address(1), now, stale);
+        REQUIRE_FALSE(failures.banned("u", address(1), now, other));
+    }
+}
+
+TEST_CASE("Guesses stay within the rate, whatever tells them apart") {
+    for (const auto kind : {AttemptMark::Kind::Password, AttemptMark::Kind::ClientId}) {
+        AuthFailures failures(1);
+        failures.set_rate(10, minutes(1));
+        int guesses = 0;
+        for (milliseconds now{5}; now < minutes(10); now += milliseconds(100)) {
+            const AttemptMark guess = failures.mark_of(kind, std::to_string(now.count()));
+            if (failures.banned("u", address(1), now, guess)) continue;
+            failures.failed("u", address(1), now, guess);
+            ++guesses;
+        }
+        CHECK(guesses <= 110);
+    }
+}
+
 TEST_CASE("Without a rate nobody is banned") {
     AuthFailures failures(1);
     for (const bool was_set : {false, true}) {

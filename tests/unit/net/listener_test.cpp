@@ -1,5 +1,6 @@
 #include "broker/net/listener.h"
 
+#include <atomic>
 #include <filesystem>
 #include <string>
 #include <thread>
@@ -111,7 +112,30 @@ TEST_CASE("connections above the maximum are closed at once and counted") {
     CHECK(server.until([&] { return server.handler.count() == 3; }));
 }
 
-TEST_CASE("connects above the loop's rate wait in the backlog") {
+TEST_CASE("while unauthenticated sockets are scarce an address gets its share, the rest waits") {
+    std::atomic<uint64_t> unauthenticated{3'500};
+    ListenerOptions options = plain();
+    options.connect_limits = {0, 0};
+    options.unauthenticated = &unauthenticated;
+    Server server(options);
+    std::vector<Connection*> open;
+    server.handler.opened = [&open](Connection& connection) { open.push_back(&connection); };
+    std::vector<std::string> told;
+    server.listener->on_limit(
+        [&](const quorate::LimitEvent& event) { told.emplace_back(event.option); });
+    std::vector<Client> clients;
+    for (int i = 0; i < 50; ++i)
+        clients.push_back(server.connect());
+    REQUIRE(server.until([&] { return server.group->counts().accepted == 50; }));
+    CHECK(open.size() == 32);
+    CHECK(told == std::vector<std::string>(18, "limits.max_unauthenticated"));
+    open.front()->set_established();
+    CHECK(server.until([&] { return open.size() == 33; }));
+    unauthenticated = 0;
+    CHECK(server.until([&] { return open.size() == 50; }));
+}
+
+TEST_CASE("connects above the loop's rate wait") {
     ListenerOptions options = plain();
     options.connect_limits = {20, 0};
     Server server(options);

@@ -1,0 +1,68 @@
+// A queue in which keys take turns: first in, first out for each key, round robin between keys.
+//
+// Thread: its owner's. Errors: none. The owner bounds its size.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <list>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+
+namespace quorate {
+
+template <typename Item>
+class FairQueue {
+  public:
+    void push(uint64_t key, Item item) {
+        std::list<Item>& line = lines_[key];
+        if (line.empty()) turns_.push_back(key);
+        line.push_back(std::move(item));
+        ++size_;
+    }
+
+    // The oldest item of the next key for which `eligible(key)` holds. That key and those that were
+    // passed over go to the back.
+    template <typename Eligible>
+    [[nodiscard]] std::optional<Item> pop_if(const Eligible& eligible) {
+        for (std::size_t left = turns_.size(); left > 0; --left) {
+            const uint64_t key = turns_.front();
+            turns_.pop_front();
+            if (eligible(key)) return take(key);
+            turns_.push_back(key);
+        }
+        return std::nullopt;
+    }
+    [[nodiscard]] std::optional<Item> pop() {
+        return pop_if([](uint64_t) { return true; });
+    }
+
+    [[nodiscard]] bool empty() const { return size_ == 0; }
+    [[nodiscard]] std::size_t size() const { return size_; }
+    [[nodiscard]] std::size_t count(uint64_t key) const {
+        const auto line = lines_.find(key);
+        return line == lines_.end() ? 0 : line->second.size();
+    }
+
+  private:
+    Item take(uint64_t key) {
+        const auto line = lines_.find(key);
+        Item item = std::move(line->second.front());
+        line->second.pop_front();
+        --size_;
+        if (line->second.empty()) {
+            lines_.erase(line);
+        } else {
+            turns_.push_back(key);
+        }
+        return item;
+    }
+
+    std::unordered_map<uint64_t, std::list<Item>> lines_;  // none is empty
+    std::deque<uint64_t> turns_;                           // each key of lines_ once
+    std::size_t size_ = 0;
+};
+
+}  // namespace quorate
