@@ -5,7 +5,7 @@ import time
 import unittest
 
 from lib import mqtt_wire as wire
-from lib.case import BrokerCase, V4_AND_V5, quorate_only, statement, statement311
+from lib.case import NODES, BrokerCase, V4_AND_V5, quorate_only, statement, statement311
 from lib.properties import encode_one, encode_string
 from lib.client import Closed
 from lib.wait import DEADLINE
@@ -282,7 +282,9 @@ class AfterRefusal(BrokerCase):
                                     + wire.publish(topic, b"1", qos=1, packet_id=1,
                                                    version=version) + ending)
                         getattr(client.stream, how)()
-                        self.assertEqual([m.payload for m in reader.messages(2)], [b"0", b"1"])
+                        payloads = [m.payload for m in reader.messages(2)]
+                        # Order is promised per QoS (MQTT 5, 4.6); only one node keeps it across.
+                        self.assertEqual(payloads if NODES == 1 else sorted(payloads), [b"0", b"1"])
 
 
 if __name__ == "__main__":

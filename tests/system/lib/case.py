@@ -43,11 +43,6 @@ def quorate_only(item):
     return unittest.skipIf(BACKEND != "quorate", "tests what only Quorate has")(item)
 
 
-def one_node_only(reason):
-    """Skips the test on a cluster; `reason` says why it cannot apply there."""
-    return unittest.skipIf(NODES > 1, f"one node only: {reason}")
-
-
 def make_broker(options, transports=("tcp",), listener=None):
     """The broker under test, not yet started: one process, or a cluster of NODES."""
     if NODES > 1:
