@@ -50,6 +50,9 @@ enum class RuleMutant : uint8_t {
     RepeatsNotLoaded,      // the repeat filter is lost in a snapshot (20)
     MarkNotLoaded,         // the mark of a queue is lost in a snapshot
     PubrecNotLoaded,       // which messages the client has said PUBREC to is lost
+    PacketIdReused,        // an identifier that an old open entry holds is given again
+    DropWithoutEviction,   // G11: a connected queue at its limit drops its oldest message
+    TrimWhileConnected,    // G11: a trim counts although the client has returned
 };
 
 #ifdef QUORATE_MUTANTS

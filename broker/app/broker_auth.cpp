@@ -157,6 +157,7 @@ FrontEndOptions Broker::loop_options() const {
     options.audit = audit_.get();
     options.hook = hook_.get();
     options.content = content_;
+    options.queue_rules = queue_rules_;
     options.traces.exporter = spans_.get();
     options.listener_urls = listener_urls_;
     for (const auto& slot : tls_)

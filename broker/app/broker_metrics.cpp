@@ -38,6 +38,14 @@ void Broker::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
     shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
     shard.set<Metric::OldestQueued>(counts.shards.oldest_queued_s * std::nano::den);
+    shard.set<Metric::OldestOffline>(counts.shards.oldest_offline_s * std::nano::den);
+    shard.set<Metric::PacingQueues>(counts.shards.pacing_queues);
+    shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Disk, counts.queue_disk_used);
+    shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Disk, counts.queue_disk_limit);
+    shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Index, counts.queue_index_used);
+    shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Index, counts.queue_index_limit);
+    shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Memory, status_.queue_memory.queued.load() +
+                                                                status_.queue_memory.bursts.load());
     shard.set<Metric::RetainedMessages>(counts.shards.retained);
     shard.set<Metric::RetainedBytes>(counts.shards.retained_bytes);
     shard.set<Metric::Routes>(RouteKindLabel::Exact, counts.shards.routes);

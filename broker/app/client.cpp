@@ -166,6 +166,33 @@ void Client::window_open() {
     front_end_.sessions().window_open(*this);
 }
 
+PaceAccount& Client::pace_account() {
+    std::unique_ptr<PaceAccount>& account = extras().pace;
+    if (account == nullptr) account = std::make_unique<PaceAccount>();
+    return *account;
+}
+
+// Output that was only just written cannot have been read yet: the socket tells of progress when it
+// first refuses bytes, and again whenever it takes some.
+bool Client::reads_output() const {
+    constexpr LoopTime kStalledAfter{2'000};
+    if (connection_ == nullptr) return false;
+    return !connection_->write_blocked() ||
+           front_end_.now() - connection_->last_write_progress() < kStalledAfter;
+}
+
+void Client::on_dropped(DropCause cause, uint64_t count) {
+    front_end_.memory_queues().dropped(*this, cause, count);
+}
+
+void Client::on_backlog(DropCause cause) {
+    front_end_.memory_queues().backlog(*this, cause);
+}
+
+void Client::on_evicted(DropCause cause, uint64_t lost) {
+    front_end_.memory_queues().evicted(*this, cause, lost);
+}
+
 void Client::on_sent(const mqtt::PublishFields& publish) {
     front_end_.trace_delivery(*this, publish);
 }

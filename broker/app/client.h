@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/access/access_rules.h"
+#include "broker/app/desks/publish_pacer.h"
 #include "broker/auth/principal.h"
 #include "broker/auth/scram.h"
 #include "broker/mqtt/channel.h"
@@ -43,6 +44,12 @@ class Client final : public ChannelHost {
     // Who published, for No Local: mqtt::publisher_of.
     [[nodiscard]] uint64_t publisher() const { return publisher_; }
     [[nodiscard]] ConnectionRef ref() const;
+    [[nodiscard]] std::string_view client_id() const { return channel_.client_id(); }
+    [[nodiscard]] PaceAccount& pace_account();
+    // Null: it was never held.
+    [[nodiscard]] const PaceAccount* paced() const {
+        return extras_ ? extras_->pace.get() : nullptr;
+    }
     // Who it is, for access rules; an anonymous one until it is authenticated. Address and
     // certificate are unknown once the socket is gone.
     [[nodiscard]] Principal principal() const;
@@ -69,6 +76,10 @@ class Client final : public ChannelHost {
     void unsubscribe(UnsubscribeRequest&& request) override;
     void acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) override;
     void window_open() override;
+    bool reads_output() const override;
+    void on_dropped(DropCause cause, uint64_t count) override;
+    void on_backlog(DropCause cause) override;
+    void on_evicted(DropCause cause, uint64_t lost) override;
     void on_sent(const mqtt::PublishFields& publish) override;
     bool may_receive(std::string_view topic) override;
 
@@ -110,7 +121,9 @@ class Client final : public ChannelHost {
         std::string will_topic;  // while access rules can take the right to it away
         AccessKinds will_kind = 0;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
-        LoopTime held_since{0};       // see held_
+        std::unique_ptr<PaceAccount> pace;
+        uint64_t acks_sent = 0;  // to its shard, on this connection
+        LoopTime held_since{0};  // see held_
     };
     Extras& extras();
     // Since when the PUBLISH that is taken `now` has waited, for its timeout (G10).

@@ -444,6 +444,8 @@ void FrontEnd::after_poll() {
 
 void FrontEnd::end_turn() {
     if (!ending_.empty()) end_noted();
+    pacer_.release_due();
+    memory_queues_.end_turn();
     sessions_->end_turn();
     port_->flush();
     over_.clear();
@@ -469,6 +471,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     if (!over_share_.empty()) resume_over_share();
     if (!over_memory_.empty() && !overloaded(1)) resume_busy(over_memory_);
     tell_room();
+    memory_queues_.tick();
     // Leaders move and time runs out without a parcel for this loop.
     const bool among_others = port_->owner_distributes();
     if (among_others) {
@@ -507,6 +510,12 @@ void FrontEnd::on_deliveries(const cluster::DeliveryBatch& batch) {
 
 void FrontEnd::on_let_go(const cluster::LetGoRequest& request) {
     sessions_->on_let_go(request);
+}
+
+void FrontEnd::on_backlog(const cluster::BacklogNotice& notice) {
+    Client* found = client(notice.connection.slot);
+    if (found != nullptr && found->ref() == notice.connection)
+        pacer_.backlogged(*found, cluster::BacklogNotice::kValid);
 }
 
 void FrontEnd::on_shown(uint64_t token) {

@@ -30,7 +30,9 @@
 #include "broker/app/desks/access_desk.h"
 #include "broker/app/desks/client_rates.h"
 #include "broker/app/desks/local_subscriptions.h"
+#include "broker/app/desks/memory_queues.h"
 #include "broker/app/desks/publish_desk.h"
+#include "broker/app/desks/publish_pacer.h"
 #include "broker/app/desks/retained_desk.h"
 #include "broker/app/desks/session_desk.h"
 #include "broker/app/desks/shared_budgets.h"
@@ -71,6 +73,7 @@ struct NodeStatus {
     ClientRates takeovers;
     ClientRates connects;
     SharedBudgets budgets;
+    QueueMemory queue_memory;
     TraceHub traces;
     const std::atomic<int64_t>* sessions = nullptr;  // of the whole broker; before the loops run
     const cluster::UserTally* users = nullptr;       // null: not counted; before the loops run
@@ -86,7 +89,8 @@ struct FrontEndOptions {
     std::shared_ptr<const BanList> bans;    // null: nobody is banned
     AuditLog* audit = nullptr;              // null: none is kept
     AuthHook* hook = nullptr;               // null: no chain asks it
-    std::shared_ptr<const ContentRules> content;  // null: messages may be what they like
+    std::shared_ptr<const ContentRules> content;    // null: messages may be what they like
+    std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
     std::function<void(const std::string& user, SecretText password)> rehash;
     TraceOptions traces;
@@ -151,6 +155,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
     [[nodiscard]] SessionDesk& sessions() { return *sessions_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return *subscriptions_; }
+    [[nodiscard]] PublishPacer& pacer() { return pacer_; }
+    [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
+    [[nodiscard]] const QueueRules* queue_rules() const { return options_.queue_rules.get(); }
     [[nodiscard]] AccessDesk& access() { return access_; }
     [[nodiscard]] LocalSubscriptions& local() { return local_; }
     // Access rules have changed, and not all subscriptions were looked at since.
@@ -278,6 +285,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_deliveries(const cluster::DeliveryBatch& batch) override;
     void on_shared(const cluster::SharedDelivery& delivery) override;
     void on_let_go(const cluster::LetGoRequest& request) override;
+    void on_backlog(const cluster::BacklogNotice& notice) override;
     void on_shown(uint64_t token) override;
     void on_credit() override;
     void on_moved(ShardId shard) override;
@@ -401,6 +409,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::vector<Ending> ending_;          // at the end of the turn
     std::optional<LoopTime> away_since_;  // this node lacks a lease
     bool leased_ = false;                 // it had both after the bytes at hand were read
+    PublishPacer pacer_{*this, metrics_};
+    MemoryQueues memory_queues_{*this, status_.queue_memory, metrics_};
     LocalSubscriptions local_;
     std::unique_ptr<cluster::LoopPort> port_;
     std::unique_ptr<PublishDesk> publishes_;

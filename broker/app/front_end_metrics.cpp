@@ -126,6 +126,8 @@ DropReason drop_reason(DropCause cause) {
             return DropReason::SessionEnded;
         case DropCause::Denied:
             return DropReason::Denied;
+        case DropCause::Budget:
+            return DropReason::QueueBudget;
     }
     return DropReason::Refused;
 }
@@ -161,6 +163,8 @@ void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& 
         metrics.add<Metric::PublishDropped>(reason, count - before);
     };
     dropped(DropReason::QueueMessages, now.queue_full, reported.queue_full);
+    dropped(DropReason::QueueBudget, now.over_budget, reported.over_budget);
+    metrics.add<Metric::Evictions>(now.evictions - reported.evictions);
     dropped(DropReason::Expired, now.expired, reported.expired);
     dropped(DropReason::Qos0Queue, now.offline_qos0, reported.offline_qos0);
     dropped(DropReason::TooLarge, now.too_large, reported.too_large);

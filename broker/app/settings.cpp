@@ -145,6 +145,7 @@ cluster::NodeOptions node_options(const Config& config) {
 
 QueueFull memory_queue_policy(QueueFullOption option) {
     if (option == QueueFullOption::Reject) return QueueFull::Reject;
+    if (option == QueueFullOption::Pace) return QueueFull::Pace;
     return option == QueueFullOption::DropOldest ? QueueFull::DropOldest : QueueFull::DropNewest;
 }
 
@@ -160,6 +161,21 @@ cluster::QueuePolicy queue_policy(QueueFullOption option) {
             return cluster::QueuePolicy::Pace;
     }
     return cluster::QueuePolicy::DropOldest;
+}
+
+// A budget of the node for queues in memory; 0 stands for an eighth of the memory limit.
+uint64_t memory_budget(const Config& config, ByteSize asked) {
+    return asked.value != 0 ? asked.value : memory_high_water(config) / 8;
+}
+
+void set_queues(ChannelLimits& limits, const Config& config) {
+    limits.max_queued_messages = config.mqtt.max_queued_messages;
+    limits.max_queued_bytes = config.mqtt.max_queued_bytes.value;
+    limits.queue_full = memory_queue_policy(config.mqtt.queue_full);
+    limits.max_pace_delay = config.mqtt.max_pace_delay;
+    limits.max_output_bytes = config.limits.output_buffer.value;
+    limits.max_burst_bytes = config.limits.output_burst.value;
+    limits.queue_memory_bytes = memory_budget(config, config.limits.queue_memory_bytes);
 }
 
 SharedLimits shared_limits(const LimitsConfig& limits) {
@@ -232,10 +248,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     limits.tcp_keep_alive = std::chrono::ceil<std::chrono::seconds>(config.limits.tcp_keep_alive);
     limits.session_expiry_max = seconds_or_never(mqtt.session_expiry_max);
     limits.connect_timeout = config.limits.connect_timeout;
-    limits.max_queued_messages = mqtt.max_queued_messages;
-    limits.max_queued_bytes = mqtt.max_queued_bytes.value;
-    limits.queue_full = memory_queue_policy(mqtt.queue_full);
-    limits.max_output_bytes = config.limits.output_buffer.value;
+    set_queues(limits, config);
     limits.response_topic_prefix = mqtt.response_information;
     options.subscriptions.subscriptions_max = mqtt.max_subscriptions;
     options.subscriptions.shared_max = mqtt.max_shared_groups;
@@ -323,11 +336,17 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     shard.queue_messages_max = config.mqtt.max_queued_messages;
     shard.queue_bytes_max = config.mqtt.max_queued_bytes.value;
     shard.queue_full = queue_policy(config.mqtt.queue_full);
+    shard.flow_control = true;
+    shard.pace_delay_max = config.mqtt.max_pace_delay;
+    options.queue_disk_bytes = config.limits.queue_disk_bytes.value;
+    options.queue_index_bytes = memory_budget(config, config.limits.queue_index_bytes);
     shard.queue_qos0 = config.mqtt.queue_qos0;
     shard.kept_qos0_max = config.mqtt.max_qos0_queue;
-    // Four full queues over all shards, so that many sessions that are away cannot fill memory.
-    shard.kept_qos0_bytes_max = std::max<uint64_t>(
-        1U << 20U, 4 * config.mqtt.max_queued_bytes.value / config.cluster.shards);
+    // Four full queues of at most 64 MiB over all shards, so that many sessions that are away
+    // cannot fill memory.
+    const uint64_t kept_queue = std::min<uint64_t>(config.mqtt.max_queued_bytes.value, 64U << 20U);
+    shard.kept_qos0_bytes_max =
+        std::max<uint64_t>(1U << 20U, 4 * kept_queue / config.cluster.shards);
     shard.subscriptions_max = config.mqtt.max_subscriptions;
     shard.outbox_entries_max = config.mqtt.max_outbox_messages;
     shard.retained_max = config.mqtt.retained_max;

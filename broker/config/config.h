@@ -208,9 +208,9 @@ struct MqttConfig {
     ByteSize max_user_property_bytes = kib(16);
     uint32_t max_subscriptions = 100'000;
     uint32_t max_shared_groups = 1000;
-    uint32_t max_queued_messages = 10'000;
-    ByteSize max_queued_bytes = mib(64);
-    QueueFullOption queue_full = QueueFullOption::DropOldest;
+    uint32_t max_queued_messages = 1'000'000;
+    ByteSize max_queued_bytes = mib(1024);
+    QueueFullOption queue_full = QueueFullOption::Pace;
     Milliseconds max_pace_delay{5'000};
     std::string queue_rules;
     std::vector<std::string> ordered_topics{"spBv1.0/#"};
@@ -303,6 +303,7 @@ struct LimitsConfig {
     ByteRate publish_bytes_per_listener;
     uint32_t max_connections_per_address = 0;
     ByteSize output_buffer = mib(1);
+    ByteSize output_burst = mib(64);
     Milliseconds slow_reader_timeout{30'000};
     Milliseconds tcp_keep_alive{300'000};
     uint64_t max_sessions = 0;

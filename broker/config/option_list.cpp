@@ -399,7 +399,12 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Connections of one address (IPv6: of a /64) to this node, from their CONNECT on. More: "
            "0x97. 0: no limit, and who comes meanwhile is not counted."),
     OPTION(limits.output_buffer, kKib, 4096 * kMib, Live,
-           "Bytes that wait to be written to one client; above it QoS 0 messages are dropped."),
+           "Bytes that wait to be written to one client; above it QoS 1 and 2 wait in the queue, "
+           "and QoS 0 is dropped unless limits.output_burst allows it."),
+    OPTION(
+        limits.output_burst, 0, 4096 * kMib, Live,
+        "Bytes that may wait for one client during a burst of QoS 0, as long as the client keeps "
+        "reading and limits.queue_memory_bytes has room. 0: no bursts."),
     OPTION(limits.slow_reader_timeout, kSecond, kNeverMax, Live,
            "A client that reads nothing for so long while bytes wait is closed."),
     OPTION(limits.tcp_keep_alive, kSecond, 9 * kHour, Live,

@@ -1,6 +1,7 @@
 // PUBACK, PUBREC and PUBCOMP of the client: progress of what was sent to it. PUBREL is in
 // publish.cpp. Spec: MQTT 5 §3.4 to §3.7, §4.3, §4.4, §4.9; rule R-6.
 #include "broker/mqtt/channel.h"
+#include "broker/mqtt/subscriber_flow.h"
 #include "proto/mqtt/decoder.h"
 
 namespace quorate::broker {
@@ -85,10 +86,9 @@ void Channel::on_pubrec(const mqtt::Ack& ack) {
 // [MQTT-4.6.0-4]: commits come in the order of the PUBREC packets.
 void Channel::on_ack_committed(MessageNumber number) {
     const uint64_t value = number.value();
-    if (state_ != State::Connected || value < window_.first() || value >= window_.next()) return;
-    if (window_.slot(value) != Slot::AwaitCommit) return;
+    if (state_ != State::Connected || window_.slot(value) != Slot::AwaitCommit) return;
     window_.advance(value, Slot::AwaitPubcomp);
-    send_ack(PacketType::Pubrel, OutgoingWindow::packet_id(value), ReasonCode::Success);
+    send_ack(PacketType::Pubrel, window_.id_of(value), ReasonCode::Success);
 }
 
 void Channel::on_pubcomp(const mqtt::Ack& ack) {
@@ -109,6 +109,7 @@ void Channel::settle(uint64_t number, AckKind kind) {
     window_.settle(number);
     --context_.counters.in_flight;
     acked_ = true;
+    if (flow_) ++flow_->acknowledged;
     tell(number, kind, ticket);
 }
 

@@ -6,6 +6,7 @@
 #include "broker/mqtt/operations.h"
 #include "broker/mqtt/pending_queue.h"
 #include "broker/mqtt/received_ids.h"
+#include "broker/mqtt/subscriber_flow.h"
 #include "broker/mqtt/topic_alias.h"
 
 namespace quorate::broker {
@@ -34,6 +35,8 @@ Channel::Channel(ChannelHost& host, ChannelContext& context, LoopTime now)
 
 Channel::~Channel() {
     context_.counters.in_flight -= window_.in_flight();
+    context_.counters.queued_bytes -= queued_bytes();
+    if (flow_) set_burst(0);
 }
 
 bool Channel::reading() const {
@@ -53,7 +56,7 @@ bool Channel::reading() const {
 
 // A client that sends and does not read: its answers may not pile up without end.
 bool Channel::output_stuck() const {
-    return host_.output_bytes() > 2 * context_.limits.max_output_bytes;
+    return output_backlog() > 2 * context_.limits.max_output_bytes;
 }
 
 uint32_t Channel::packet_limit() const {
@@ -230,6 +233,7 @@ void Channel::on_transport_closed(LoopTime /*now*/) {
 }
 
 void Channel::on_output_drained(LoopTime now) {
+    if (flow_) set_burst(0);
     if (state_ != State::Connected) return;
     if (durable_) {
         host_.window_open();
@@ -291,6 +295,9 @@ void Channel::shrink() {
     window_.shrink();
     answers_qos1_.shrink();
     answers_qos2_.shrink();
+    const bool flow_unused = flow_ && !flow_->limits && flow_->dropped == 0 &&
+                             flow_->burst_bytes == 0 && !flow_->evicted && queued_messages() == 0;
+    if (flow_unused) flow_.reset();
     if (received_ && received_->size() == 0) received_.reset();
     if (pending_ && pending_->empty()) pending_.reset();
     if (operations_ && operations_->waiting.empty() && operations_->releases == 0) {
@@ -315,6 +322,7 @@ std::size_t Channel::memory_bytes() const {
                       answers_qos2_.heap_bytes();
     if (client_id_.capacity() > 15) sum += client_id_.capacity() + 1;
     if (pending_) sum += sizeof(PendingQueue) + pending_->heap_bytes();
+    if (flow_) sum += sizeof(SubscriberFlow);
     if (received_) sum += sizeof(ReceivedIds) + received_->heap_bytes();
     if (aliases_in_) sum += sizeof(TopicAliasesIn) + aliases_in_->heap_bytes();
     if (aliases_out_) sum += sizeof(TopicAliasesOut) + aliases_out_->heap_bytes();

@@ -21,8 +21,7 @@
 //
 // Outbound: durable sessions give each message its number and pull by window: deliver(). A session
 // of expiry 0 lives here: offer() numbers, sends while the window is open, else keeps in a bounded
-// queue. Packet Identifier = 1 + (number mod 65,535); the window is
-// [first_unacked, first_unacked + Receive Maximum) of numbers.
+// queue. The window holds Receive Maximum unacknowledged messages.
 //
 // *Thread*: the loop that accepted the socket. *Owner*: the front-end's connection, which is also
 // its host. *Errors*: what a client does wrong ends in host.close() with a CloseCause; v5 clients
@@ -55,6 +54,7 @@ namespace quorate::broker {
 
 class PendingQueue;
 class ReceivedIds;
+struct SubscriberFlow;
 class TopicAliasesIn;
 class TopicAliasesOut;
 
@@ -68,6 +68,7 @@ struct Delivery {
     bool denied = false;                         // not for this client: settled, and not sent
     std::span<const uint32_t> subscription_ids;
     uint64_t shared_ticket = 0;  // handed back in acknowledge(); 0: none
+    PacketId packet_id{};        // 0: 1 + (number mod 65,535)
 };
 
 enum class DeliverResult : uint8_t {
@@ -141,7 +142,11 @@ class Channel {
     void on_authenticated(LoopTime now, const AuthOutcome& outcome);
     void on_attached(LoopTime now, const AttachOutcome& outcome);
     // Unknown tickets are ignored.
-    void on_published(uint32_t ticket, mqtt::ReasonCode reason);
+    void on_published(uint32_t ticket, mqtt::ReasonCode reason, bool held = false);
+    // A held answer leaves now (G11). All leave by themselves before the server ends the
+    // connection.
+    void release_answer(uint32_t ticket);
+    void release_answers();
     void on_released(PacketId packet_id, bool found);
     // One code per entry of the request: granted QoS, or 0x80 and above.
     void on_subscribed(PacketId packet_id, std::span<const mqtt::ReasonCode> codes);
@@ -160,6 +165,18 @@ class Channel {
     // messages to the client
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
+    // After OfferResult::Queued: how long the message's publisher shall be held, in ms (G11).
+    [[nodiscard]] uint16_t pace(LoopTime now);
+    // Sends nothing more of the pending queue and tells the host to end the connection.
+    void evict(DropCause cause);
+    void set_queue_limits(const MemoryQueueLimits& limits);
+    [[nodiscard]] MemoryQueueLimits queue_limits() const;
+    // What retained messages may fill of the pending queue.
+    [[nodiscard]] MemoryQueueLimits replay_limits() const;
+    // Output that counts against max_output_bytes: all but a burst of QoS 0.
+    [[nodiscard]] std::size_t output_backlog() const;
+    // Null: it has the default limits and never fell behind.
+    [[nodiscard]] const SubscriberFlow* flow() const { return flow_.get(); }
     // The number that the next deliver() may carry at the least, and how many numbers from there
     // on the window admits (R-6: Want{next number, credit}).
     [[nodiscard]] MessageNumber next_number() const { return MessageNumber(window_.next()); }
@@ -238,7 +255,7 @@ class Channel {
     void on_auth(const mqtt::Frame& frame);
     void send_auth(mqtt::ReasonCode reason, std::string_view data);
     void send_connack(const AttachOutcome& outcome);
-    [[nodiscard]] std::string connack_properties() const;
+    [[nodiscard]] std::string connack_properties(uint64_t dropped) const;
 
     // publish.cpp: PUBLISH and PUBREL of the client
     Step on_publish(const mqtt::Frame& frame);
@@ -248,6 +265,7 @@ class Channel {
     void repeat_received(PacketId id);
     Step on_pubrel(const mqtt::Ack& ack);
     void answer_ready(mqtt::QoS qos);
+    void send_held_answers();
     void answer_publish(mqtt::QoS qos, PacketId id, mqtt::ReasonCode reason);
     [[nodiscard]] AnswerQueue& answers(mqtt::QoS qos) {
         return qos == mqtt::QoS::AtLeastOnce ? answers_qos1_ : answers_qos2_;
@@ -264,7 +282,7 @@ class Channel {
 
     // deliver.cpp: messages to the client
     DeliverResult withhold(const Delivery& delivery, AckKind why);
-    void fly(uint64_t number, OutgoingWindow::Slot slot, uint64_t ticket);
+    void fly(uint64_t number, OutgoingWindow::Slot slot, uint64_t ticket, PacketId id = PacketId());
     [[nodiscard]] bool output_full() const;
     bool write(mqtt::PublishFields& fields);
     bool write_offer(const Offer& offer, PacketId id);
@@ -272,6 +290,13 @@ class Channel {
     OfferResult keep(LoopTime now, const Offer& offer);
     void pump(LoopTime now);
     void return_shared();
+
+    // backlog.cpp: a subscriber that falls behind
+    SubscriberFlow& own_flow();
+    [[nodiscard]] bool evicted() const;
+    OfferResult offer_burst(const Offer& offer);
+    void set_burst(uint64_t bytes);
+    void pop_pending();
 
     // subscribe.cpp
     Step on_subscribe(const mqtt::Frame& frame);
@@ -296,6 +321,7 @@ class Channel {
     std::unique_ptr<TopicAliasesOut> aliases_out_;
     std::unique_ptr<Handshake> handshake_;
     std::unique_ptr<Operations> operations_;
+    std::unique_ptr<SubscriberFlow> flow_;
     uint64_t publisher_ = 0;     // mqtt::publisher_of
     LoopTime last_packet_{};     // accept, the last packet, or the beginning of letting go
     uint32_t unread_ = 0;        // bytes that the last on_bytes() left

@@ -209,12 +209,17 @@ void Channel::on_attached(LoopTime now, const AttachOutcome& outcome) {
 // A CONNACK that the client's Maximum Packet Size does not admit leaves nothing to go on with.
 void Channel::send_connack(const AttachOutcome& outcome) {
     std::string properties;
-    if (version_ == ProtocolVersion::V5) properties = connack_properties();
+    if (version_ == ProtocolVersion::V5) properties = connack_properties(outcome.dropped);
     mqtt::Connack connack;
     connack.session_present = outcome.session_present && version_ != ProtocolVersion::V31;
     connack.properties = mqtt::PropertyView(properties);
     std::string packet;
     if (!mqtt::append_connack(packet, version_, connack, client_packet_max_)) {
+        if (outcome.dropped != 0) {  // [MQTT-3.2.2-20]
+            AttachOutcome shorter = outcome;
+            shorter.dropped = 0;
+            return send_connack(shorter);
+        }
         end({CloseKind::PacketTooLarge, ReasonCode::PacketTooLarge,
              "CONNACK is larger than the client's Maximum Packet Size"},
             DetachHow::ServerClosed);
@@ -225,7 +230,7 @@ void Channel::send_connack(const AttachOutcome& outcome) {
     send(PacketType::Connack, packet);
 }
 
-std::string Channel::connack_properties() const {
+std::string Channel::connack_properties(uint64_t dropped) const {
     const ChannelLimits& limits = context_.limits;
     std::string bytes;
     mqtt::PropertyWriter writer(bytes);
@@ -247,6 +252,7 @@ std::string Channel::connack_properties() const {
         writer.byte(PropertyId::SubscriptionIdentifierAvailable, 0);
     }
     if (!limits.shared_available) writer.byte(PropertyId::SharedSubscriptionAvailable, 0);
+    if (dropped != 0) writer.user("quorate-dropped-messages", std::to_string(dropped));
     if (tell_keep_alive_) writer.two_byte(PropertyId::ServerKeepAlive, keep_alive_s_);
     if (want_response_information_ && !limits.response_topic_prefix.empty()) {
         writer.text(PropertyId::ResponseInformation, limits.response_topic_prefix + client_id_);

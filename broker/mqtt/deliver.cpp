@@ -5,6 +5,7 @@
 
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/pending_queue.h"
+#include "broker/mqtt/subscriber_flow.h"
 #include "broker/mqtt/topic_alias.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/encoder.h"
@@ -40,9 +41,10 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     if (state_ != State::Connected || !durable_) return DeliverResult::NotConnected;
     const uint64_t number = delivery.number.value();
     if (!window_.admits(number)) return DeliverResult::OutOfWindow;
-    const PacketId id = OutgoingWindow::packet_id(number);
+    const PacketId id =
+        delivery.packet_id.value() != 0 ? delivery.packet_id : OutgoingWindow::packet_id(number);
     if (delivery.pubrec_known) {
-        fly(number, Slot::AwaitPubcomp, delivery.shared_ticket);
+        fly(number, Slot::AwaitPubcomp, delivery.shared_ticket, delivery.packet_id);
         send_ack(PacketType::Pubrel, id, ReasonCode::Success);
         return DeliverResult::Sent;
     }
@@ -55,7 +57,7 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     fields.subscription_ids = delivery.subscription_ids;
     if (!write(fields)) return withhold(delivery, AckKind::TooLarge);  // [MQTT-3.1.2-25]
     if (delivery.dup) ++context_.counters.redeliveries;
-    fly(number, slot_of(fields.qos), delivery.shared_ticket);
+    fly(number, slot_of(fields.qos), delivery.shared_ticket, delivery.packet_id);
     return DeliverResult::Sent;
 }
 
@@ -65,11 +67,11 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
 DeliverResult Channel::withhold(const Delivery& delivery, AckKind why) {
     const uint64_t number = delivery.number.value();
     if (delivery.dup && delivery.message->qos == QoS::ExactlyOnce) {
-        fly(number, Slot::AwaitCommit, delivery.shared_ticket);
+        fly(number, Slot::AwaitCommit, delivery.shared_ticket, delivery.packet_id);
         host_.acknowledge(delivery.number, AckKind::Pubrec, delivery.shared_ticket);
         return DeliverResult::Sent;
     }
-    window_.take(number, Slot::Settled, 0);
+    window_.take(number, Slot::Settled, 0, delivery.packet_id);
     if (why == AckKind::TooLarge) drop(DropCause::TooLarge, why, 0);
     host_.acknowledge(delivery.number, why, delivery.shared_ticket);
     return DeliverResult::Settled;
@@ -81,20 +83,20 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
         return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     }
     if (offer.qos == QoS::AtMostOnce) {
-        if (output_full()) {
-            return drop(DropCause::Output, AckKind::Dropped, offer.shared_ticket);
-        }
+        if (host_.output_bytes() > context_.limits.max_output_bytes) return offer_burst(offer);
         if (!write_offer(offer, PacketId())) {
             return drop(DropCause::TooLarge, AckKind::TooLarge, offer.shared_ticket);
         }
         return OfferResult::Sent;
     }
     ASSERT(!durable_, "the shard numbers what a durable session gets: deliver()");
+    if (flow_ && flow_->evicted) [[unlikely]]
+        return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     if (pending_ && !pending_->empty()) pump(now);
     if ((pending_ && !pending_->empty()) || !window_.open() || output_full()) {
         return keep(now, offer);
     }
-    const uint64_t number = window_.next();
+    const uint64_t number = window_.next_free();
     if (!write_offer(offer, OutgoingWindow::packet_id(number))) {
         return drop(DropCause::TooLarge, AckKind::TooLarge, offer.shared_ticket);
     }
@@ -103,14 +105,14 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
 }
 
 // Requires: the window admits the number.
-void Channel::fly(uint64_t number, Slot slot, uint64_t ticket) {
-    window_.take(number, slot, ticket);
+void Channel::fly(uint64_t number, Slot slot, uint64_t ticket, PacketId id) {
+    window_.take(number, slot, ticket, id);
     ++context_.counters.in_flight;
     if (slot != Slot::AwaitPuback) host_.answer_awaited();
 }
 
 bool Channel::output_full() const {
-    return host_.output_bytes() > context_.limits.max_output_bytes;
+    return output_backlog() > context_.limits.max_output_bytes;
 }
 
 // Encodes one PUBLISH into the output; false, and nothing written, when the client does not take
@@ -175,50 +177,23 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
 
 OfferResult Channel::drop(DropCause cause, AckKind kind, uint64_t ticket) {
     ++context_.counters.dropped[static_cast<std::size_t>(cause)];
+    const bool by_limit = cause == DropCause::QueueMessages || cause == DropCause::QueueBytes ||
+                          cause == DropCause::Output || cause == DropCause::Budget;
+    if (by_limit) ++own_flow().dropped;
+    if (by_limit || cause == DropCause::TooLarge) host_.on_dropped(cause, 1);
     if (ticket != 0) host_.acknowledge(MessageNumber(), kind, ticket);
     return OfferResult::Dropped;
 }
 
-OfferResult Channel::keep(LoopTime now, const Offer& offer) {
-    const ChannelLimits& limits = context_.limits;
-    const std::size_t cost = PendingQueue::cost(offer);
-    if (!pending_) pending_ = std::make_unique<PendingQueue>();
-    while (true) {
-        const bool count_full = pending_->size() >= limits.max_queued_messages;
-        const bool bytes_full = pending_->bytes() + cost > limits.max_queued_bytes;
-        if (!count_full && !bytes_full) break;
-        const DropCause cause = count_full ? DropCause::QueueMessages : DropCause::QueueBytes;
-        if (limits.queue_full == QueueFull::Disconnect) {
-            drop(cause, AckKind::Dropped, offer.shared_ticket);
-            disconnect(ReasonCode::QuotaExceeded, "the queue of the session is full");
-            return OfferResult::Dropped;
-        }
-        if (limits.queue_full == QueueFull::Reject) {
-            drop(cause, AckKind::Dropped, offer.shared_ticket);
-            return OfferResult::Rejected;
-        }
-        if (limits.queue_full == QueueFull::DropNewest || pending_->empty()) {
-            return drop(cause, AckKind::Dropped, offer.shared_ticket);
-        }
-        PendingQueue::Entry oldest;
-        pending_->front(oldest);
-        const uint64_t ticket = oldest.ticket;
-        pending_->pop();
-        drop(cause, AckKind::Dropped, ticket);
-    }
-    pending_->push(now, offer);
-    if (output_full()) host_.await_drain();
-    return OfferResult::Queued;
-}
-
 // Sends what waits, as far as window and output allow. Requires: an expiry-0 session.
 void Channel::pump(LoopTime now) {
+    if (evicted()) return;
     PendingQueue::Entry entry;
     while (pending_ && !pending_->empty() && window_.open() && !output_full()) {
         pending_->front(entry);
         if (entry.taken_at <= context_.rights_changed && !host_.may_receive(entry.message.topic)) {
             drop(DropCause::Denied, AckKind::Denied, entry.ticket);
-            pending_->pop();
+            pop_pending();
             continue;
         }
         entry.message.message_expiry_s = entry.expiry_s;
@@ -227,21 +202,21 @@ void Channel::pump(LoopTime now) {
                 std::max(LoopTime(0), now - entry.taken_at));
             if (waited.count() >= int64_t{*entry.expiry_s}) {
                 drop(DropCause::Expired, AckKind::Dropped, entry.ticket);
-                pending_->pop();
+                pop_pending();
                 continue;
             }
             entry.message.message_expiry_s =
                 *entry.expiry_s - static_cast<uint32_t>(waited.count());
         }
         mqtt::PublishFields fields = fields_of(entry.message);
-        fields.packet_id = OutgoingWindow::packet_id(window_.next());
+        fields.packet_id = OutgoingWindow::packet_id(window_.next_free());
         fields.subscription_ids = entry.subscription_ids;
         if (write(fields)) {
             fly(window_.next(), slot_of(fields.qos), entry.ticket);
         } else {
             drop(DropCause::TooLarge, AckKind::TooLarge, entry.ticket);
         }
-        pending_->pop();
+        pop_pending();
     }
     if (pending_ && !pending_->empty() && window_.open()) host_.await_drain();
 }
@@ -250,10 +225,10 @@ void Channel::pump(LoopTime now) {
 // knows.
 void Channel::return_shared() {
     if (durable_) return;
-    for (uint64_t number = window_.first(); number < window_.next(); ++number) {
+    for (const uint64_t number : window_.numbers_in_flight()) {
         const uint64_t ticket = window_.ticket(number);
         const Slot slot = window_.slot(number);
-        if (ticket == 0 || slot == Slot::Settled) continue;
+        if (ticket == 0) continue;
         host_.acknowledge(MessageNumber(number),
                           slot == Slot::AwaitPuback ? AckKind::UnackedQos1 : AckKind::UnackedQos2,
                           ticket);
@@ -262,7 +237,7 @@ void Channel::return_shared() {
     while (pending_ && !pending_->empty()) {
         pending_->front(entry);
         const uint64_t ticket = entry.ticket;
-        pending_->pop();
+        pop_pending();
         if (ticket != 0) host_.acknowledge(MessageNumber(), AckKind::Unsent, ticket);
     }
 }

@@ -141,6 +141,7 @@ void Channel::disconnect(ReasonCode reason, const char* text, std::string_view s
             refuse_connect(cause, text, server_reference);
             return;
         case State::Connected:
+            send_held_answers();
             send_disconnect(reason, text, server_reference);
             if (const auto said = unread_farewell()) {
                 end(cause, DetachHow::Disconnected, said->expiry);
@@ -164,8 +165,11 @@ void Channel::let_go(LoopTime now, ReasonCode reason) {
         left_expiry_ = said->expiry.has_value();
         session_expiry_ = said->expiry.value_or(0);
     }
+    send_held_answers();
     send_disconnect(reason, "session taken over", {});
     state_ = State::LettingGo;
+    answer_ready(mqtt::QoS::AtLeastOnce);
+    answer_ready(mqtt::QoS::ExactlyOnce);
     last_packet_ = now;
     host_.close({CloseKind::TakenOver, reason, "session taken over"});
     if (unanswered_publishes() == 0) finish_letting_go();

@@ -5,18 +5,22 @@
 // none. *Memory*: nothing on the heap until first used; shrink() gives it back when empty.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "proto/base/ids.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::broker {
 
-// The numbers [first, next) that may be unacknowledged, R-6. A number is in flight from open() to
-// settle(); `first` passes over settled ones. Packet Identifier = 1 + (number mod 65,535), so with
-// at most 65,535 numbers in the window an identifier names one number of it.
+// The messages that are unacknowledged, R-6. A number is in flight from take() to settle(), and at
+// most `limit` are. Recent numbers lie in a ring, where Packet Identifier = 1 + ((number + offset)
+// mod 65,535). One that falls far behind moves to a side table and keeps its identifier, so a
+// message that is never acknowledged takes one slot.
 class OutgoingWindow {
   public:
     enum class Slot : uint8_t {
@@ -32,32 +36,39 @@ class OutgoingWindow {
     // Begins at `first` with room for `limit` numbers. Requires: first > 0, limit > 0.
     void reset(uint64_t first, uint16_t limit);
 
-    [[nodiscard]] uint64_t first() const { return first_; }
     [[nodiscard]] uint64_t next() const { return next_; }
-    [[nodiscard]] uint32_t credit() const { return static_cast<uint32_t>(first_ + limit_ - next_); }
-    [[nodiscard]] bool open() const { return next_ < first_ + limit_; }
+    [[nodiscard]] uint32_t credit() const { return uint32_t{limit_} - in_flight_; }
+    [[nodiscard]] bool open() const { return in_flight_ < limit_; }
     [[nodiscard]] uint32_t in_flight() const { return in_flight_; }
-
     // Whether take() would succeed.
-    [[nodiscard]] bool admits(uint64_t number) const {
-        return number >= next_ && (in_flight_ == 0 || number - first_ < limit_);
+    [[nodiscard]] bool admits(uint64_t number) const { return number >= next_ && open(); }
+    // For who numbers its own messages: the next number whose packet_id() is free. Requires:
+    // open().
+    [[nodiscard]] uint64_t next_free() {
+        if (side_ || next_ - first_ >= span_max()) [[unlikely]]
+            skip_used_ids();
+        return next_;
     }
-    // Takes `number` into the window; the numbers passed over count as settled, and so does this
-    // one with Slot::Settled. False, and nothing changed, when it is below next() or beyond the
-    // window.
-    bool take(uint64_t number, Slot slot, uint64_t ticket);
 
+    // Takes `number` into the window; the numbers passed over count as settled, and so does this
+    // one with Slot::Settled. `id` 0: packet_id(number). False, and nothing changed, when it is
+    // below next() or the window is full.
+    bool take(uint64_t number, Slot slot, uint64_t ticket, PacketId id = PacketId());
     // The number that `packet_id` stands for, if that is in flight.
     [[nodiscard]] std::optional<uint64_t> find(PacketId packet_id) const;
-    // Requires: first() <= number < next().
-    [[nodiscard]] Slot slot(uint64_t number) const { return slots_[number & mask_]; }
-    [[nodiscard]] uint64_t ticket(uint64_t number) const {
-        return tickets_ ? tickets_[number & mask_] : 0;
+    // Settled for a number that is not in flight.
+    [[nodiscard]] Slot slot(uint64_t number) const {
+        return number >= first_ && number < next_ ? slots_[number & mask_] : side_slot(number);
     }
-    // Requires: in flight. `slot` is not Settled.
-    void advance(uint64_t number, Slot slot) { slots_[number & mask_] = slot; }
+    // The next three require: in flight.
+    [[nodiscard]] uint64_t ticket(uint64_t number) const;
+    [[nodiscard]] PacketId id_of(uint64_t number) const;
+    // `slot` is not Settled.
+    void advance(uint64_t number, Slot slot);
     // Requires: in flight.
     void settle(uint64_t number);
+    // Ascending.
+    [[nodiscard]] std::vector<uint64_t> numbers_in_flight() const;
 
     [[nodiscard]] static PacketId packet_id(uint64_t number) {
         return PacketId(static_cast<uint16_t>(1 + number % 65535));
@@ -67,13 +78,30 @@ class OutgoingWindow {
     [[nodiscard]] std::size_t heap_bytes() const;
 
   private:
+    struct SideTable {
+        struct Entry {
+            PacketId id;
+            Slot slot = Slot::Settled;
+            uint64_t ticket = 0;
+        };
+        std::map<uint64_t, Entry> by_number;  // all below first_; never empty
+        std::map<PacketId, uint64_t> by_id;
+    };
+
+    [[nodiscard]] uint64_t span_max() const { return std::min(65535U, limit_ + 4096U); }
+    [[nodiscard]] Slot side_slot(uint64_t number) const;
+    void skip_used_ids();
+    void move_first_aside();
+    void pop_settled();
     void grow(uint64_t span);
 
     uint64_t first_ = 1;
     uint64_t next_ = 1;
     std::unique_ptr<Slot[]> slots_;        // ring of mask_ + 1, indexed by number
     std::unique_ptr<uint64_t[]> tickets_;  // the same, made with the first ticket
-    uint32_t mask_ = 0;
+    std::unique_ptr<SideTable> side_;
+    uint16_t mask_ = 0;
+    uint16_t offset_ = 0;
     uint16_t limit_ = 1;
     uint16_t in_flight_ = 0;
 };
@@ -87,14 +115,19 @@ class AnswerQueue {
         mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
         bool ready = false;
         bool repeat = false;  // QoS 2: the identifier was already taken; shares the first's fate
+        bool held = false;    // ready, but kept back to pace the publisher (G11)
     };
 
     uint32_t push(PacketId packet_id, bool repeat);
     // The ticket that the next push() will give.
     [[nodiscard]] uint32_t next_ticket() const;
     // False when no such ticket is owed an answer.
-    bool answer(uint32_t ticket, mqtt::ReasonCode reason);
-    // The oldest, when it is ready.
+    bool answer(uint32_t ticket, mqtt::ReasonCode reason, bool held = false);
+    // Ends the hold of one answer, or of all.
+    void release(uint32_t ticket);
+    void release_all();
+    [[nodiscard]] bool next_is_success() const;
+    // The oldest, when it is ready and not held.
     [[nodiscard]] std::optional<Answer> take_ready();
     // Repeats of `packet_id` that wait get the same refusal.
     void refuse_repeats(PacketId packet_id, mqtt::ReasonCode reason);

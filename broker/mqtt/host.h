@@ -123,6 +123,7 @@ struct AttachOutcome {
     bool durable = false;               // the shard holds queue, received ids and numbers
     MessageNumber first_unacked{1};     // durable: where the window begins
     std::string_view server_reference;  // with 0x9C and 0x9D; empty: none
+    uint64_t dropped = 0;               // messages that limits dropped since its last connection
     std::string_view reason_string;     // for v5 clients that want problem information
 };
 
@@ -144,6 +145,7 @@ struct PublishVerdict {
     };
     Kind kind = Kind::Done;
     mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
+    bool held = false;  // of Done: the answer waits for Channel::release_answer() (G11)
 };
 
 struct SubscribeEntry {
@@ -235,6 +237,15 @@ class ChannelHost {
     // the output. Called at most once per on_bytes(), after its last packet, and by
     // on_output_drained().
     virtual void window_open() = 0;
+    // Whether the client has taken output lately, or has had none to take.
+    [[nodiscard]] virtual bool reads_output() const { return false; }
+    // A limit dropped messages for this client.
+    virtual void on_dropped(DropCause /*cause*/, uint64_t /*count*/) {}
+    // The pending queue has passed its threshold; `cause` names the limit (G11).
+    virtual void on_backlog(DropCause /*cause*/) {}
+    // The channel sends no more messages, and the host is to disconnect the client outside this
+    // call.
+    virtual void on_evicted(DropCause /*cause*/, uint64_t /*lost*/) {}
     // A PUBLISH was written; told while ChannelContext::traced, and of one with a stamp.
     virtual void on_sent(const mqtt::PublishFields& /*publish*/) {}
     // Whether a message that was taken before access rules changed may still be sent.

@@ -30,6 +30,13 @@ enum class QueueFull : uint8_t {
     DropNewest,  // the message that came is dropped
     Disconnect,  // the client is told 0x97 and the connection closed
     Reject,      // as DropNewest, and who offered it learns: OfferResult::Rejected
+    Pace,        // its publishers are slowed; at 1.25 times the limit the client is evicted (G11)
+};
+
+struct MemoryQueueLimits {
+    uint32_t messages_max = 0;
+    uint64_t bytes_max = 0;
+    QueueFull policy = QueueFull::Pace;
 };
 
 struct ChannelLimits {
@@ -61,7 +68,11 @@ struct ChannelLimits {
     uint32_t max_queued_messages = 10000;     // pending queue of an expiry-0 session
     uint64_t max_queued_bytes = 64ULL << 20;  // the same in bytes
     QueueFull queue_full = QueueFull::DropOldest;
-    uint64_t max_output_bytes = 1 << 20;       // above: QoS 0 dropped, QoS 1 and 2 kept pending
+    uint64_t max_output_bytes = 1 << 20;  // above: QoS 0 dropped, QoS 1 and 2 kept pending
+    // Of output, up to which QoS 0 is still written to a client that goes on reading.
+    uint64_t max_burst_bytes = 0;
+    uint64_t queue_memory_bytes = UINT64_MAX;  // the node's budget for pending queues and bursts
+    LoopTime max_pace_delay = std::chrono::seconds(5);
     uint32_t max_look_ahead_bytes = 64 << 10;  // read past a PUBLISH that has to wait
     std::string response_topic_prefix;         // Response Information; empty: none is given
     std::vector<std::string> auth_methods;     // of enhanced authentication; others get 0x8C
@@ -76,8 +87,9 @@ enum class DropCause : uint8_t {
     TooLarge,       // larger than the client's Maximum Packet Size [MQTT-3.1.2-25]
     NotConnected,   // the connection is ending
     Denied,         // the client lost the right to it while it was pending
+    Budget,         // the pending queues of the node used all their memory
 };
-inline constexpr std::size_t kDropCauses = 7;
+inline constexpr std::size_t kDropCauses = 8;
 
 // Plain numbers that only rise; the front-end adds them to the metrics from its own thread.
 struct ChannelCounters {
@@ -87,6 +99,8 @@ struct ChannelCounters {
     std::array<uint64_t, 3> publish_out{};   // by QoS, written to clients
     std::array<uint64_t, kDropCauses> dropped{};
     uint64_t in_flight = 0;           // QoS 1 and 2 out to clients now: the one that falls as well
+    uint64_t queued_bytes = 0;        // in pending queues now; falls as well
+    uint64_t burst_bytes = 0;         // in the outputs that hold a burst of QoS 0 now; the same
     uint64_t redeliveries = 0;        // PUBLISH written with DUP 1
     uint64_t unknown_acks = 0;        // acknowledgements with a Packet Identifier not in use
     uint64_t repeated_publishes = 0;  // QoS 2 with a Packet Identifier not yet released
@@ -102,6 +116,10 @@ struct ChannelContext {
     LoopTime rights_changed{-1};
     // This turn has taken long enough: what is not read yet waits for the next one.
     bool enough = false;
+    // The node's pending queues use half of ChannelLimits::queue_memory_bytes.
+    bool queue_pressure = false;
+    // What ChannelCounters::burst_bytes may rise to.
+    uint64_t burst_bytes_max = UINT64_MAX;
     // Somebody traces: hosts are told of each PUBLISH that leaves.
     bool traced = false;
     // Scratch of one event, never read after it: kept here so that hot paths allocate nothing.

@@ -92,12 +92,13 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
         received_->insert(publish.packet_id);
     }
     AnswerQueue& queue = answers(qos);
-    if (verdict.kind == PublishVerdict::Kind::Done && queue.empty()) {
+    if (verdict.kind == PublishVerdict::Kind::Done && queue.empty() && !verdict.held) {
         answer_publish(qos, publish.packet_id, verdict.reason);
         return Step::Done;
     }
     const uint32_t ticket = queue.push(publish.packet_id, false);
-    if (verdict.kind == PublishVerdict::Kind::Done) queue.answer(ticket, verdict.reason);
+    if (verdict.kind == PublishVerdict::Kind::Done)
+        queue.answer(ticket, verdict.reason, verdict.held);
     return Step::Done;
 }
 
@@ -129,13 +130,45 @@ void Channel::repeat_received(PacketId id) {
     answer_ready(QoS::ExactlyOnce);
 }
 
-void Channel::on_published(uint32_t ticket, ReasonCode reason) {
+void Channel::on_published(uint32_t ticket, ReasonCode reason, bool held) {
     if (state_ != State::Connected && state_ != State::LettingGo) return;
     const QoS qos = (ticket & kExactlyOnceTicket) != 0 ? QoS::ExactlyOnce : QoS::AtLeastOnce;
-    if (!answers(qos).answer(ticket & ~kExactlyOnceTicket, reason)) return;
+    if (!answers(qos).answer(ticket & ~kExactlyOnceTicket, reason,
+                             held && state_ == State::Connected))
+        return;
     answer_ready(qos);
     blocked_ = false;
     if (state_ == State::LettingGo && unanswered_publishes() == 0) finish_letting_go();
+}
+
+void Channel::release_answer(uint32_t ticket) {
+    if (state_ != State::Connected) return;
+    const QoS qos = (ticket & kExactlyOnceTicket) != 0 ? QoS::ExactlyOnce : QoS::AtLeastOnce;
+    answers(qos).release(ticket & ~kExactlyOnceTicket);
+    answer_ready(qos);
+    blocked_ = false;
+}
+
+void Channel::release_answers() {
+    if (state_ != State::Connected) return;
+    for (const QoS qos : {QoS::AtLeastOnce, QoS::ExactlyOnce}) {
+        answers(qos).release_all();
+        answer_ready(qos);
+    }
+    blocked_ = false;
+}
+
+// The messages are stored, so a client that did not hear so would only repeat them. A refusal stays
+// unsent: it would end a connection of version 3 from within its ending.
+void Channel::send_held_answers() {
+    for (const QoS qos : {QoS::AtLeastOnce, QoS::ExactlyOnce}) {
+        AnswerQueue& queue = answers(qos);
+        queue.release_all();
+        while (queue.next_is_success()) {
+            if (const auto answer = queue.take_ready())
+                answer_publish(qos, answer->packet_id, answer->reason);
+        }
+    }
 }
 
 // [MQTT-4.6.0-2] [MQTT-4.6.0-3]

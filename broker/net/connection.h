@@ -152,6 +152,7 @@ class Connection final : public PollHandle::Target {
     [[nodiscard]] bool gathers_input() const { return gathers_; }
 
     // When the socket last took output, or got some while it had none.
+    [[nodiscard]] bool write_blocked() const { return blocked_; }
     [[nodiscard]] std::chrono::nanoseconds last_write_progress() const { return write_progress_; }
     // Received and not consumed, until on_closed() returns; not from inside on_bytes().
     [[nodiscard]] ByteView unread() const { return input_; }

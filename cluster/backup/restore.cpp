@@ -108,7 +108,10 @@ Status Restorer::settle() {
 // Connections, routes and lanes of earlier starts end as when their nodes are down.
 Status Restorer::settle_shard(ShardId shard) {
     storage::StateView store = view(group_of(shard));
-    ShardState state({shard, options_.layout}, options_.shard);
+    // A shard without a record of limits has the stored defaults, whatever this node is set to.
+    ShardOptions stored = options_.shard;
+    static_cast<ShardLimits&>(stored) = {};
+    ShardState state({shard, options_.layout}, stored);
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());

@@ -1,5 +1,7 @@
 quorate_library(quorate_router
     SOURCES cluster.cpp cluster_nodes.cpp cluster_nodes_orders.cpp directory.cpp directory_table.cpp exchange.cpp lane_client.cpp
+            flow/budget_enforcer.cpp flow/publish_gate.cpp flow/queue_budgets.cpp flow/queue_supervisor.cpp
+            flow/trim_plan.cpp
             leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
             leader/route_driver.cpp leader/session_feed.cpp
             leader/shard_runner.cpp leader/shard_runner_outbox.cpp leader/shared_flights.cpp leader/shared_leader.cpp leader/user_tally.cpp

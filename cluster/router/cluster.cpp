@@ -22,6 +22,7 @@
 #include "cluster/router/cluster_nodes.h"
 #include "cluster/router/directory.h"
 #include "cluster/router/exchange.h"
+#include "cluster/router/flow/budget_enforcer.h"
 #include "cluster/router/leader/shard_runner.h"
 #include "cluster/router/leader/user_tally.h"
 #include "cluster/router/leader/wildcards_runner.h"
@@ -71,11 +72,13 @@ class Cluster::Impl {
 
     ClusterOptions options;
     Log log;
+    std::unique_ptr<QueueBudgets> budgets;
     std::unique_ptr<ClusterNodes> nodes;  // null: alone
     std::unique_ptr<GroupHost> host;
     std::unique_ptr<Exchange> exchange;
     std::unique_ptr<Directory> directory;
     std::vector<std::unique_ptr<WorkerRouter>> routers;
+    std::vector<std::unique_ptr<BudgetEnforcer>> enforcers;  // by worker
     std::unique_ptr<MetaRunner> meta;
     std::unique_ptr<MetaAsker> asker;
     std::unique_ptr<WildcardsRunner> wildcards;
@@ -142,6 +145,11 @@ void Cluster::Impl::make_threads() {
         users = std::make_unique<UserTally>(options.layout.shards);
         options.shard.users = users.get();
     }
+    QueueBudgetLimits limits{options.queue_disk_bytes, options.queue_index_bytes};
+    if (limits.disk == 0)
+        limits.disk = storage::disk_use(options.host.storage.data_dir).bytes_total / 2;
+    if (limits.disk == 0) limits.disk = UINT64_MAX;  // the file system does not say
+    budgets = std::make_unique<QueueBudgets>(limits, workers);
     for (uint16_t w = 0; w < workers; ++w) {
         routers.push_back(std::make_unique<WorkerRouter>(WorkerRouter::Context{
             *exchange, *directory, options.layout, WorkerId(w), workers, &retained, retained_in,
@@ -149,7 +157,9 @@ void Cluster::Impl::make_threads() {
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes ? &nodes->others() : nullptr,
             options.may_publish_will ? &options.may_publish_will : nullptr, &log,
-            options.host.metrics, options.node.feature_level}));
+            options.host.metrics, options.node.feature_level, budgets.get()}));
+        enforcers.push_back(
+            std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }
 }
 
@@ -171,6 +181,7 @@ Status Cluster::Impl::make_groups() {
                                                        log.as("shard")));
         shards.back()->set_worker(&host->worker(router.id()));
         router.add_runner(group_of(ShardId(s)), *shards.back());
+        enforcers[router.id().value()]->add_shard(*shards.back());
     }
     if (nodes) return nodes->add_groups();
     meta = std::make_unique<MetaRunner>(log.as("meta"));
@@ -208,7 +219,11 @@ void Cluster::Impl::group_here(GroupId id, Group* group) {
 void Cluster::Impl::hook_turns() {
     for (uint16_t w = 0; w < exchange->workers(); ++w) {
         Worker& worker = host->worker(WorkerId(w));
-        worker.on_turn_end([router = routers[w].get(), &worker] {
+        worker.on_turn_end([this, w, router = routers[w].get(), &worker] {
+            if (budgets->exceeded() && router->incarnation() != Incarnation()) {
+                enforcers[w]->enforce(
+                    std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now()));
+            }
             // What was proposed after the groups had run needs another turn.
             if (router->end_turn()) worker.post_reserved([] {});
         });
@@ -327,7 +342,10 @@ void Cluster::Impl::report(WorkerId worker) {
         if (&shard->router() != routers[worker.value()].get()) continue;
         add(made.counters, shard->counted());
         if (!shard->serving()) continue;
-        add(made.shards, shard->state().counts(shard->time()));
+        ShardCounts counts = shard->state().counts(shard->time());
+        counts.pacing_queues = shard->supervisor().pacing_queues();
+        if (counts.sessions > counts.attached) shard->stamp_time();
+        add(made.shards, counts);
         const KeptQos0& kept = shard->kept_qos0();
         made.shards.queued_messages += kept.messages();
         made.shards.queued_bytes += kept.bytes();
@@ -553,6 +571,10 @@ ClusterCounts Cluster::counts() const {
         counts.not_retained += report.not_retained;
         counts.disk_refusals += report.disk_refusals;
     }
+    counts.queue_disk_used = impl_->budgets->used(QueueBudget::Disk);
+    counts.queue_disk_limit = impl_->budgets->limits().disk;
+    counts.queue_index_used = impl_->budgets->used(QueueBudget::Index);
+    counts.queue_index_limit = impl_->budgets->limits().index;
     counts.groups_unsound = counts.groups - counts.groups_leading;
     counts.filters = impl_->directory->filters();
     for (uint16_t loop = 0; loop < impl_->exchange->loops(); ++loop) {

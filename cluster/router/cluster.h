@@ -66,6 +66,9 @@ struct ClusterOptions {
     uint16_t loops = 1;
     ShardLayout layout{64, 0};  // as stored in the data directory, once it has been made
     ShardOptions shard;
+    // Budgets of the node for the queues of all its replicas (G11).
+    uint64_t queue_disk_bytes = 0;  // 0: half the size of the data directory's file system
+    uint64_t queue_index_bytes = UINT64_MAX;
     uint64_t retained_max = 1'000'000;   // topics with a retained message, over all shards
     uint64_t retained_user_max = 0;      // the same of one user; 0: no limit
     bool count_users = false;            // so that users() can be asked
@@ -95,6 +98,10 @@ struct ClusterCounts {
     uint64_t disk_refusals = 0;      // see WorkerRouter::disk_refusals
     uint64_t link_dropped = 0;       // items for other nodes, see PostOffice::dropped
     uint64_t link_strange = 0;       // items of theirs that are nobody's
+    uint64_t queue_disk_used = 0;    // these four: see QueueBudgets
+    uint64_t queue_disk_limit = 0;
+    uint64_t queue_index_used = 0;
+    uint64_t queue_index_limit = 0;
     uint32_t groups = 0;
     uint32_t groups_leading = 0;
     uint32_t groups_unsound = 0;

@@ -42,6 +42,7 @@ class LoopSink {
     virtual void on_deliveries(const DeliveryBatch& batch) = 0;
     virtual void on_shared(const SharedDelivery& delivery) = 0;
     virtual void on_let_go(const LetGoRequest& request) = 0;
+    virtual void on_backlog(const BacklogNotice& /*notice*/) {}
     // Answers LoopPort::loop_route.
     virtual void on_shown(uint64_t token) = 0;
     // Room in a lane that had refused.

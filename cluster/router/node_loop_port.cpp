@@ -248,6 +248,8 @@ void NodeLoopPort::give_answers(const LoopParcel& parcel) {
     // After the answers: a connection that was attached in the same turn is known by then.
     for (const LetGoRequest& request : parcel.let_go)
         sink_.on_let_go(request);
+    for (const BacklogNotice& notice : parcel.backlogs)
+        sink_.on_backlog(notice);
     for (const uint64_t token : parcel.shown)
         sink_.on_shown(token);
 }

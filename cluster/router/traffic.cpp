@@ -19,6 +19,7 @@ void fill_length(std::string& bytes, std::size_t start) {
 constexpr uint8_t kDup = 1;
 constexpr uint8_t kPubrecKnown = 2;
 constexpr uint8_t kRetain = 4;
+constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS; with Feature::FlowControl
 
 }  // namespace
 
@@ -88,10 +89,12 @@ void DeliveryBatch::add_head(const DeliveryView& delivery) {
     out.id(delivery.number);
     out.id(delivery.from);
     out.id(delivery.term);
+    const bool own_id = delivery.packet_id.value() != 0;
     out.u8(static_cast<uint8_t>((delivery.dup ? kDup : 0) |
                                 (delivery.pubrec_known ? kPubrecKnown : 0) |
-                                (delivery.retain ? kRetain : 0)));
+                                (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0)));
     out.u8(static_cast<uint8_t>(delivery.qos));
+    if (own_id) out.id(delivery.packet_id);
     out.u32(static_cast<uint32_t>(delivery.subscription_ids.size()));
     for (const uint32_t id : delivery.subscription_ids)
         out.u32(id);
@@ -119,11 +122,13 @@ bool DeliveryBatch::check(RecordReader& in) {
     (void)in.id<Term>();
     const uint8_t flags = in.u8();
     const uint8_t qos = in.u8();
+    if ((flags & kOwnPacketId) != 0 && in.u16() == 0) return false;
     const uint32_t ids = in.u32();
     if (ids > in.rest().size() / sizeof(uint32_t)) return false;
     (void)in.raw(ids * sizeof(uint32_t));
     const auto message = mqtt::decode_message(in.text());
-    return message.has_value() && !in.failed() && flags <= (kDup | kPubrecKnown | kRetain) &&
+    return message.has_value() && !in.failed() &&
+           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId) &&
            qos <= static_cast<uint8_t>(mqtt::QoS::ExactlyOnce);
 }
 
@@ -140,6 +145,7 @@ DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) {
     delivery.pubrec_known = (flags & kPubrecKnown) != 0;
     delivery.retain = (flags & kRetain) != 0;
     delivery.qos = static_cast<mqtt::QoS>(in.u8());
+    if ((flags & kOwnPacketId) != 0) delivery.packet_id = in.id<PacketId>();
     ids.resize(in.u32());
     for (uint32_t& id : ids)
         id = in.u32();

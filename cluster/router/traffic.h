@@ -9,6 +9,7 @@
 // in it are flat (proto/mqtt/message.h) and in one buffer: each costs a copy and no allocation.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -165,6 +166,7 @@ struct DeliveryView {
     // Of QoS 0, which has no number: with which the session's shard is led. What an earlier leader
     // still sends is refused.
     Term term;
+    PacketId packet_id{};  // 0: packet_id_of(number)
     bool dup = false;
     bool pubrec_known = false;  // send PUBREL
     bool retain = false;
@@ -233,6 +235,18 @@ struct SharedPresence {
     std::string group;  // "name/filter"
     Destination member;
     bool connected = false;
+    // How many more messages of shared groups its queue takes; with Feature::FlowControl.
+    std::optional<uint32_t> room{};
+    // Its room begins at this and grows with each acknowledgement, up to its Receive Maximum.
+    static constexpr uint32_t kFirstRoom = 32;
+};
+
+// The queue of a connection's session is above its threshold, so its own publishes are not paced
+// (G11). Repeated while that lasts; with Feature::FlowControl.
+struct BacklogNotice {
+    static constexpr std::chrono::milliseconds kRepeat{1'000};
+    static constexpr std::chrono::milliseconds kValid{2'500};
+    ConnectionRef connection;
 };
 
 // A durable session's connection can take what is queued from `next` on: `credit` numbers,
@@ -402,6 +416,7 @@ struct LoopParcel {
     TakenBatch taken;
     std::vector<GroupAnswer> answers;
     std::vector<StreamAnswer> stream_answers;
+    std::vector<BacklogNotice> backlogs;
     std::vector<uint64_t> shown;  // tokens of LoopPort::loop_route
 
     // Bytes of messages in it: what Exchange::unread counts.

@@ -34,6 +34,7 @@ class Metrics;
 namespace quorate::cluster {
 
 class GroupRunnerBase;
+class QueueBudgets;
 class ShardRunner;
 class UserTally;
 
@@ -71,6 +72,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
         const Log* log = nullptr;  // both for Owner::watch, among other nodes; or null
         Metrics* metrics = nullptr;
         uint32_t feature_level = kFeatureLevel;  // of a node that is alone
+        QueueBudgets* budgets = nullptr;         // outlives the shards; null: the node has none
     };
     explicit WorkerRouter(const Context& context);
 
@@ -102,6 +104,10 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     // Whether a QoS 0 message may go into the publish lane of a group, as Outbound::admit: nobody
     // waits for it, so nothing else bounds how much of that is unanswered.
     [[nodiscard]] bool admit_unanswered(GroupId group, uint64_t bytes);
+    // Commands of this worker's lane to the group.
+    [[nodiscard]] std::size_t unanswered(GroupId group, LaneClass lane_class) {
+        return lane(group, lane_class).unanswered();
+    }
     // Where an answer of a group goes.
     void route_answer(GroupAnswer&& answer);
 
@@ -144,6 +150,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
                                           : allows(context_.feature_level, feature);
     }
 
+    [[nodiscard]] QueueBudgets* budgets() const { return context_.budgets; }
     [[nodiscard]] Outbound& outbound() { return outbound_; }
     [[nodiscard]] Directory& directory() { return context_.directory; }
     [[nodiscard]] Exchange& exchange() { return context_.exchange; }

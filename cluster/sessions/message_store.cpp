@@ -25,6 +25,8 @@ BodyId MessageStore::add(std::string_view message, storage::StateBatch& batch) {
     ++next_;
     Body& body = bodies_[id.value()];
     body.references = 1;
+    body.bytes = static_cast<uint32_t>(message.size());
+    bytes_ += body.bytes;
     cache(id, body, message);
     batch.put_with(body_key(id), [&](RecordWriter& out) {
         out.u8(kVersion);
@@ -39,10 +41,14 @@ void MessageStore::cache(BodyId id, Body& body, std::string_view message) {
     body.cached = SharedBytes(as_bytes(message));
     cache_order_.emplace_back(id, charge);
     cache_bytes_ += charge;
+    shrink_cache(cache_bytes_max_);
+}
+
+void MessageStore::shrink_cache(uint64_t bytes_max) {
     while (!cache_order_.empty()) {
         const auto [oldest, bytes] = cache_order_.front();
         const auto found = bodies_.find(oldest.value());
-        if (cache_bytes_ <= cache_bytes_max_ && found != bodies_.end()) break;
+        if (cache_bytes_ <= bytes_max && found != bodies_.end()) break;
         if (found != bodies_.end()) found->second.cached = SharedBytes();
         cache_bytes_ -= bytes;
         cache_order_.pop_front();
@@ -59,6 +65,7 @@ void MessageStore::release(BodyId id) {
     const auto found = bodies_.find(id.value());
     ASSERT(found != bodies_.end() && found->second.references > 0, "releasing a dead body");
     if (--found->second.references > 0) return;
+    bytes_ -= found->second.bytes;
     bodies_.erase(found);
     dead_.push_back(id);
 }
@@ -115,7 +122,9 @@ Status MessageStore::load(const storage::StateStore& store) {
                                               result = corrupt_record("message body", key);
                                               return false;
                                           }
-                                          bodies_[id].references = 0;
+                                          bodies_[id].bytes =
+                                              static_cast<uint32_t>(value.size() - 1);
+                                          bytes_ += value.size() - 1;
                                           return true;
                                       });
     return scanned.ok() ? result : scanned;

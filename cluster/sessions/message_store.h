@@ -46,6 +46,10 @@ class MessageStore {
 
     [[nodiscard]] BodyId next() const { return next_; }
     [[nodiscard]] uint64_t size() const { return bodies_.size(); }
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] uint64_t cache_bytes() const { return cache_bytes_; }
+    // Drops the oldest bodies from memory until it holds no more than this.
+    void shrink_cache(uint64_t bytes_max);
     [[nodiscard]] uint32_t references(BodyId id) const;
 
     // Start.
@@ -59,12 +63,14 @@ class MessageStore {
   private:
     struct Body {
         uint32_t references = 0;
+        uint32_t bytes = 0;
         SharedBytes cached;
     };
     void cache(BodyId id, Body& body, std::string_view message);
 
     uint64_t cache_bytes_max_;
     uint64_t cache_bytes_ = 0;
+    uint64_t bytes_ = 0;
     BodyId next_{1};
     std::unordered_map<uint64_t, Body> bodies_;            // never iterated for output
     std::deque<std::pair<BodyId, uint64_t>> cache_order_;  // with the bytes charged

@@ -5,10 +5,14 @@
 //        ▼ of order, dropped, expired   ▼                 ▼
 //   ─────[■ □ ■ ■ □ ■ ... may have been sent ...│ never sent ...]
 //
-// Numbers rise by one from 1 and are never reused; packet id = 1 + (number mod 65,535), so ids are
-// unique inside any window of up to 65,535 numbers. While a client is connected everything below
-// first_unacked + Receive Maximum may have been sent; what an earlier connection may have received
-// ends at `mark`. Only memory: the holder writes entries and the cursor record.
+// Numbers rise by one from 1 and are never reused. While a client is connected everything up to
+// window_end() may have been sent; what an earlier connection may have received ends at `mark`.
+//
+// The window counts messages: it ends at the Receive Maximum-th open entry, which gets its packet
+// id when the window reaches it (packet_ids.h). An open entry that falls far behind becomes a
+// *straggler* in a side table, so that the ring advances. A connection that was attached below
+// Feature::FlowControl has the window of numbers [first_unacked, first_unacked + Receive Maximum),
+// and packet id = 1 + (number mod 65,535). Only memory: the holder writes entries and the cursor.
 //
 // Thread: the shard's worker. Owner: Session.
 // Errors: none; what does not apply is answered false.
@@ -16,11 +20,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "cluster/sessions/message_store.h"
+#include "cluster/sessions/packet_ids.h"
 #include "cluster/sessions/ring.h"
 #include "proto/base/bytes.h"
 #include "proto/base/ids.h"
@@ -51,7 +58,9 @@ class SessionQueue {
     explicit SessionQueue(MessageNumber first = MessageNumber(1))
         : first_(first), freed_to_(first), drop_hint_(first) {}
 
-    [[nodiscard]] MessageNumber first_unacked() const { return first_; }
+    [[nodiscard]] MessageNumber first_unacked() const {
+        return has_stragglers() ? side_->entries.begin()->first : first_;
+    }
     [[nodiscard]] MessageNumber next() const {
         return MessageNumber(first_.value() + ring_.size());
     }
@@ -59,17 +68,30 @@ class SessionQueue {
     [[nodiscard]] MessageNumber mark() const { return mark_; }
     // Up to here any connection may have.
     [[nodiscard]] MessageNumber sent_mark() const;
+    // The last number that the present connection may be sent. Requires: attached().
+    [[nodiscard]] MessageNumber window_end() const;
+    // Requires: an open entry, at most sent_mark().
+    [[nodiscard]] PacketId packet_id(MessageNumber number) const {
+        return side_ ? side_->ids.of(number) : packet_id_of(number);
+    }
+    [[nodiscard]] bool counts_messages() const { return counts_messages_; }
     // Numbers from first_unacked to next, settled ones included. It is what memory depends on, so
     // no more is pushed at kSpanMax: the holder drops the newest instead.
-    [[nodiscard]] uint64_t span() const { return ring_.size(); }
+    [[nodiscard]] uint64_t span() const {
+        return ring_.size() + (side_ ? side_->entries.size() : 0);
+    }
     static constexpr uint64_t kSpanMax = 1ULL << 24U;
     [[nodiscard]] uint64_t messages() const { return messages_; }
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
+    // Open entries that came by shared subscriptions.
+    [[nodiscard]] uint32_t shared() const { return shared_; }
     [[nodiscard]] bool attached() const { return receive_maximum_ != 0; }
 
     // Attachment.
     // Requires: receive_maximum > 0.
     void attach(uint16_t receive_maximum);
+    // The window counts messages from the next attach() on, for good. Requires: !attached().
+    void count_messages();
     // The holder said how far it wrote: the mark is the higher of that and what it was before.
     void detach(MessageNumber highest_written);
     // Nobody said: all that may have been sent counts as sent.
@@ -104,19 +126,48 @@ class SessionQueue {
     // Settled entries before first_unacked are removed by ranges, others one by one.
     [[nodiscard]] std::vector<MessageNumber> take_holes();
     // [from, to) once enough has gathered, or when `now` says so; nothing otherwise. The same for
-    // every replica, whenever each was loaded. Call after take_holes().
+    // every replica, whenever each was loaded. Call after take_holes(). Open entries inside are
+    // stragglers, and stay.
     [[nodiscard]] std::optional<std::pair<MessageNumber, MessageNumber>> take_freed(bool now);
 
     // Record.
     void write(RecordWriter& out) const;
     [[nodiscard]] bool read(RecordReader& in);
+    // The part of the record that a queue has once it counts messages.
+    void write_window(RecordWriter& out) const;
+    // Requires: read() has succeeded.
+    [[nodiscard]] bool read_window(RecordReader& in);
+    // During load: whether an entry that is found in the store under this number is open.
+    [[nodiscard]] bool expects(MessageNumber number) const {
+        return number >= first_ || (side_ && side_->entries.contains(number));
+    }
     // During load: puts back an entry found in the store. False: number out of place.
     [[nodiscard]] bool restore(MessageNumber number, QueuedMessage message);
-    void finish_restore();
+    // False: the entry of a straggler is missing.
+    bool finish_restore();
 
   private:
     static constexpr uint64_t kFreeMessages = 256;
     static constexpr uint64_t kFreeBytes = 256U << 10U;
+
+    // Settled entries that the ring may hold before its oldest open ones become stragglers. Part of
+    // the stored format.
+    static constexpr uint64_t kHolesMax = 4096;
+
+    // What few queues need.
+    struct SideTable {
+        std::map<MessageNumber, QueuedMessage> entries;  // stragglers, all below first_
+        PacketIds ids;
+        std::vector<MessageNumber> settled;  // stragglers whose records are still to be removed
+    };
+
+    [[nodiscard]] bool has_stragglers() const { return side_ && !side_->entries.empty(); }
+    void count(const QueuedMessage& message, bool enters);
+    void pop_settled();
+    // Requires: the ring's first entry is open and has a packet id.
+    void move_first_aside();
+    void extend_window();
+    void give_packet_id(MessageNumber number);
 
     [[nodiscard]] std::size_t index_of(MessageNumber number) const {
         return static_cast<std::size_t>(number.value() - first_.value());
@@ -128,6 +179,13 @@ class SessionQueue {
     uint64_t freed_bytes_ = 0;      // of keys that are there between it and first_
     MessageNumber drop_hint_;       // nothing droppable below, for the current attachment
     uint16_t receive_maximum_ = 0;  // 0: nobody is connected
+    bool counts_messages_ = false;
+    uint16_t in_window_ = 0;  // open entries up to window_end_
+    uint32_t shared_ = 0;
+    uint32_t expiring_ = 0;     // open entries with an expiry
+    MessageNumber window_end_;  // while it counts messages and is attached
+    MessageNumber identified_;  // open entries up to here have packet ids
+    std::unique_ptr<SideTable> side_;
     uint64_t messages_ = 0;
     uint64_t bytes_ = 0;
     uint64_t pubrec_known_ = 0;
@@ -139,6 +197,11 @@ class SessionQueue {
 
 template <typename Visit>
 void SessionQueue::for_each(MessageNumber from, Visit&& visit) const {
+    if (side_ && from < first_) {
+        for (auto at = side_->entries.lower_bound(from); at != side_->entries.end(); ++at) {
+            if (!visit(at->first, at->second)) return;
+        }
+    }
     const uint64_t begin = from > first_ ? from.value() - first_.value() : 0;
     for (uint64_t i = begin; i < ring_.size(); ++i) {
         const QueuedMessage& message = ring_[i];

@@ -54,12 +54,14 @@ void write_waiting(RecordWriter& out, const WaitingAttach& waiting) {
     out.id(waiting.number);
     out.u64(waiting.token);
     out.u8(static_cast<uint8_t>(waiting.version));
-    out.u8(static_cast<uint8_t>((waiting.clean_start ? 1U : 0U) | (waiting.will ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((waiting.clean_start ? 1U : 0U) | (waiting.will ? 2U : 0U) |
+                                (waiting.queue_limits ? 4U : 0U)));
     out.u32(waiting.expiry_s);
     out.u16(waiting.receive_maximum);
     write_connection(out, waiting.connection);
     out.id(waiting.deadline);
     if (waiting.will) write_will(out, *waiting.will);
+    if (waiting.queue_limits) waiting.queue_limits->write(out);
 }
 
 WaitingAttach read_waiting(RecordReader& in) {
@@ -72,7 +74,7 @@ WaitingAttach read_waiting(RecordReader& in) {
     waiting.token = in.u64();
     waiting.version = read_version(in);
     const uint8_t flags = in.u8();
-    if (flags > 3) in.fail();
+    if (flags > 7) in.fail();
     waiting.clean_start = (flags & 1U) != 0;
     waiting.expiry_s = in.u32();
     waiting.receive_maximum = in.u16();
@@ -80,7 +82,53 @@ WaitingAttach read_waiting(RecordReader& in) {
     waiting.connection = read_connection(in);
     waiting.deadline = in.id<ClusterTime>();
     if ((flags & 2U) != 0) waiting.will = read_will(in);
+    if ((flags & 4U) != 0) waiting.queue_limits = QueueLimits::read(in);
     return waiting;
+}
+
+// Flags of the cursor record's last part, which only Feature::FlowControl brings.
+constexpr unsigned kCountsMessages = 1;
+constexpr unsigned kOwnLimits = 2;
+constexpr unsigned kHasDropped = 4;
+constexpr unsigned kOffline = 8;
+constexpr unsigned kCapped = 16;
+constexpr unsigned kEvicted = 32;
+
+void write_flow(RecordWriter& out, const DurableState& durable) {
+    const SessionFlow& flow = durable.flow;
+    const unsigned flags =
+        (durable.queue.counts_messages() ? kCountsMessages : 0U) | (flow.limits ? kOwnLimits : 0U) |
+        (flow.dropped != 0 ? kHasDropped : 0U) | (flow.offline_since.value() != 0 ? kOffline : 0U) |
+        (flow.cap != 0 ? kCapped : 0U) | (flow.evicted ? kEvicted : 0U);
+    if (flags == 0) return;
+    out.u8(static_cast<uint8_t>(flags));
+    if ((flags & kCountsMessages) != 0) durable.queue.write_window(out);
+    if (flow.limits) flow.limits->write(out);
+    if ((flags & kHasDropped) != 0) {
+        out.u64(flow.dropped);
+        out.u64(flow.dropped_at_attach);
+        out.u64(flow.reported);
+    }
+    if ((flags & kOffline) != 0) out.id(flow.offline_since);
+    if ((flags & kCapped) != 0) out.u32(flow.cap);
+}
+
+bool read_flow(RecordReader& in, DurableState& durable) {
+    if (in.failed() || in.rest().empty()) return true;
+    SessionFlow& flow = durable.flow;
+    const uint8_t flags = in.u8();
+    if (flags == 0 || flags >= 2 * kEvicted) return false;
+    if ((flags & kCountsMessages) != 0 && !durable.queue.read_window(in)) return false;
+    if ((flags & kOwnLimits) != 0) flow.limits = QueueLimits::read(in);
+    if ((flags & kHasDropped) != 0) {
+        flow.dropped = in.u64();
+        flow.dropped_at_attach = in.u64();
+        flow.reported = in.u64();
+    }
+    if ((flags & kOffline) != 0) flow.offline_since = in.id<ClusterTime>();
+    if ((flags & kCapped) != 0) flow.cap = in.u32();
+    flow.evicted = (flags & kEvicted) != 0;
+    return flow.reported <= flow.dropped_at_attach && flow.dropped_at_attach <= flow.dropped;
 }
 
 }  // namespace
@@ -189,6 +237,7 @@ void write_cursor(RecordWriter& out, const Session& session) {
         out.u16(number);
         out.text(filter);
     }
+    write_flow(out, durable);
 }
 
 bool read_cursor(std::string_view value, Session& session) {
@@ -204,8 +253,8 @@ bool read_cursor(std::string_view value, Session& session) {
         const uint16_t number = in.u16();
         durable.shares.emplace(number, in.text());
     }
-    return in.finished() && durable.shares.size() == shares && !durable.shares.contains(0) &&
-           durable.next_share != 0;
+    return read_flow(in, durable) && in.finished() && durable.shares.size() == shares &&
+           !durable.shares.contains(0) && durable.next_share != 0;
 }
 
 void write_received(RecordWriter& out, const DurableState& durable) {

@@ -26,6 +26,7 @@
 
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/queue.h"
+#include "cluster/sessions/queue_limits.h"
 #include "cluster/topics/replay.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -55,6 +56,7 @@ struct WaitingAttach {
     uint16_t receive_maximum = 0;
     ConnectionRef connection;
     std::optional<Will> will;
+    std::optional<QueueLimits> queue_limits;
     ClusterTime deadline;
 };
 
@@ -78,11 +80,25 @@ struct Subscription {
     bool operator==(const Subscription&) const = default;
 };
 
+// Flow control of a durable session (G11). Without Feature::FlowControl it stays as it is made.
+struct SessionFlow {
+    std::optional<QueueLimits> limits;  // by a rule; none: the shard's
+    uint64_t dropped = 0;               // by limits and budgets, since the session began
+    uint64_t dropped_at_attach = 0;     // what that was when the last connection began,
+    uint64_t reported = 0;              // and how many of them that connection was told of
+    ClusterTime offline_since;          // 0: attached, or not known
+    uint32_t cap = 0;      // a `reject` queue above a node's budget takes no more messages; 0: none
+    bool evicted = false;  // until the next connection
+    bool operator==(const SessionFlow&) const = default;
+};
+
 // What only a durable session has.
 struct DurableState {
     explicit DurableState(MessageNumber first = MessageNumber(1)) : queue(first) {}
 
     SessionQueue queue;
+    SessionFlow flow;
+    uint64_t acknowledged = 0;  // on this connection. Memory only: apply() decides nothing by it
     std::map<std::string, Subscription, std::less<>> subscriptions;  // by whole filter
     std::map<std::string, PendingReplay, std::less<>> replays;       // of some of these
     std::vector<uint16_t> received;  // QoS 2 packet ids until PUBREL, ascending

@@ -150,8 +150,19 @@ void SessionTable::free_queue(Session& session, bool now, storage::StateBatch& b
         batch.remove(entry_key(session.id, hole).view());
     }
     if (const auto freed = queue.take_freed(now)) {
-        batch.remove_range(entry_key(session.id, freed->first).view(),
-                           entry_key(session.id, freed->second).view());
+        MessageNumber from = freed->first;
+        const auto remove_to = [&](MessageNumber to) {
+            if (from >= to) return;
+            batch.remove_range(entry_key(session.id, from).view(),
+                               entry_key(session.id, to).view());
+        };
+        queue.for_each(from, [&](MessageNumber straggler, const QueuedMessage&) {
+            if (straggler >= freed->second) return false;
+            remove_to(straggler);
+            from = straggler.next();
+            return true;
+        });
+        remove_to(freed->second);
     }
 }
 
@@ -264,7 +275,7 @@ bool SessionTable::load_entry(Session& session, uint64_t number, std::string_vie
     message.qos = record.qos;
     const MessageNumber at(number);
     // Acknowledged before, its range not yet removed: its body may be gone.
-    const bool open = at >= queue.first_unacked();
+    const bool open = queue.expects(at);
     if (open && record.body.value() != 0 && !bodies.restore_reference(record.body)) return false;
     return queue.restore(at, std::move(message));
 }
@@ -336,7 +347,8 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         timers.restore(session->purge_at, TimerKind::QueuePurge, id);
         if (!session->durable) continue;
         SessionQueue& queue = session->durable->queue;
-        queue.finish_restore();
+        if (!queue.finish_restore())
+            return corrupt_record("session", session_key(Family::Cursor, session->id).view());
         if (session->attached()) queue.attach(session->attachment->receive_maximum);
     }
     return {};

@@ -64,7 +64,7 @@ std::optional<std::size_t> SharedDispatcher::from(std::size_t start,
         const std::size_t at = (start + i) % members_.size();
         const Rank its_rank = rank(members_[at], message);
         anyone_else = anyone_else || its_rank != Rank::Loses;
-        if (members_[at].credit == 0 || (best && its_rank >= best_rank)) continue;
+        if (!takes(members_[at], message) || (best && its_rank >= best_rank)) continue;
         best = at;
         best_rank = its_rank;
         if (best_rank == Rank::Connected) break;
@@ -96,17 +96,53 @@ std::size_t SharedDispatcher::preferred(const SharedMessage& message) {
 
 std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) {
     if (members_.empty()) return std::nullopt;
-    const auto at = from(preferred(message), message);
+    const std::size_t first = preferred(message);
+    const Member& wanted = members_[first];
+    const bool keeps_together =
+        strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
+        (strategy_ == SharedStrategy::Sticky && favoured_ == wanted.member.member);
+    waits_ = keeps_together && by_room(wanted) && wanted.connected && !takes(wanted, message) &&
+             message.now_ms < wanted.progress_at_ms + kPatience_ms;
+    if (waits_) return std::nullopt;
+    const auto at = from(first, message);
     if (!at) return std::nullopt;
     Member& member = members_[*at];
-    --member.credit;
+    if (by_room(member)) {
+        ++member.in_transit;
+        if (message.qos != mqtt::QoS::AtMostOnce) member.progress_at_ms = message.now_ms;
+    } else {
+        --member.credit;
+    }
     next_ = (*at + 1) % members_.size();
     favoured_ = member.member.member;
     return member.member;
 }
 
 void SharedDispatcher::unpick(const Destination& member) {
-    if (Member* found = find(member)) ++found->credit;
+    Member* found = find(member);
+    if (found == nullptr) return;
+    if (!by_room(*found)) {
+        ++found->credit;
+    } else if (found->in_transit > 0) {  // an earlier leader's picks were not counted
+        --found->in_transit;
+    }
+}
+
+bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) const {
+    if (!by_room(member)) return member.credit > 0;
+    return message.qos == mqtt::QoS::AtMostOnce ||
+           (member.connected && member.room > member.in_transit);
+}
+
+void SharedDispatcher::set_room(const Destination& member, uint32_t room, uint64_t now_ms) {
+    Member* found = find(member);
+    if (found == nullptr) return;
+    if (room > found->room) found->progress_at_ms = now_ms;
+    found->room = room;
+}
+
+bool SharedDispatcher::any_connected() const {
+    return std::ranges::any_of(members_, &Member::connected);
 }
 
 }  // namespace quorate::cluster

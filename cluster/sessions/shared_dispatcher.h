@@ -27,6 +27,7 @@ struct SharedMessage {
     uint64_t publisher = 0;   // hash of the publisher's client id
     uint64_t topic_hash = 0;  // hash64 of the topic
     mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
+    uint64_t now_ms = 0;
 };
 
 class SharedDispatcher {
@@ -42,10 +43,20 @@ class SharedDispatcher {
     // A new member counts as connected, since it takes a connection to subscribe.
     void set_connected(const Destination& member, bool connected);
     void all_durable_away();
+    // From now on a durable member takes QoS 1 and 2 only while it is connected and has room, so
+    // that the backlog stays in the group (G11). What is picked for it uses room until unpick().
+    void bound_durable_members() { bounded_ = true; }
+    [[nodiscard]] bool bounded() const { return bounded_; }
+    void set_room(const Destination& member, uint32_t room, uint64_t now_ms);
+    [[nodiscard]] bool any_connected() const;
+    // The last pick() found nobody because it waits for its preferred member, at most kPatience_ms.
+    [[nodiscard]] bool waits_for_preferred() const { return waits_; }
+    static constexpr uint64_t kPatience_ms = 2'000;
     [[nodiscard]] std::optional<mqtt::QoS> granted(const Destination& member) const;
 
     // Picks a member and uses one of its credits. Hash strategies and sticky prefer a member but
-    // pass over one without credit: a slow member holds up no group.
+    // pass over one without credit: a slow member holds up no group. They wait for a bounded
+    // durable member as long as it makes progress, since they are chosen to keep messages together.
     [[nodiscard]] std::optional<GroupMember> pick(const SharedMessage& message);
     // Gives a credit back: the pick came to nothing.
     void unpick(const Destination& member);
@@ -57,10 +68,17 @@ class SharedDispatcher {
         GroupMember member;
         uint32_t credit = 0;
         bool connected = true;
+        uint32_t room = 1;        // as its shard last said; the first message makes it say
+        uint32_t in_transit = 0;  // picked, and not yet in its queue
+        uint64_t progress_at_ms = 0;
     };
     // How well a member can take a message, best first.
     enum class Rank : uint8_t { Connected, Keeps, Loses };
     [[nodiscard]] static Rank rank(const Member& member, const SharedMessage& message);
+    [[nodiscard]] bool by_room(const Member& member) const {
+        return bounded_ && member.member.durable();
+    }
+    [[nodiscard]] bool takes(const Member& member, const SharedMessage& message) const;
     [[nodiscard]] Member* find(const Destination& member);
     // The first of the best rank with credit from `start` on, going round. None of those that would
     // lose the message while others are only out of credit.
@@ -71,6 +89,8 @@ class SharedDispatcher {
     SharedStrategy strategy_;
     Random random_;
     std::vector<Member> members_;
+    bool bounded_ = false;
+    bool waits_ = false;
     std::size_t next_ = 0;                 // of round robin
     std::optional<Destination> favoured_;  // of sticky
 };

@@ -33,6 +33,7 @@ void write_group(RecordWriter& out, const SharedGroup& group) {
         out.u8(static_cast<uint8_t>(member.qos));
         out.id(member.serial);
     }
+    if (group.cap != 0) out.u32(group.cap);
 }
 
 void write_message(RecordWriter& out, const GroupMessage& message) {
@@ -125,6 +126,8 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
     const MessageNumber number = group.next;
     ++group.next;
     group.bytes += message.bytes;
+    ++messages_;
+    bytes_ += message.bytes;
     group.messages.emplace_hint(group.messages.end(), number, message);
     mark(group);
     batch.put_with(message_key(group.id, number).view(),
@@ -138,6 +141,8 @@ std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber
     if (found == group.messages.end()) return std::nullopt;
     const GroupMessage message = found->second;
     group.bytes -= message.bytes;
+    --messages_;
+    bytes_ -= message.bytes;
     group.messages.erase(found);
     batch.remove(message_key(group.id, number).view());
     return message;
@@ -198,6 +203,10 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
         sane = sane && qos <= 2;
         group.members.push_back(member);
     }
+    if (!in.failed() && !in.rest().empty()) {
+        group.cap = in.u32();
+        sane = sane && group.cap != 0;
+    }
     if (!sane || !in.finished() || group.id == 0 || group.id >= next_id_ ||
         group.next.value() == 0 || by_id_.contains(group.id)) {
         return corrupt_record("shared group", key);
@@ -228,6 +237,8 @@ Status SharedGroups::load_message(std::string_view key, std::string_view value,
         return corrupt_record("shared group message", key);
     }
     group->bytes += message.bytes;
+    ++messages_;
+    bytes_ += message.bytes;
     group->messages.emplace(number, message);
     return {};
 }

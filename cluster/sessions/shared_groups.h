@@ -39,6 +39,7 @@ struct SharedGroup {
     std::map<MessageNumber, GroupMessage> messages;
     uint64_t bytes = 0;
     ClusterTime purge_at;
+    uint32_t cap = 0;  // above a node's budget it holds no more messages than this; 0: none
     bool dirty = false;
 
     [[nodiscard]] bool any_durable() const;
@@ -75,6 +76,9 @@ class SharedGroups {
     [[nodiscard]] const std::map<std::string, SharedGroup, std::less<>>& all() const {
         return groups_;
     }
+    // In the queues of all groups.
+    [[nodiscard]] uint64_t messages() const { return messages_; }
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
     [[nodiscard]] uint64_t next_id() const { return next_id_; }
     void set_next_id(uint64_t id) { next_id_ = id; }
     [[nodiscard]] uint64_t digest() const;
@@ -90,6 +94,8 @@ class SharedGroups {
     std::map<uint64_t, SharedGroup*> by_id_;
     std::vector<std::string> dirty_;
     uint64_t next_id_ = 1;
+    uint64_t messages_ = 0;
+    uint64_t bytes_ = 0;
 };
 
 }  // namespace quorate::cluster

@@ -67,6 +67,7 @@ struct AttachResult {
     std::vector<HeldSubscription> subscriptions;  // all, or the first kHeldBytesMax of them
     // To go on with: all, or the first kHeldBytesMax of them; see ReplayResult::then.
     std::vector<OwedReplay> replays;
+    uint64_t dropped = 0;  // messages that limits dropped since the last connection began
 };
 
 struct RequestedSubscription {
@@ -121,6 +122,8 @@ struct OutboxPutResult {
     // Success, or QuotaExceeded (outbox or received set full).
     mqtt::ReasonCode code = mqtt::ReasonCode::Success;
     bool already_received = false;  // PUBREC only
+    uint16_t hold_ms = 0;           // added by the leader, as in EnqueueResult
+    uint64_t publisher = 0;         // for the leader; it is not sent to other nodes
 };
 
 struct ReleaseResult {
@@ -160,6 +163,7 @@ struct LetGo {
     ConnectionRef connection;
     SessionId session;
     Epoch epoch;
+    bool evicted = false;  // its queue is full: the client is told 0x97 instead (G11)
     bool operator==(const LetGo&) const = default;
 };
 
@@ -189,6 +193,25 @@ struct RouteMade {
     RouteSerial serial;
 };
 
+// The option by which a limit acted.
+enum class QueueLimit : uint8_t { Messages, Bytes, DiskBudget, IndexBudget, Cap, Outbox, Qos0 };
+
+// What a limit did to a session or a shared group, for the log.
+struct LimitAction {
+    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped };
+    Kind kind = Kind::Dropped;
+    QueueLimit limit = QueueLimit::Messages;
+    SessionId session;
+    std::string name;  // if not empty: of a group, or of a session that may have ended by now
+    uint32_t count = 1;
+};
+
+// An Enqueue made the long queue of a connected session longer: its answer may need a hold (G11).
+struct LongQueue {
+    std::size_t answer = 0;  // index into Actions::answers
+    SessionId session;
+};
+
 struct Actions {
     std::vector<Answer> answers;
     std::vector<LetGo> let_go;
@@ -199,8 +222,12 @@ struct Actions {
     std::vector<LiveCopy> live;
     std::vector<SharedBytes> messages;        // flat
     std::vector<std::string> group_messages;  // groups with something to pick; may repeat
-    bool routes_wanted = false;               // wanted_routes() has more than before
-    bool outbox_ready = false;                // outbox_window() has more than before
+    std::vector<LimitAction> limited;
+    std::vector<LongQueue> long_queues;
+    std::vector<SessionId> member_room;  // members whose shared entries changed; may repeat
+    uint32_t acknowledged = 0;           // messages that subscribers have settled
+    bool routes_wanted = false;          // wanted_routes() has more than before
+    bool outbox_ready = false;           // outbox_window() has more than before
     bool work_left = false;  // a bounded step (Tick, NodeDown) has more to do: propose it again
     bool topics_changed = false;  // the exact route table changed
     bool retained_changed = false;

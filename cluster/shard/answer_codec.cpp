@@ -13,6 +13,8 @@ constexpr uint8_t kVersion = 1;
 
 // Writing.
 
+constexpr uint8_t kDroppedFollows = 0x51;  // an optional last part of AttachResult
+
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
 }
@@ -47,6 +49,10 @@ struct Writer {
         out.u32(static_cast<uint32_t>(r.replays.size()));
         for (const OwedReplay& replay : r.replays)
             write_owed(out, replay);
+        if (r.dropped != 0) {
+            out.u8(kDroppedFollows);
+            out.u64(r.dropped);
+        }
     }
     void operator()(const SubscribeResult& r) const {
         out.u32(static_cast<uint32_t>(r.filters.size()));
@@ -86,7 +92,8 @@ struct Writer {
     }
     void operator()(const OutboxPutResult& r) const {
         write_code(out, r.code);
-        write_flag(out, r.already_received);
+        out.u8(static_cast<uint8_t>((r.already_received ? 1U : 0U) | (r.hold_ms != 0 ? 2U : 0U)));
+        if (r.hold_ms != 0) out.u16(r.hold_ms);
     }
     void operator()(const ReleaseResult& r) const { write_flag(out, r.found); }
     void operator()(const RetainResult& r) const { write_code(out, r.code); }
@@ -149,6 +156,11 @@ AttachResult read(RecordReader& in) {
     const uint32_t count = read_count(in, 8);
     for (uint32_t i = 0; i < count && !in.failed(); ++i) {
         r.replays.push_back(read_owed(in));
+    }
+    if (in.rest().starts_with(static_cast<char>(kDroppedFollows))) {
+        (void)in.u8();
+        r.dropped = in.u64();
+        if (r.dropped == 0) in.fail();
     }
     return r;
 }
@@ -214,7 +226,10 @@ template <>
 OutboxPutResult read(RecordReader& in) {
     OutboxPutResult r;
     r.code = read_code(in);
-    r.already_received = read_flag(in);
+    const uint8_t flags = in.u8();
+    r.already_received = (flags & 1U) != 0;
+    if ((flags & 2U) != 0) r.hold_ms = in.u16();
+    if (flags > 3 || (flags > 1 && r.hold_ms == 0)) in.fail();
     return r;
 }
 

@@ -35,6 +35,9 @@ enum class Kind : uint8_t {
     Replay = 20,
     PurgeQueue = 21,
     SetLimits = 22,
+    TrimQueue = 23,
+    Evict = 24,
+    CapQueue = 25,
 };
 
 template <typename Enum>
@@ -71,7 +74,7 @@ void write(RecordWriter& out, const Attach& body) {
     out.u8(static_cast<uint8_t>(body.protocol_version));
     out.u8(static_cast<uint8_t>((body.clean_start ? 1U : 0U) | (body.will ? 2U : 0U) |
                                 (body.no_new ? 4U : 0U) | (body.adopts ? 8U : 0U) |
-                                (body.given_up ? 16U : 0U)));
+                                (body.given_up ? 16U : 0U) | (body.queue_limits ? 128U : 0U)));
     out.u32(body.session_expiry_s);
     out.u16(body.receive_maximum);
     write_connection(out, body.connection);
@@ -79,6 +82,7 @@ void write(RecordWriter& out, const Attach& body) {
         out.u32(body.will->delay_s);
         out.text(body.will->message);
     }
+    if (body.queue_limits) body.queue_limits->write(out);
 }
 
 void write(RecordWriter& out, const Detached& body) {
@@ -128,7 +132,7 @@ void write(RecordWriter& out, const Enqueue& body) {
 
 void write(RecordWriter& out, const EnqueueGroup& body) {
     out.text(body.group);
-    out.u8(body.source ? 1 : 0);
+    out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U)));
     if (body.source) body.source->write(out);
     out.text(body.message);
 }
@@ -214,6 +218,26 @@ void write(RecordWriter& out, const PurgeQueue& body) {
 void write(RecordWriter& out, const SetLimits& body) {
     body.limits.write(out);
 }
+void write(RecordWriter& out, const TrimQueue& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.id(body.before);
+    out.u8(static_cast<uint8_t>(body.budget));
+}
+
+void write(RecordWriter& out, const Evict& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.u8(static_cast<uint8_t>(body.budget));
+}
+
+void write(RecordWriter& out, const CapQueue& body) {
+    out.id(body.session);
+    out.text(body.group);
+    out.u32(body.messages);
+    out.u8(static_cast<uint8_t>(body.budget));
+}
+
 void write(RecordWriter& out, const GroupPick& body) {
     out.text(body.group);
     out.id(body.number);
@@ -245,7 +269,7 @@ Attach read_attach(RecordReader& in) {
     body.protocol_version = read_enum<mqtt::ProtocolVersion>(in, 5);
     if (static_cast<uint8_t>(body.protocol_version) < 3) in.fail();
     const uint8_t flags = in.u8();
-    if (flags > 31) in.fail();
+    if ((flags & 127U) > 31) in.fail();
     body.clean_start = (flags & 1U) != 0;
     body.no_new = (flags & 4U) != 0;
     body.adopts = (flags & 8U) != 0;
@@ -260,6 +284,7 @@ Attach read_attach(RecordReader& in) {
         will.message = in.text();
         body.will = will;
     }
+    if ((flags & 128U) != 0) body.queue_limits = QueueLimits::read(in);
     return body;
 }
 
@@ -331,7 +356,10 @@ Enqueue read_enqueue(RecordReader& in) {
 EnqueueGroup read_enqueue_group(RecordReader& in) {
     EnqueueGroup body;
     body.group = in.text();
-    if (read_flag(in)) body.source = OutboxSource::read(in);
+    const uint8_t flags = in.u8();
+    if (flags > 3) in.fail();
+    if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
+    body.drop_oldest = (flags & 2U) != 0;
     body.message = in.text();
     return body;
 }
@@ -444,6 +472,10 @@ Replay read_replay(RecordReader& in) {
     return body;
 }
 
+QueueBudget read_budget(RecordReader& in) {
+    return read_enum<QueueBudget>(in, static_cast<uint8_t>(QueueBudget::Index));
+}
+
 CommandHeader read_header(RecordReader& in) {
     CommandHeader header;
     const uint8_t lane_class = in.u8();
@@ -508,6 +540,13 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return PurgeQueue{in.id<SessionId>(), in.id<MessageNumber>()};
         case Kind::SetLimits:
             return SetLimits{ShardLimits::read(in)};
+        case Kind::TrimQueue:
+            return TrimQueue{in.id<SessionId>(), in.id<Epoch>(), in.id<MessageNumber>(),
+                             read_budget(in)};
+        case Kind::Evict:
+            return Evict{in.id<SessionId>(), in.id<Epoch>(), read_budget(in)};
+        case Kind::CapQueue:
+            return CapQueue{in.id<SessionId>(), in.text(), in.u32(), read_budget(in)};
     }
     in.fail();
     return Void{};
@@ -557,12 +596,20 @@ Result<Command> decode_command(std::string_view in) {
     return command;
 }
 
+LaneClass lane_class_of(std::string_view in) {
+    constexpr std::size_t kLaneByte = 2;  // behind version and kind
+    const unsigned stored = in.size() > kLaneByte ? static_cast<uint8_t>(in[kLaneByte]) & 0x7FU : 0;
+    return stored <= static_cast<unsigned>(LaneClass::Leader) ? static_cast<LaneClass>(stored)
+                                                              : LaneClass::Control;
+}
+
 const char* command_name(const CommandBody& body) {
     static constexpr const char* kNames[] = {
-        "attach",        "detached",   "subscribe",   "unsubscribe", "enqueue",     "enqueue-group",
-        "ack",           "outbox-put", "release",     "retain",      "outbox-done", "route",
-        "made",          "node-down",  "tick",        "void",        "end-session", "group-pick",
-        "outbox-return", "replay",     "purge-queue", "set-limits"};
+        "attach",        "detached",    "subscribe",  "unsubscribe",   "enqueue",
+        "enqueue-group", "ack",         "outbox-put", "release",       "retain",
+        "outbox-done",   "route",       "made",       "node-down",     "tick",
+        "void",          "end-session", "group-pick", "outbox-return", "replay",
+        "purge-queue",   "set-limits",  "trim-queue", "evict",         "cap-queue"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -75,6 +75,7 @@ struct Attach {
     uint16_t receive_maximum = 65535;
     std::optional<WillRequest> will;
     ConnectionRef connection;
+    std::optional<QueueLimits> queue_limits{};  // by a rule, with Feature::FlowControl
 };
 
 enum class DetachHow : uint8_t {
@@ -134,6 +135,8 @@ struct EnqueueGroup {
     std::string_view group;  // "name/filter"
     std::string_view message;
     std::optional<OutboxSource> source;
+    // No member is connected: a full queue drops its oldest message. Needs Feature::FlowControl.
+    bool drop_oldest = false;
 };
 
 enum class AckKind : uint8_t {
@@ -272,10 +275,39 @@ struct SetLimits {
     ShardLimits limits;
 };
 
-using CommandBody =
-    std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
-                 Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
-                 GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits>;
+// The next three are proposed by a node whose queues exceed one of its budgets, and need
+// Feature::FlowControl. They say all that they do, so replicas on unlike machines stay equal.
+enum class QueueBudget : uint8_t { Disk, Index };
+
+// Drops the oldest messages below `before` that may be dropped, kStep of them at most. Void
+// when the client has connected since `epoch`.
+struct TrimQueue {
+    static constexpr uint32_t kStep = 4096;  // part of the stored format
+    SessionId session;
+    Epoch epoch;
+    MessageNumber before;
+    QueueBudget budget = QueueBudget::Disk;
+};
+
+// Disconnects the client of this epoch, so that its queue can be trimmed (G11).
+struct Evict {
+    SessionId session;
+    Epoch epoch;
+    QueueBudget budget = QueueBudget::Disk;
+};
+
+// A queue that is never trimmed counts as full at `messages`, until it has drained to half of that.
+struct CapQueue {
+    SessionId session;       // whose policy is Reject,
+    std::string_view group;  // or, if not empty, this shared group
+    uint32_t messages = 1;
+    QueueBudget budget = QueueBudget::Disk;
+};
+
+using CommandBody = std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup,
+                                 Ack, OutboxPut, Release, Retain, OutboxDone, Route, Made, NodeDown,
+                                 Tick, Void, EndSession, GroupPick, OutboxReturn, Replay,
+                                 PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue>;
 
 struct Command {
     CommandHeader header;
@@ -291,6 +323,9 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 
 // Views in the result point into `in`.
 [[nodiscard]] Result<Command> decode_command(std::string_view in);
+
+// Of an encoded command, without decoding the rest; Control for bytes that are no command.
+[[nodiscard]] LaneClass lane_class_of(std::string_view in);
 
 // Name of the body's alternative, for logs and scripts.
 [[nodiscard]] const char* command_name(const CommandBody& body);

@@ -34,6 +34,7 @@ WaitingAttach ShardState::Impl::request_of(const Attach& body, const mqtt::Messa
     asked.expiry_s = body.session_expiry_s;
     asked.receive_maximum = body.receive_maximum;
     asked.connection = body.connection;
+    asked.queue_limits = body.queue_limits;
     if (will == nullptr) return asked;
     Will kept;
     kept.body = bodies_.add(body.will->message, *batch_);
@@ -125,6 +126,7 @@ void ShardState::Impl::complete_attach(Session* session, const std::string& clie
         answer_attach(asked, AnswerCode::Applied, result);
         return;
     }
+    if (session != nullptr) count_offline(*session, false);
     if (session == nullptr) {
         session = &sessions_.create(client_id, identity, asked.expiry_s > 0);
         ++counters_.sessions_created;
@@ -145,8 +147,7 @@ void ShardState::Impl::complete_attach(Session* session, const std::string& clie
     if (session->durable) {
         SessionQueue& queue = session->durable->queue;
         purge_queue(*session, queue.span());
-        queue.attach(asked.receive_maximum);
-        sessions_.mark(*session, SessionTable::kCursor);
+        attach_queue(*session, asked);
         if (queue.messages() > 0) actions_->new_messages.push_back(session->id);
         if (!session->durable->shares.empty()) actions_->presence.push_back(session->id);
     }
@@ -176,20 +177,15 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     if (new_expiry_s && session.durable) session.expiry_s = *new_expiry_s;
     const bool cancelled = session.attachment->earlier_will && how != DetachHow::Refused;
     sessions_.detach(session);
-    if (session.durable) {
-        if (highest_written) {
-            session.durable->queue.detach(*highest_written);
-        } else {
-            session.durable->queue.detach_unknown();
-        }
-        sessions_.mark(session, SessionTable::kCursor);
-    }
+    if (session.durable) detach_queue(session, highest_written);
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
     const auto waiting = std::move(session.waiting);
     timers_.set(session.takeover_at, ClusterTime(), TimerKind::Takeover, session.id.value());
     const std::string client_id = session.client_id;
     const std::string identity = session.identity;
     Session* left = &session;
+    const bool stays = !session.end_on_detach && session.durable && session.expiry_s != 0;
+    if (!stays) count_offline(session, true);  // end_session() takes it out again
     if (session.end_on_detach) {
         end_session(session, SessionEndCause::Administrator);
         left = nullptr;
@@ -221,6 +217,7 @@ void ShardState::Impl::go_away(Session& session) {
     if (session.expiry_s != kNeverExpires) {
         timers_.set(session.expires_at, after_seconds(session.expiry_s), TimerKind::Expiry, id);
     }
+    count_offline(session, true);
     if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
     if (options_.shared_handover_on_disconnect) return_shared(session, 0);
     arm_purge(session, session.durable->queue.next_expiry());
@@ -228,6 +225,7 @@ void ShardState::Impl::go_away(Session& session) {
 
 void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
     const uint64_t id = session.id.value();
+    count_offline(session, false);
     if (session.will) publish_will(session);
     if (session.waiting) drop_waiting(session, mqtt::ReasonCode::ServerUnavailable);
     timers_.set(session.expires_at, ClusterTime(), TimerKind::Expiry, id);
@@ -240,6 +238,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         queued_bytes_ -= durable.queue.bytes();
         durable.queue.for_each(MessageNumber(), [this](MessageNumber, const QueuedMessage& entry) {
             ages_.remove(entry.queued_at_s);
+            if (entry.body.value() == 0) inline_bytes_ -= entry.bytes;
             if (entry.body.value() != 0) bodies_.release(entry.body);
             return true;
         });
@@ -274,6 +273,8 @@ void ShardState::Impl::publish_will(Session& session) {
     remove_will(session);
     if (outbox_.full(will.bytes)) {
         ++counters_.wills_dropped;
+        actions_->limited.push_back(
+            {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});
         bodies_.release(will.body);
         return;
     }

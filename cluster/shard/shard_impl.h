@@ -64,9 +64,21 @@ class ShardState::Impl {
     uint64_t queued_bytes_ = 0;
     uint64_t subscription_count_ = 0;
     uint64_t wills_pending_ = 0;
+    uint64_t inline_bytes_ = 0;  // of queued messages that have no body of their own
+    uint64_t connected_messages_ = 0;
+    uint64_t connected_bytes_ = 0;
+    QueueAges offline_ages_;
+    ClusterTime flow_control_since_;
 
-    // Retained messages that the queue may take at once: up to half of what it may hold.
-    [[nodiscard]] uint32_t replay_room(const SessionQueue& queue) const;
+    // Retained messages that the queue may take at once: up to replay_share() of its limits.
+    [[nodiscard]] uint32_t replay_room(const Session& session) const;
+    [[nodiscard]] QueueLimits replay_share(const Session& session) const;
+
+    // In shard_flow.cpp. Requires: a durable session.
+    [[nodiscard]] QueueLimits limits_of(const Session& session) const;
+    [[nodiscard]] QueueLimits limits_of(const SharedGroup& group) const;
+    [[nodiscard]] QueueStatus status_of(const Session& session) const;
+    [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
 
   private:
     // One session that an Enqueue reaches; its subscription ids are ids_[first_id, +id_count).
@@ -129,6 +141,9 @@ class ShardState::Impl {
     void on(const Replay& body);
     void on(const PurgeQueue& body);
     void on(const SetLimits& body);
+    void on(const TrimQueue& body);
+    void on(const Evict& body);
+    void on(const CapQueue& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -180,8 +195,6 @@ class ShardState::Impl {
     void live_copy(const Incoming& incoming, const Delivery& delivery, EnqueueResult& result);
     void push(const Incoming& incoming, const Delivery& delivery, BodyId body,
               EnqueueResult& result);
-    [[nodiscard]] uint64_t span_max() const;
-    [[nodiscard]] bool make_room(Session& session, uint64_t bytes, EnqueueResult& result);
     // Takes an entry out of a queue and lets go of its body.
     void settle(Session& session, MessageNumber number);
     // The same, handing the body reference to the caller.
@@ -192,6 +205,25 @@ class ShardState::Impl {
     // Entries that came by shared subscriptions go back (share 0: all of them), of QoS 2 those that
     // no connection can have been sent.
     void return_shared(Session& session, uint16_t share);
+
+    // In shard_flow.cpp.
+    [[nodiscard]] uint64_t span_max(const QueueLimits& limits) const;
+    // False: the message is not to be queued, which is counted.
+    [[nodiscard]] bool make_room(Session& session, uint64_t bytes, EnqueueResult& result);
+    [[nodiscard]] bool make_room(SharedGroup& group, uint64_t bytes, bool may_drop);
+    // False when nothing below `before` may be dropped.
+    [[nodiscard]] bool drop_oldest(Session& session, QueueLimit limit,
+                                   MessageNumber before = MessageNumber(UINT64_MAX));
+    void count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind);
+    void evict(Session& session, QueueLimit limit);
+    // Brings the queue of an evicted session down to its limits, `steps` messages at most.
+    void trim_evicted(Session& session, uint64_t steps);
+    void attach_queue(Session& session, const WaitingAttach& asked);
+    void detach_queue(Session& session, std::optional<MessageNumber> highest_written);
+    // Adds a session that is offline to offline_ages_, or takes it out.
+    void count_offline(const Session& session, bool enters);
+    void note_member_room(const Session& session);
+    [[nodiscard]] bool is_long(const Session& session, const QueueLimits& limits) const;
 
     // In shard_outbox.cpp.
     void put_outbox(const OutboxTarget& target, OutboxEntry entry);

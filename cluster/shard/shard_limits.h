@@ -24,6 +24,8 @@ struct ShardLimits {
     uint64_t outbox_entries_max = 100'000;       // per shard
     uint64_t retained_max = 1'000'000;           // topics per shard
     bool shared_handover_on_disconnect = false;  // QoS 1 entries return when a member goes away
+    // Feature::FlowControl is in use. Once true it stays true.
+    bool flow_control = false;
 
     bool operator==(const ShardLimits&) const = default;
 
@@ -35,7 +37,8 @@ struct ShardLimits {
         out.u32(subscriptions_max);
         out.u64(outbox_entries_max);
         out.u64(retained_max);
-        out.u8(shared_handover_on_disconnect ? 1 : 0);
+        out.u8(static_cast<uint8_t>((shared_handover_on_disconnect ? 1U : 0U) |
+                                    (flow_control ? 2U : 0U)));
     }
 
     [[nodiscard]] static ShardLimits read(RecordReader& in) {
@@ -53,9 +56,29 @@ struct ShardLimits {
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
         limits.retained_max = in.u64();
-        limits.shared_handover_on_disconnect = up_to(1) == 1;
+        const uint8_t flags = up_to(3);
+        limits.shared_handover_on_disconnect = (flags & 1U) != 0;
+        limits.flow_control = (flags & 2U) != 0;
         return limits;
     }
 };
+
+// The defaults of mqtt.max_queued_messages and mqtt.max_queued_bytes.
+inline constexpr QueueLimits kDefaultQueueLimits{1'000'000, uint64_t{1} << 30U, QueuePolicy::Pace};
+
+// What a leader proposes instead of `configured` below Feature::FlowControl. The large defaults
+// need the nodes' budgets, so the shard keeps the limit that it has: an older leader's, or its
+// first.
+[[nodiscard]] inline ShardLimits without_flow_control(ShardLimits configured,
+                                                      const ShardLimits& present) {
+    if (!configured.flow_control) return configured;
+    configured.flow_control = false;
+    if (configured.queue_full == QueuePolicy::Pace) configured.queue_full = QueuePolicy::DropOldest;
+    if (configured.queue_messages_max == kDefaultQueueLimits.messages_max)
+        configured.queue_messages_max = present.queue_messages_max;
+    if (configured.queue_bytes_max == kDefaultQueueLimits.bytes_max)
+        configured.queue_bytes_max = present.queue_bytes_max;
+    return configured;
+}
 
 }  // namespace quorate::cluster

@@ -132,6 +132,7 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
             return_to_group(only.filter, std::move(entry));
             continue;
         }
+        if (from_group) note_member_room(*session);
         Delivery delivery;
         delivery.session = session;
         delivery.qos = std::min(subscription->qos, incoming.view.qos);
@@ -190,15 +191,8 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     Session& session = *delivery.session;
     SessionQueue& queue = session.durable->queue;
     const auto bytes = static_cast<uint32_t>(incoming.flat.size());
-    if (!make_room(session, bytes, result)) {
-        ++counters_.queue_full;
-        if (options_.queue_full == QueuePolicy::Reject) {
-            ++result.rejected;
-        } else {
-            ++result.dropped_full;
-        }
-        return;
-    }
+    if (!make_room(session, bytes, result)) return;
+
     EntryRecord entry;
     entry.qos = delivery.qos;
     entry.retain = delivery.retain;
@@ -231,7 +225,14 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     ++queued_messages_;
     ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;
+    if (body.value() == 0) inline_bytes_ += bytes;
+    if (queue.attached()) {
+        ++connected_messages_;
+        connected_bytes_ += bytes;
+    }
     ++result.queued;
+    if (options_.flow_control && is_long(session, limits_of(session)))
+        actions_->long_queues.push_back({actions_->answers.size(), session.id});
     sessions_.mark(session, SessionTable::kCursor);
     arm_purge(session, entry.expires_at);
     tail_.added(session.id, number, record.size(), sessions_);
@@ -241,36 +242,17 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     }
 }
 
-// A client that leaves its oldest message open while newer ones are dropped behind it makes the
-// span of numbers grow: from some point on the newest are dropped instead.
-uint64_t ShardState::Impl::span_max() const {
-    return std::min(SessionQueue::kSpanMax,
-                    uint64_t{options_.queue_messages_max} * 4 + options_.queue_span_slack);
-}
-
-bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult& result) {
-    SessionQueue& queue = session.durable->queue;
-    if (bytes > options_.queue_bytes_max) return false;
-    const bool limit_lowered = queue.messages() > options_.queue_messages_max;
-    if (queue.span() >= span_max() && !limit_lowered) return false;
-    while (queue.messages() >= options_.queue_messages_max ||
-           queue.bytes() + bytes > options_.queue_bytes_max) {
-        if (options_.queue_full != QueuePolicy::DropOldest) return false;
-        const auto oldest = queue.oldest_droppable();
-        if (!oldest) return false;
-        settle(session, *oldest);
-        ++counters_.queue_full;
-        ++result.dropped_full;
-        queue.advance();
-    }
-    return queue.span() < span_max();
-}
-
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {
     QueuedMessage entry = session.durable->queue.settle(number);
     --queued_messages_;
     ages_.remove(entry.queued_at_s);
     queued_bytes_ -= entry.bytes;
+    if (entry.body.value() == 0) inline_bytes_ -= entry.bytes;
+    if (session.durable->queue.attached()) {
+        --connected_messages_;
+        connected_bytes_ -= entry.bytes;
+    }
+    if (entry.share != 0) note_member_room(session);
     sessions_.mark(session, SessionTable::kCursor);
     return entry;
 }
@@ -331,6 +313,8 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
             break;
     }
     settle(session, item.number);
+    ++session.durable->acknowledged;
+    ++actions_->acknowledged;
     return true;
 }
 
@@ -346,6 +330,7 @@ void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, session.id.value());
     sessions_.mark(session, SessionTable::kCursor);
     arm_purge(session, queue.next_expiry());
+    trim_evicted(session, TrimQueue::kStep);
 }
 
 void ShardState::Impl::on(const PurgeQueue& body) {

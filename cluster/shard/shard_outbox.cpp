@@ -31,6 +31,7 @@ void ShardState::Impl::on(const OutboxPut& body) {
         return;
     }
     OutboxPutResult result;
+    result.publisher = session->publisher;
     auto& received = session->durable->received;
     if (holds(received, body.packet_id)) {
         result.already_received = true;
@@ -39,6 +40,8 @@ void ShardState::Impl::on(const OutboxPut& body) {
     }
     if (outbox_.full(body.message.size()) || received.size() >= options_.received_ids_max) {
         result.code = mqtt::ReasonCode::QuotaExceeded;
+        actions_->limited.push_back(
+            {LimitAction::Kind::Refused, QueueLimit::Outbox, session->id, {}, 1});
         answer(AnswerCode::LimitExceeded, result);
         return;
     }
@@ -155,11 +158,9 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     EnqueueGroupResult repeat;
     repeat.repeat = true;
     const uint64_t bytes = body.message.size();
-    const bool full =
-        !returned && (group->messages.size() >= options_.group_messages_max ||
-                      (group->bytes > 0 && group->bytes + bytes > options_.group_bytes_max));
     // Before it counts as taken: if the refusal is lost, the repeat must not be told success.
-    if (full && !(body.source && repeats_.taken(*body.source, place))) {
+    const bool needs_room = !returned && !(body.source && repeats_.taken(*body.source, place));
+    if (needs_room && !make_room(*group, bytes, body.drop_oldest)) {
         ++counters_.group_full;
         answer(AnswerCode::LimitExceeded, result);
         return;

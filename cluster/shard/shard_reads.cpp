@@ -54,7 +54,8 @@ class EntryReader {
     int reads_ = 0;
 };
 
-SessionView view_of(const Session& session) {
+template <typename State>
+SessionView view_of(const Session& session, const State& state) {
     SessionView view;
     view.id = session.id;
     view.client_id = session.client_id;
@@ -78,6 +79,10 @@ SessionView view_of(const Session& session) {
         view.mark = queue.mark();
         view.queued = queue.messages();
         view.queued_bytes = queue.bytes();
+        view.queue_limits = state.limits_of(session);
+        view.dropped = session.durable->flow.dropped;
+        view.evicted = session.durable->flow.evicted;
+        view.offline_since = state.offline_since(session);
         view.subscriptions = static_cast<uint32_t>(session.durable->subscriptions.size());
     }
     return view;
@@ -121,7 +126,7 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
         }
         QueueEntryView view;
         view.number = number;
-        view.packet_id = packet_id_of(number);
+        view.packet_id = durable.queue.packet_id(number);
         view.message = *message;
         view.message.qos = record.qos;
         view.message.retain = record.retain;
@@ -168,13 +173,13 @@ uint64_t ShardState::session_count() const {
 std::optional<SessionView> ShardState::session(SessionId id) const {
     const Session* session = impl_->sessions_.find(id);
     if (session == nullptr) return std::nullopt;
-    return view_of(*session);
+    return view_of(*session, *impl_);
 }
 
 std::optional<SessionView> ShardState::session(std::string_view client_id) const {
     const Session* session = impl_->sessions_.find(client_id);
     if (session == nullptr) return std::nullopt;
-    return view_of(*session);
+    return view_of(*session, *impl_);
 }
 
 uint64_t ShardState::purgeable(SessionId id) const {
@@ -208,7 +213,7 @@ bool ShardState::has_received(SessionId session, PacketId packet_id) const {
 std::vector<SessionView> ShardState::sessions(SessionId after, uint32_t max) const {
     std::vector<SessionView> out;
     for (const Session* session : impl_->sessions_.ordered(after, max)) {
-        out.push_back(view_of(*session));
+        out.push_back(view_of(*session, *impl_));
     }
     return out;
 }
@@ -280,8 +285,9 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
 void ShardState::let_gos(std::vector<LetGo>& out) const {
     for (const Session* session : impl_->sessions_.ordered(SessionId(), impl_->sessions_.size())) {
         const bool asked = session->waiting || session->end_on_detach;
-        if (!asked || !session->attached()) continue;
-        out.push_back({session->attachment->connection, session->id, session->epoch});
+        const bool evicted = session->durable && session->durable->flow.evicted;
+        if (!(asked || evicted) || !session->attached()) continue;
+        out.push_back({session->attachment->connection, session->id, session->epoch, evicted});
     }
 }
 

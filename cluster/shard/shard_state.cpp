@@ -28,6 +28,10 @@ void Actions::clear() {
     live.clear();
     messages.clear();
     group_messages.clear();
+    limited.clear();
+    long_queues.clear();
+    member_room.clear();
+    acknowledged = 0;
     routes_wanted = outbox_ready = work_left = topics_changed = retained_changed = false;
 }
 
@@ -230,6 +234,7 @@ void ShardState::Impl::describe(const Session& session, AttachResult& result) {
     result.first_unacked = durable.queue.first_unacked();
     result.next = durable.queue.next();
     result.mark = durable.queue.mark();
+    result.dropped = durable.flow.reported;
     std::size_t bytes = 0;
     for (const auto& [filter, subscription] : durable.subscriptions) {
         bytes += filter.size();
@@ -285,10 +290,17 @@ void ShardState::Impl::on(const Void& body) {
 }
 
 void ShardState::Impl::on(const SetLimits& body) {
+    // By a leader that had not yet heard of the feature level.
+    if (options_.flow_control && !body.limits.flow_control) return answer(AnswerCode::StaleEpoch);
+    const bool begins = body.limits.flow_control && !options_.flow_control;
+    if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
     obey(body.limits);
-    batch_->put_with(StateKey(Family::Limits).view(), [&body](RecordWriter& out) {
+    if (begins) flow_control_since_ = now_;
+    if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, true); });
+    batch_->put_with(StateKey(Family::Limits).view(), [this, &body](RecordWriter& out) {
         out.u8(kVersion);
         body.limits.write(out);
+        if (body.limits.flow_control) out.id(flow_control_since_);
     });
     answer(AnswerCode::Applied);
 }
@@ -354,6 +366,7 @@ Status ShardState::Impl::load_limits(const storage::StateStore& store) {
     RecordReader in(value);
     const uint8_t version = in.u8();
     const ShardLimits limits = ShardLimits::read(in);
+    if (limits.flow_control) flow_control_since_ = in.id<ClusterTime>();
     if (!in.finished() || version != kVersion) return corrupt_record("limits", key.view());
     obey(limits);
     return {};
@@ -367,8 +380,14 @@ void ShardState::Impl::count_after_load() {
         queued_bytes_ += session->durable->queue.bytes();
         session->durable->queue.for_each({}, [this](MessageNumber, const QueuedMessage& entry) {
             ages_.add(entry.queued_at_s);
+            if (entry.body.value() == 0) inline_bytes_ += entry.bytes;
             return true;
         });
+        count_offline(*session, true);
+        if (session->attached()) {
+            connected_messages_ += session->durable->queue.messages();
+            connected_bytes_ += session->durable->queue.bytes();
+        }
         subscription_count_ += session->durable->subscriptions.size();
     }
 }
@@ -471,6 +490,7 @@ const ShardCounters& ShardState::counters() const {
 ShardCounts ShardState::counts(ClusterTime leader_now) const {
     ShardCounts counts = impl_->counts();
     counts.oldest_queued_s = impl_->ages_.oldest(leader_now);
+    counts.oldest_offline_s = impl_->offline_ages_.oldest(leader_now);
     return counts;
 }
 uint64_t ShardState::digest() const {

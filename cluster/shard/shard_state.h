@@ -12,6 +12,7 @@
 // Spec: rules and their details; MQTT 5 §3.1.2.11, §3.3, §4.1, §4.3, §4.6, §4.8.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -57,7 +58,8 @@ struct ShardOptions : ShardLimits {
     uint32_t step_limit = 256;  // sessions or entries a Tick or NodeDown touches
     // Of the first message of a session. Simulations begin where packet identifiers come round.
     uint64_t first_number = 1;
-    uint64_t tail_cache_bytes = 4ULL << 20U;  // memory only, may differ between replicas
+    uint64_t tail_cache_bytes = 4ULL << 20U;          // memory only, may differ between replicas
+    std::chrono::milliseconds pace_delay_max{5'000};  // the leader's; may differ
     UserCounts* users = nullptr;  // is told, for limits a user; null: nobody asks; may differ
 };
 
@@ -70,6 +72,8 @@ struct ShardCounters {
     uint64_t denied = 0;
     uint64_t session_ended = 0;  // messages that died with their session
     uint64_t purged = 0;         // messages, by administrators
+    uint64_t over_budget = 0;    // messages, by a node's budget
+    uint64_t evictions = 0;
     uint64_t sessions_created = 0;
     uint64_t sessions_expired = 0;
     uint64_t takeovers = 0;
@@ -100,7 +104,43 @@ struct ShardCounts {
     uint64_t outbox = 0;
     uint64_t outbox_bytes = 0;
     uint64_t lanes = 0;
-    uint64_t oldest_queued_s = 0;  // age of a message; of several shards the highest
+    uint64_t oldest_queued_s = 0;   // age of a message; of several shards the highest
+    uint64_t oldest_offline_s = 0;  // the same for the time that a session has been offline
+    uint64_t pacing_queues = 0;     // added by the leader
+};
+
+// What the queues of a shard take of a node's budgets, in bytes.
+struct QueueUsage {
+    static constexpr uint64_t kIndexBytes = 40;       // of a session's queue entry
+    static constexpr uint64_t kBodyIndexBytes = 48;   // of a body that entries share
+    static constexpr uint64_t kGroupIndexBytes = 80;  // of a shared group's queue entry
+
+    uint64_t disk = 0;
+    uint64_t index = 0;
+    uint64_t connected_disk = 0;  // the part of connected sessions and of shared groups
+    uint64_t connected_index = 0;
+    uint64_t cache = 0;  // messages that are kept in memory as well
+    bool operator==(const QueueUsage&) const = default;
+};
+
+// The queue of a durable session, as flow control sees it (G11).
+struct QueueStatus {
+    SessionId session;
+    Epoch epoch;
+    std::optional<ConnectionRef> connection;
+    QueueLimits limits;
+    uint64_t messages = 0;
+    uint64_t bytes = 0;
+    uint64_t acknowledged = 0;  // on this connection, as far as this replica has seen
+    uint32_t shared = 0;        // of the messages, those from shared groups
+    uint16_t receive_maximum = 0;
+    MessageNumber first_unacked;
+    MessageNumber next;
+    MessageNumber window_end;      // the last number that the connection may be sent
+    bool counts_messages = false;  // else the window counts numbers
+    bool evicted = false;
+    bool capped = false;
+    bool is_long = false;  // long enough for pacing to watch it
 };
 
 // One entry of a session's queue, as a leader sees it. Views live during the callback.
@@ -135,6 +175,11 @@ struct SessionView {
     uint32_t subscriptions = 0;
     bool has_will = false;
     bool must_let_go = false;  // another Attach, or an administrator, waits for its connection
+    // Of durable sessions (G11):
+    QueueLimits queue_limits;
+    uint64_t dropped = 0;                      // by limits and budgets, since the session began
+    bool evicted = false;                      // since its last CONNECT
+    std::optional<ClusterTime> offline_since;  // none: connected, or not known
 };
 
 struct SubscriptionView {
@@ -239,6 +284,14 @@ class ShardState {
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.
     [[nodiscard]] std::vector<SessionView> sessions(SessionId after, uint32_t max) const;
+    // Nothing for a session without a queue.
+    [[nodiscard]] std::optional<QueueStatus> queue_status(SessionId session) const;
+    // Every queue that has messages, in no order.
+    void for_each_queue(const std::function<void(const QueueStatus&)>& visit) const;
+    // The number below which a queue has to be dropped to leave at most `keep` messages.
+    [[nodiscard]] MessageNumber trim_point(SessionId session, uint64_t keep) const;
+    // The "$share/..." filters of a session. Views live until the next apply().
+    [[nodiscard]] std::vector<std::string_view> shared_filters(SessionId session) const;
     // Messages of its queue that a purge would drop now.
     [[nodiscard]] uint64_t purgeable(SessionId session) const;
     // Connected members of shared groups, in order of id.
@@ -279,6 +332,13 @@ class ShardState {
         MessageNumber next;
         uint64_t queued = 0;
     };
+    struct GroupQueue {
+        uint64_t messages = 0;
+        uint64_t bytes = 0;
+        QueueLimits limits;
+        uint32_t cap = 0;  // see CapQueue
+    };
+    [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;
     [[nodiscard]] std::vector<std::string> groups() const;
     // Whether the group's queue has had it, also when nothing of the group is left.
@@ -291,6 +351,9 @@ class ShardState {
     [[nodiscard]] const ShardCounters& counters() const;
     // Ages are as of `leader_now`.
     [[nodiscard]] ShardCounts counts(ClusterTime leader_now = ClusterTime()) const;
+    [[nodiscard]] QueueUsage usage() const;
+    // Keeps no more than this of messages in memory. It changes no state.
+    void shrink_caches(uint64_t bytes_max);
     // counts().sessions alone.
     [[nodiscard]] uint64_t session_count() const;
     // Hash of the whole state but for message bodies; equal on replicas at equal indexes (R4).

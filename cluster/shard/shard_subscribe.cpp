@@ -218,12 +218,20 @@ void ShardState::Impl::remove_from_index(Session& session, std::string_view filt
     if (route.wait_for().value() != 0) actions_->routes_wanted = true;
 }
 
-uint32_t ShardState::Impl::replay_room(const SessionQueue& queue) const {
-    const uint32_t half = options_.queue_messages_max / 2;
-    if (queue.messages() == 0) return std::max<uint32_t>(1, half);
-    const bool full = queue.messages() >= half || queue.bytes() >= options_.queue_bytes_max / 2 ||
-                      queue.span() >= span_max() / 2;
-    return full ? 0 : half - static_cast<uint32_t>(queue.messages());
+// With flow control a quarter, which keeps a replay below the threshold of pacing.
+QueueLimits ShardState::Impl::replay_share(const Session& session) const {
+    const QueueLimits limits = limits_of(session);
+    const uint32_t parts = options_.flow_control ? 4 : 2;
+    return {limits.messages_max / parts, limits.bytes_max / parts, limits.policy};
+}
+
+uint32_t ShardState::Impl::replay_room(const Session& session) const {
+    const SessionQueue& queue = session.durable->queue;
+    const QueueLimits share = replay_share(session);
+    if (queue.messages() == 0) return std::max<uint32_t>(1, share.messages_max);
+    const bool full = queue.messages() >= share.messages_max || queue.bytes() >= share.bytes_max ||
+                      queue.span() >= span_max(limits_of(session)) / 2;
+    return full ? 0 : share.messages_max - static_cast<uint32_t>(queue.messages());
 }
 
 uint32_t ShardState::replay_room(SessionId id) const {
@@ -231,8 +239,8 @@ uint32_t ShardState::replay_room(SessionId id) const {
     const Session* session = impl_->sessions_.find(id);
     if (session == nullptr || !session->durable) return kPage;  // the Replay is answered NotFound
     const SessionQueue& queue = session->durable->queue;
-    const uint32_t room = std::min(kPage, impl_->replay_room(queue));
-    const uint32_t worth = std::min(kPage, impl_->options_.queue_messages_max / 4);
+    const uint32_t room = std::min(kPage, impl_->replay_room(*session));
+    const uint32_t worth = std::min(kPage, impl_->replay_share(*session).messages_max / 2);
     return queue.messages() == 0 || room >= worth ? room : 0;
 }
 
@@ -282,9 +290,9 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         delivery.retain = true;
         delivery.id_count = ids_.size();
         // Of an empty queue the first message may have all.
-        const bool fits =
-            queue.messages() == 0 ||
-            (replay_room(queue) > 0 && queue.bytes() + flat.size() <= options_.queue_bytes_max / 2);
+        const bool fits = queue.messages() == 0 ||
+                          (replay_room(session) > 0 &&
+                           queue.bytes() + flat.size() <= replay_share(session).bytes_max);
         if (delivery.qos != mqtt::QoS::AtMostOnce && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
         deliveries_.assign(own ? 0 : 1, delivery);

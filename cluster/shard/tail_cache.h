@@ -23,7 +23,11 @@ class TailCache {
         const uint64_t charge = record_bytes + kOverhead;
         items_.push_back({session, number, charge});
         bytes_ += charge;
-        while (bytes_ > bytes_max_) {
+        shrink(bytes_max_, sessions);
+    }
+
+    void shrink(uint64_t bytes_max, SessionTable& sessions) {
+        while (bytes_ > bytes_max) {
             if (QueuedMessage* entry = find(items_.front(), sessions)) {
                 entry->record = SharedBytes();
             }

@@ -35,6 +35,7 @@ class LimitLog {
     void note(std::chrono::milliseconds now, const LimitEvent& event);
     // Reports the episodes that have ended. Call it about once a second.
     void tick(std::chrono::milliseconds now);
+    [[nodiscard]] bool idle() const { return oldest_first_.empty(); }
 
   private:
     struct Episode {

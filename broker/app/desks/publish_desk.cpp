@@ -95,7 +95,7 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
             port_.publish_to_shard(shard.shard, message);
         }
     }
-    const auto [receivers, code] = offer_local(plan, message);
+    const auto [receivers, code, hold_ms] = offer_local(plan, message);
     if (look_due(plan.local.size())) front_end_.look_at_time();
     for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
         const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
@@ -106,11 +106,16 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
         Waiting& waiting = *find(ticket);
         waiting.awaited = awaited;
         waiting.receivers = receivers;
+        waiting.hold_ms = hold_ms;
         if (code != mqtt::ReasonCode::Success) waiting.code = code;
         return {PublishVerdict::Kind::Pending, {}};
     }
     if (ticket != 0) close(ticket);
-    if (receivers > 0 || to_others) return {PublishVerdict::Kind::Done, code};
+    if (receivers > 0 || to_others) {
+        const bool held = code == mqtt::ReasonCode::Success &&
+                          front_end_.pacer().hold(from, publish.ticket, hold_ms);
+        return {PublishVerdict::Kind::Done, code, held};
+    }
     ++unmatched_;
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NoMatchingSubscribers};
 }
@@ -185,7 +190,10 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             message.retain && (own ? target.own_retain_as_published : target.retain_as_published);
         offer.subscription_ids = {plan.subscription_ids.data() + target.ids_begin,
                                   own ? target.own_ids_count : target.ids_count};
-        if (client->channel().offer(now, offer) == OfferResult::Rejected) [[unlikely]] {
+        const OfferResult result = client->channel().offer(now, offer);
+        if (result == OfferResult::Queued) {
+            offered.hold_ms = std::max(offered.hold_ms, client->channel().pace(now));
+        } else if (result == OfferResult::Rejected) [[unlikely]] {
             offered.code = mqtt::ReasonCode::QuotaExceeded;
         }
         ++offered.receivers;
@@ -206,17 +214,22 @@ bool PublishDesk::on_publishes(cluster::PublishBatch& batch) {
         const RoutePlan& plan = cache_.local_plan(message.topic);
         const bool matched = cache_.matches() != before;
         const std::size_t cost = matched ? kReceiversPerLook : plan.local.size() + 1;
-        const auto [receivers, code] = offer_local(plan, message);
+        const auto [receivers, code, hold_ms] = offer_local(plan, message);
         if (ticket != 0) {
-            port_.taken(batch.from, {ticket, receivers, code});
+            const bool may_hold =
+                hold_ms != 0 && (!among_others_ || port_.has(cluster::Feature::FlowControl));
+            port_.taken(batch.from, {ticket, receivers, code, may_hold ? hold_ms : uint16_t{0}});
         }
         return !look_due(cost) || front_end_.has_time_for_mail();
     });
 }
 
 void PublishDesk::on_taken(const cluster::TakenBatch& batch) {
-    for (const auto& taken : batch.taken)
+    for (const auto& taken : batch.taken) {
+        if (Waiting* waiting = taken.hold_ms != 0 ? find(taken.ticket) : nullptr)
+            waiting->hold_ms = std::max(waiting->hold_ms, taken.hold_ms);
         arrived(taken.ticket, taken.receivers, taken.code);
+    }
 }
 
 void PublishDesk::arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::ReasonCode code) {
@@ -241,7 +254,9 @@ void PublishDesk::answer(Waiting& waiting) {
     if (code == mqtt::ReasonCode::ImplementationSpecificError) front_end_.note_unanswered();
     front_end_.note_ack(waiting.qos, waiting.since);
     front_end_.end_span(*client, waiting.channel_ticket, code);
-    client->channel().on_published(waiting.channel_ticket, code);
+    const bool held = !mqtt::is_failure(code) &&
+                      front_end_.pacer().hold(*client, waiting.channel_ticket, waiting.hold_ms);
+    client->channel().on_published(waiting.channel_ticket, code, held);
     front_end_.after_event(*client);
 }
 
@@ -277,6 +292,7 @@ cluster::Ticket PublishDesk::open(Client* from, const InboundPublish& publish) {
     waiting.qos = publish.message.qos;
     waiting.awaited = 0;
     waiting.receivers = 0;
+    waiting.hold_ms = 0;
     waiting.code = mqtt::ReasonCode::Success;
     waiting.held = false;
     waiting.since = from == nullptr ? front_end_.now() : from->waits_since(front_end_.now());

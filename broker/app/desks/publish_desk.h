@@ -55,6 +55,7 @@ class PublishDesk {
         uint32_t receivers = 0;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;
+        uint16_t hold_ms = 0;  // the longest that a subscriber asked for (G11)
         bool in_use = false;
         bool held = false;  // its topic is held until it is taken
         LoopTime since{0};
@@ -70,6 +71,7 @@ class PublishDesk {
     struct Offered {
         uint32_t receivers = 0;
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;  // QuotaExceeded: a queue rejected it
+        uint16_t hold_ms = 0;
     };
     [[nodiscard]] Offered offer_local(const RoutePlan& plan, const mqtt::MessageView& message);
     // Whether so many receivers more are reason to look at the time: a few bytes of a client may

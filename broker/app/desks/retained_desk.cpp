@@ -232,15 +232,14 @@ uint32_t RetainedDesk::room(const Client& client, const SubscribeEntry& entry) c
     if (client.output_bytes() > limits.max_output_bytes / 4) return 0;
     if (client.durable_ || entry.qos == mqtt::QoS::AtMostOnce) return kPage;
     const Channel& channel = client.channel_;
-    const uint32_t half = limits.max_queued_messages / 2;
-    if (channel.queued_messages() == 0) return std::clamp<uint32_t>(half, 1, kPage);
-    if (channel.queued_messages() >= half ||
-        channel.queued_bytes() >= limits.max_queued_bytes / 4) {
+    const MemoryQueueLimits share = channel.replay_limits();
+    const uint32_t most = share.messages_max;
+    if (channel.queued_messages() == 0) return std::clamp<uint32_t>(most, 1, kPage);
+    if (channel.queued_messages() >= most || channel.queued_bytes() >= share.bytes_max / 2)
         return 0;
-    }
     // A page is worth its reading: a reader that acknowledges one by one is not asked for at each.
-    const auto room = std::min(kPage, half - static_cast<uint32_t>(channel.queued_messages()));
-    return room >= std::min(kPage, half / 2) ? room : 0;
+    const auto room = std::min(kPage, most - static_cast<uint32_t>(channel.queued_messages()));
+    return room >= std::min(kPage, most / 2) ? room : 0;
 }
 
 bool RetainedDesk::takes(const Client& client, const SubscribeEntry& entry,
@@ -250,9 +249,9 @@ bool RetainedDesk::takes(const Client& client, const SubscribeEntry& entry,
         return client.output_bytes() <= limits.max_output_bytes * 3 / 4;
     }
     const Channel& channel = client.channel_;
-    return channel.queued_messages() == 0 ||
-           (channel.queued_messages() <= limits.max_queued_messages / 2 &&
-            channel.queued_bytes() + bytes <= limits.max_queued_bytes / 2);
+    const MemoryQueueLimits share = channel.replay_limits();
+    return channel.queued_messages() == 0 || (channel.queued_messages() <= share.messages_max &&
+                                              channel.queued_bytes() + bytes <= share.bytes_max);
 }
 
 }  // namespace quorate::broker

@@ -39,7 +39,7 @@ void SessionDesk::send_want(Client& client) {
     client.want_staged_ = false;
     const Channel& channel = client.channel();
     const uint64_t most = front_end_.channel_context().limits.max_output_bytes;
-    const uint64_t waits = client.output_bytes();
+    const uint64_t waits = channel.output_backlog();
     const uint64_t room = most > waits ? most - waits : 0;
     if (room < most / 2) client.await_drain();
     Client::Extras& extras = client.extras();
@@ -75,6 +75,7 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         Delivery delivery;
         delivery.number = view.number;
         delivery.message = &view.message;
+        delivery.packet_id = view.packet_id;
         delivery.dup = view.dup;
         delivery.pubrec_known = view.pubrec_known;
         delivery.denied =
@@ -158,6 +159,7 @@ void SessionDesk::send_acks(Client& client) {
         operations_.erase(token);
         return;  // kept; tried again at the end of the next turn
     }
+    client.extras().acks_sent += body.items.size();
     client.extras().acks.clear();
     client.acks_staged_ = false;
 }
@@ -170,10 +172,12 @@ bool SessionDesk::acks_may_wait(Client& client) const {
     const auto& limits = front_end_.channel_context().limits;
     const Client::Extras& extras = client.extras();
     const std::size_t count = extras.acks.size();
-    const bool few_bytes = count * extras.largest <= limits.max_queued_bytes / 64 &&
+    const MemoryQueueLimits queue = client.channel().queue_limits();
+    const bool few_bytes = count * extras.largest <= queue.bytes_max / 64 &&
                            extras.received + limits.max_output_bytes / 2 < extras.granted;
-    const bool few =
-        count <= client.channel().credit() / 4 && count <= limits.max_queued_messages / 64;
+    // A shared group gives a new member little, and more with each acknowledgement.
+    const bool few = count <= client.channel().credit() / 4 && count <= queue.messages_max / 64 &&
+                     count * 2 <= cluster::SharedPresence::kFirstRoom + extras.acks_sent;
     return few && few_bytes && std::ranges::all_of(extras.acks, [](const cluster::AckItem& item) {
                return item.kind == cluster::AckKind::Puback;
            });

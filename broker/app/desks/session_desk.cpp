@@ -74,6 +74,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.session_expiry_s = request.session_expiry_seconds;
     body.receive_maximum = request.window;
     body.connection = client.ref();
+    body.queue_limits = front_end_.memory_queues().apply_rules(client, front_end_.queue_rules());
     std::string will;
     if (request.will && content.goes_on) {
         message.publisher = client.publisher_;
@@ -118,6 +119,7 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
         outcome.session_present = result->session_present;
         outcome.durable = result->durable;
         outcome.first_unacked = result->first_unacked;
+        outcome.dropped = result->dropped;
     }
     if (client.detach_when_attached_) {
         if (client.attached_) {
@@ -290,7 +292,10 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         const auto code = result != nullptr ? result->code : mqtt::ReasonCode::QuotaExceeded;
         front_end_.note_ack(mqtt::QoS::ExactlyOnce, operation.since);
         front_end_.end_span(*client, putting->channel_ticket, code);
-        client->channel().on_published(putting->channel_ticket, code);
+        const bool held =
+            !mqtt::is_failure(code) &&
+            front_end_.pacer().hold(*client, putting->channel_ticket, result->hold_ms);
+        client->channel().on_published(putting->channel_ticket, code, held);
     } else if (!applied(answer.code)) {
         // Refused, as by a later epoch: the session goes on as it was before. A client that had its
         // PUBREL would take the message again, one that had its PUBCOMP would use the identifier
@@ -315,6 +320,12 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
     if (leaving_.contains({request.shard, let_go.session})) return;
     Client* client = front_end_.client(let_go.connection.slot);
     if (client != nullptr && client->generation() == let_go.connection.generation) {
+        if (client->attached_ && client->epoch_ == let_go.epoch && let_go.evicted) {
+            client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
+                                         "the queue of the session is full");
+            front_end_.after_event(*client);
+            return;
+        }
         if (client->attached_ && client->epoch_ == let_go.epoch) {
             const bool first = client->channel().state() == Channel::State::Connected;
             if (first && front_end_.takeover_too_fast(*client)) return;  // the shard asks again

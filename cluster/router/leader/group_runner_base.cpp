@@ -10,6 +10,10 @@ namespace quorate::cluster {
 void GroupRunnerBase::propose(std::string_view command) {
     // Among other nodes whoever asked looks for the leader again; alone there is no other.
     if (!led_ && router_.nodes() != nullptr) return;
+    if (!defers(command)) propose_now(command);
+}
+
+void GroupRunnerBase::propose_now(std::string_view command) {
     if (refused_.empty() && try_propose(command)) {
         proposed_ = true;
         return;

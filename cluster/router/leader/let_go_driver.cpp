@@ -13,7 +13,7 @@ void LetGoDriver::repeat(const ShardState& state) {
     for (auto at = asked_.begin(); at != asked_.end();) {
         const auto session = state.session(at->first);
         if (!session || !session->connection || session->epoch != at->second.epoch ||
-            !session->must_let_go) {
+            !(session->must_let_go || session->evicted)) {
             at = asked_.erase(at);
             continue;
         }

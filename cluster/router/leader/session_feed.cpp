@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/sessions/queue.h"
+
 namespace quorate::cluster {
 
 void SessionFeed::want(const Want& want) {
@@ -61,16 +63,19 @@ Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
 
 Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
                              ClusterTime leader_now, std::vector<Expired>& expired) {
-    const auto session = state.session(id);
+    const auto session = state.queue_status(id);
     if (!session || !session->connection || session->epoch != feed.epoch ||
         !router_.reachable(session->connection->incarnation)) {
         if (!session || session->epoch > feed.epoch) feeds_.erase(id);
         return {};
     }
+    if (session->evicted) return {};  // what follows may have gaps (G11)
+    // A window that counts messages is the connection's credit too: that has room for no less.
+    if (session->counts_messages) feed.credit = UINT32_MAX;
     // Numbers that are settled, dropped or expired are passed over; they take nothing from the
     // credit.
     feed.next = std::max(feed.next, session->first_unacked);
-    const uint64_t window_end = session->first_unacked.value() + session->receive_maximum;
+    const uint64_t window_end = session->window_end.value() + 1;
     DeliveryBatch& batch = router_.outbound().at(*session->connection).deliveries;
     uint32_t read = 0;
     bool more = false;
@@ -91,6 +96,8 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
                 delivery.epoch = feed.epoch;
                 delivery.number = entry.number;
                 delivery.from = std::exchange(feed.told, entry.number.next());
+                if (entry.packet_id != packet_id_of(entry.number))
+                    delivery.packet_id = entry.packet_id;
                 delivery.dup = entry.dup;
                 delivery.pubrec_known = entry.pubrec_known;
                 delivery.retain = entry.message.retain;
@@ -109,7 +116,9 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     if (!status.ok()) return status;
     // With credit left nobody asks again: behind numbers that were dropped or have expired a
     // message may stand beyond the window although the window is not full.
-    const bool waits = feed.next.value() >= window_end || (held && feed.credit > 0);
+    const bool more_queued = !session->counts_messages || feed.next < session->next;
+    const bool waits =
+        (feed.next.value() >= window_end && more_queued) || (held && feed.credit > 0);
     if (waits && !feed.at_window) {
         feed.at_window = true;
         at_window_.push_back(id);

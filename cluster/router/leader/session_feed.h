@@ -4,7 +4,8 @@
 // from `next` on, but never at or beyond `first unacknowledged + Receive Maximum` as committed, so
 // that the state machine knows without further commands what may have been sent, and not more
 // bytes than the connection's output has room for, but for the last message. It goes on sending as
-// entries arrive, within the credit.
+// entries arrive, within the credit. Where the window counts messages, its committed end alone
+// bounds what is sent.
 //
 // Volatile: a new leader starts with none and the loops ask again.
 //

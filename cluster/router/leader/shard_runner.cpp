@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/router/flow/queue_budgets.h"
 #include "cluster/router/look/count_sums.h"
 #include "proto/base/assert.h"
 
@@ -47,7 +48,9 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
               (how == HandedOver::Taken ? done_ : back_)[target].push_back(number);
           },
           [this] { return group_->time(); }),
-      kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}) {
+      kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}),
+      supervisor_(router, log, options.pace_delay_max) {
+    shared_.set_supervisor(supervisor_);
     if (router.nodes() != nullptr) shared_.confirm_answers();
 }
 
@@ -62,12 +65,15 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
     ShardOptions alike = options_;
     static_cast<ShardLimits&>(alike) = {};
     state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, router_.layout()}, alike);
-    return state_->load(store);
+    const Status status = state_->load(store);
+    report_usage(state_->usage());
+    return status;
 }
 
 void ShardRunner::unloaded() {
     set_group(nullptr);
     state_.reset();
+    report_usage({});
     router_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
     router_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
 }
@@ -126,6 +132,9 @@ void ShardRunner::note_waiting_answers(std::string_view command, std::size_t fir
 
 void ShardRunner::applied(LogIndex) {
     if (leading()) {
+        if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
+            supervisor_.applied(*state_, actions_, group_->time());
+        gate_.acknowledged(actions_.acknowledged);
         send_answers();
         for (const LetGo& request : actions_.let_go)
             let_gos_.ask(request);
@@ -133,7 +142,16 @@ void ShardRunner::applied(LogIndex) {
             feed_.touch(session);
         for (const LiveCopy& copy : actions_.live)
             send_live(copy);
-        for (const SessionId session : actions_.presence)
+        std::vector<SessionId>& members = actions_.presence;
+        if (state_->limits().flow_control) {
+            members.insert(members.end(), actions_.member_room.begin(), actions_.member_room.end());
+            for (const RouteMade& made : actions_.made) {
+                if (made.member.value() != 0) members.push_back(made.member);
+            }
+            std::ranges::sort(members);
+            members.erase(std::unique(members.begin(), members.end()), members.end());
+        }
+        for (const SessionId session : members)
             tell_presence(session);
         for (const SessionEnded& ended : actions_.ended) {
             feed_.ended(ended.session);
@@ -154,6 +172,11 @@ void ShardRunner::applied(LogIndex) {
     }
     if (actions_.retained_changed) count_retained();
     count_sessions();
+    if (const QueueBudgets* budgets = router_.budgets()) {
+        if (budgets->caches_full())
+            state_->shrink_caches(budgets->limits().cache / router_.layout().shards);
+        report_usage(state_->usage());
+    }
     actions_.clear();
     waiting_.clear();
     changed_filters_.clear();
@@ -191,7 +214,16 @@ void ShardRunner::keep_qos0(SessionId session, const SharedBytes& flat, bool ret
     if (expiry_s) {
         message.expires_at = ClusterTime(group_->time().value() + uint64_t{*expiry_s} * 1000);
     }
+    const uint64_t dropped = kept_qos0_.dropped();
     kept_qos0_.keep(session, std::move(message));
+    if (kept_qos0_.dropped() == dropped) return;
+    supervisor_.note(*state_,
+                     {LimitAction::Kind::Dropped,
+                      QueueLimit::Qos0,
+                      session,
+                      {},
+                      static_cast<uint32_t>(kept_qos0_.dropped() - dropped)},
+                     group_->time());
 }
 
 // The client of a session is back and takes messages: what was kept for it goes out first.
@@ -286,7 +318,8 @@ ShardCounters ShardRunner::counted() const {
 }
 
 void ShardRunner::begin_leading() {
-    if (state_->limits() != options_) propose_own(SetLimits{options_});
+    propose_limits();
+    presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
     before_term_ = state_->counters();
     count_retained();
     count_sessions();
@@ -320,6 +353,11 @@ void ShardRunner::end_leading() {
     feed_.clear();
     kept_qos0_.clear();
     let_gos_.clear();
+    supervisor_.clear();
+    // Among other nodes the lanes send them to the next leader.
+    for (const std::string& command : gate_.take_all()) {
+        if (router_.nodes() == nullptr) propose_now(command);
+    }
     shared_.end();
     handed_over_.clear();
     done_.clear();
@@ -377,6 +415,12 @@ void ShardRunner::deal_with_others() {
 }
 
 void ShardRunner::work() {
+    if (!limits_final_ && router_.has(Feature::FlowControl)) {
+        propose_limits();
+        presence_dirty_ = true;
+    }
+    if (!gate_.open()) open_gate();
+    schedule_flow();
     if (!held_) deal_with_others();
     if (shared_.idle() && feed_.idle()) return;  // most shards in most turns: not even the time
     const ClusterTime now = group_->time();
@@ -386,6 +430,7 @@ void ShardRunner::work() {
     }
     if (const Status sent = feed_.send(*state_, now, expired_); !sent.ok()) damaged(sent.error());
     settle_expired();
+    schedule_flow();
 }
 
 void ShardRunner::settle_expired() {
@@ -406,6 +451,12 @@ void ShardRunner::want(const Want& want) {
     if (!leading()) return;
     if (kept_qos0_.holds(want.session)) send_kept(want);
     feed_.want(want);
+    const auto queue =
+        supervisor_.watches(want.session) ? state_->queue_status(want.session) : std::nullopt;
+    if (!queue || worker_ == nullptr) return;
+    const uint64_t window = queue->receive_maximum;
+    if (queue->messages > 2 * window && want.credit >= window - window / 4 && want.room > 0)
+        gate_.subscriber_waits(std::chrono::milliseconds(group_->time().value()), window);
 }
 
 void ShardRunner::publish_live(const mqtt::MessageView& message) {
@@ -450,17 +501,67 @@ void ShardRunner::presence(const SharedPresence& presence) {
 }
 
 void ShardRunner::tell_presence(SessionId id) {
-    const auto session = state_->session(id);
-    if (!session) return;
-    for (const SubscriptionView& subscription : state_->subscriptions(id)) {
-        const auto group = shared_group_of(subscription.filter);
-        if (!group) continue;
-        const ShardId at = shard_of_group(*group, router_.layout());
+    const auto queue = state_->queue_status(id);
+    if (!queue) return;
+    const bool connected = queue->connection && !queue->evicted;
+    std::optional<uint32_t> room;
+    if (connected && router_.has(Feature::FlowControl)) {
+        const uint64_t allowed = std::min<uint64_t>(
+            queue->receive_maximum, SharedPresence::kFirstRoom + queue->acknowledged);
+        room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
+    }
+    for (const std::string_view filter : state_->shared_filters(id)) {
+        const std::string_view group = *shared_group_of(filter);
+        const ShardId at = shard_of_group(group, router_.layout());
         router_.outbound()
             .leader(group_of(at))
-            .presence.push_back({at, std::string(*group), Destination::to_session(shard_, id),
-                                 session->connection.has_value()});
+            .presence.push_back(
+                {at, std::string(group), Destination::to_session(shard_, id), connected, room});
     }
+}
+
+bool ShardRunner::defers(std::string_view command) {
+    return !gate_.open() && lane_class_of(command) == LaneClass::Publish && !gate_.admit(command);
+}
+
+void ShardRunner::open_gate() {
+    const std::chrono::milliseconds now(group_->time().value());
+    while (const auto command = gate_.next(now))
+        propose_now(*command);
+    if (gate_.empty() || gate_scheduled_) return;
+    gate_scheduled_ =
+        worker_->call_later(PublishGate::kPeriod, [this] { gate_scheduled_ = false; }).ok();
+}
+
+void ShardRunner::schedule_flow() {
+    if (flow_scheduled_ || worker_ == nullptr || !(supervisor_.active() || shared_.waits())) return;
+    flow_scheduled_ = worker_
+                          ->call_later(QueueSupervisor::kTick,
+                                       [this] {
+                                           flow_scheduled_ = false;
+                                           if (!serving()) return;
+                                           supervisor_.tick(*state_, group_->time());
+                                           shared_.retry();
+                                       })
+                          .ok();
+}
+
+void ShardRunner::propose_limits() {
+    const ShardLimits& present = state_->limits();
+    limits_final_ = present.flow_control || router_.has(Feature::FlowControl);
+    const ShardLimits wanted = limits_final_ ? options_ : without_flow_control(options_, present);
+    limits_final_ = limits_final_ || !options_.flow_control;
+    if (wanted != present) propose_own(SetLimits{wanted});
+}
+
+void ShardRunner::report_usage(const QueueUsage& now) {
+    if (router_.budgets() == nullptr || now == usage_) return;
+    router_.budgets()->change(std::exchange(usage_, now), now);
+}
+
+void ShardRunner::stamp_time() {
+    constexpr uint64_t kUnstampedMax_ms = 3'600'000;
+    if (group_->time().value() > state_->now().value() + kUnstampedMax_ms) propose_own(Tick{});
 }
 
 uint32_t ShardRunner::replay_room(SessionId session) const {

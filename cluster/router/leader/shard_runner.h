@@ -18,6 +18,8 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/router/flow/publish_gate.h"
+#include "cluster/router/flow/queue_supervisor.h"
 #include "cluster/router/leader/group_runner_base.h"
 #include "cluster/router/leader/kept_qos0.h"
 #include "cluster/router/leader/let_go_driver.h"
@@ -83,6 +85,11 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] ShardCounters counted() const;
     // For metrics and administration; the worker's thread. Requires: loaded.
     [[nodiscard]] const ShardState& state() const { return *state_; }
+    [[nodiscard]] bool loaded() const { return state_ != nullptr; }
+    [[nodiscard]] const QueueSupervisor& supervisor() const { return supervisor_; }
+    // Cluster time is stored only with entries. Without one now and then, a restart would take
+    // from offline sessions the time that they have been away. Requires: serving().
+    void stamp_time();
     [[nodiscard]] ShardId shard() const { return shard_; }
     [[nodiscard]] const KeptQos0& kept_qos0() const { return kept_qos0_; }
     [[nodiscard]] const SharedLeader& shared() const { return shared_; }
@@ -92,6 +99,8 @@ class ShardRunner final : public GroupRunnerBase {
     struct SessionHandOver {
         OutboxTarget target;
         OutboxNumber number;
+        std::string group;
+        Destination member;
     };
 
     // What this leader has handed over in its present attempt.
@@ -105,6 +114,12 @@ class ShardRunner final : public GroupRunnerBase {
     void end_leading() override;
     void work() override;
     bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
+    bool defers(std::string_view command) override;
+    // This node's limits, as far as the cluster's feature level allows them.
+    void propose_limits();
+    void report_usage(const QueueUsage& now);
+    void open_gate();
+    void schedule_flow();
     void note_route_changes(std::string_view command, std::size_t first);
     void note_waiting_answers(std::string_view command, std::size_t first);
     void count_retained();
@@ -139,6 +154,12 @@ class ShardRunner final : public GroupRunnerBase {
     LetGoDriver let_gos_;
     SharedLeader shared_;
     KeptQos0 kept_qos0_;
+    QueueSupervisor supervisor_;
+    PublishGate gate_;
+    QueueUsage usage_;           // as last told to the node's budgets
+    bool limits_final_ = false;  // no higher feature level would change what this leader proposed
+    bool flow_scheduled_ = false;
+    bool gate_scheduled_ = false;
     ShardCounters counted_;                     // in earlier terms
     std::optional<ShardCounters> before_term_;  // the state's; nothing while it is not led
     OrderDone order_done_;                      // null: no order is under way

@@ -55,6 +55,8 @@ void ShardRunner::judge_later() {
 void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& entry,
                              HandingOver& to) {
     if (entry.expired) {
+        if (target.kind == OutboxTargetKind::Session)
+            shared_.handed_over(entry.group, entry.member);
         done_[target].push_back(entry.source.number);
         return;
     }
@@ -82,7 +84,8 @@ void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& 
         }
         case OutboxTargetKind::Session: {
             const uint32_t token = next_hand_over_++;
-            session_hand_overs_[token] = {target, entry.source.number};
+            session_hand_overs_[token] = {target, entry.source.number, std::string(entry.group),
+                                          entry.member};
             const std::string filter = "$share/" + std::string(entry.group);
             Enqueue command;
             command.message = flat;
@@ -107,11 +110,23 @@ void ShardRunner::hand_over_answered(uint32_t token) {
     const auto found = session_hand_overs_.find(token);
     if (found == session_hand_overs_.end()) return;
     done_[found->second.target].push_back(found->second.number);
+    shared_.handed_over(found->second.group, found->second.member);
     session_hand_overs_.erase(found);
 }
 
 void ShardRunner::hand_over_done(const HandOverDone& done) {
-    if (leading()) done_[done.target].push_back(done.number);
+    if (!leading()) return;
+    done_[done.target].push_back(done.number);
+    if (done.hold_ms == 0 || done.target.kind != OutboxTargetKind::Topic) return;
+    // The outbox is shared by all clients of the shard and is never held; the publisher is (G11).
+    const ClusterTime now = group_->time();
+    const Status read = state_->outbox_window(
+        done.target, OutboxNumber(done.number.value() - 1), 1, now,
+        [&](const OutboxEntryView& entry) {
+            if (entry.source.number == done.number)
+                supervisor_.pace_publisher(entry.message.publisher, done.hold_ms, now);
+        });
+    if (!read.ok()) damaged(read.error());
 }
 
 }  // namespace quorate::cluster

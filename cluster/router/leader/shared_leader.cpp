@@ -6,13 +6,14 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/router/flow/queue_supervisor.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
 
 namespace quorate::cluster {
 namespace {
 
-// Durable members take what they are given into their queues, whose limits are their own.
+// Without Feature::FlowControl, durable members take what they are given into their queues.
 constexpr uint32_t kDurableCredit = 1U << 30;
 constexpr uint32_t kPickPage = 256;
 constexpr std::size_t kPicksMax = 1024;  // of a group, on their way through the log
@@ -23,8 +24,8 @@ mqtt::MessageView view_of(const SharedBytes& flat) {
     return *message;
 }
 
-SharedMessage seen(const mqtt::MessageView& message) {
-    return {message.publisher, hash64(message.topic), message.qos};
+SharedMessage seen(const mqtt::MessageView& message, ClusterTime now = ClusterTime()) {
+    return {message.publisher, hash64(message.topic), message.qos, now.value()};
 }
 
 }  // namespace
@@ -79,6 +80,9 @@ void SharedLeader::presence(const SharedPresence& presence, const ShardState& st
     if (found == groups_.end()) return;
     if (!found->second->loaded) load(*found->second, state);
     found->second->dispatcher.set_connected(presence.member, presence.connected);
+    if (presence.room) {
+        found->second->dispatcher.set_room(presence.member, *presence.room, clock_().value());
+    }
     look_at(*found->second);
 }
 
@@ -109,11 +113,14 @@ void SharedLeader::load(Group& group, const ShardState& state) {
         return !member.durable() && !router_.reachable(member.member.connection.incarnation);
     });
     group.any_durable = view && view->any_durable;
+    const QueuePolicy policy = state.limits().queue_full;
+    group.drops_oldest = policy == QueuePolicy::Pace || policy == QueuePolicy::DropOldest;
     std::vector<Destination> fresh;
     for (const GroupMember& member : members) {
         if (group.dispatcher.credit(member.member) == 0) fresh.push_back(member.member);
     }
     group.dispatcher.set_members(members);
+    if (state.limits().flow_control) group.dispatcher.bound_durable_members();
     forget_room(group);
     for (const GroupMember& member : members) {
         if (member.durable()) group.dispatcher.set_credit(member.member, kDurableCredit);
@@ -141,13 +148,47 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
     const bool may_come_again = once && router_.nodes() != nullptr && to.dispatcher.members() > 0;
     if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
-        commit(publish);
+        commit(to, publish);
     } else {
-        forward(to, publish, message);
+        forward(to, publish, message, state);
     }
 }
 
-void SharedLeader::commit(const GroupPublish& publish) {
+void SharedLeader::handed_over(std::string_view name, const Destination& member) {
+    const auto found = groups_.find(name);
+    if (found == groups_.end() || !found->second->dispatcher.bounded()) return;
+    found->second->dispatcher.unpick(member);
+    look_at(*found->second);
+}
+
+void SharedLeader::retry() {
+    if (!std::exchange(waits_, false)) return;
+    for (const auto& [name, group] : groups_) {
+        if (group->dispatcher.waits_for_preferred()) look_at(*group);
+    }
+}
+
+uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
+    constexpr uint64_t kShortMessages = 256;
+    if (supervisor_ == nullptr || state.limits().queue_full != QueuePolicy::Pace) return 0;
+    const auto found = groups_.find(name);
+    if (found == groups_.end()) return 0;
+    const Group& led = *found->second;
+    QueuePacer::Sample sample{{led.waiting.size(), led.waiting_bytes},
+                              {options_.waiting_max, options_.waiting_bytes_max},
+                              led.consumed};
+    if (led.waiting.empty()) {
+        const ShardState::GroupQueue queue = state.group_queue(name);
+        sample.size = {queue.messages, queue.bytes};
+        sample.limit = {queue.limits.messages_max, queue.limits.bytes_max};
+    }
+    const bool is_short =
+        sample.size.messages <= std::min(kShortMessages, sample.limit.messages / 4) &&
+        sample.size.bytes <= sample.limit.bytes / 64;
+    return is_short ? uint16_t{0} : supervisor_->pace_group(name, sample, clock_());
+}
+
+void SharedLeader::commit(const Group& group, const GroupPublish& publish) {
     const uint32_t token = next_asked_++;
     Asked& asked = asked_[token];
     asked.publish = publish;
@@ -161,6 +202,8 @@ void SharedLeader::commit(const GroupPublish& publish) {
     body.group = publish.group.group;
     body.message = publish.message.text();
     body.source = publish.source;
+    body.drop_oldest =
+        group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
     const uint64_t rest = (static_cast<uint64_t>(shard_.value()) << 32) | token;
     router_.submit(group_of(shard_), LaneClass::Publish, lane_token(LaneUser::Group, rest),
                    std::nullopt, body);
@@ -180,33 +223,36 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
         publish(asked.publish, state);
         return;
     }
+    const bool taken = result != nullptr && (result->queued || result->repeat);
+    const uint16_t hold_ms = taken ? hold_of(asked.publish.group.group, state) : uint16_t{0};
     if (asked.done) {
-        router_.answer_hand_over(*asked.done);
+        HandOverDone done = *asked.done;
+        done.hold_ms = hold_ms;
+        router_.answer_hand_over(done);
         return;
     }
     if (asked.ticket == 0) return;
-    const bool taken = result != nullptr && (result->queued || result->repeat);
-    router_.answer_taken(asked.from,
-                         {asked.ticket, taken ? 1U : 0U,
-                          answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
-                                                                   : mqtt::ReasonCode::Success});
+    const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
+                                                               : mqtt::ReasonCode::Success;
+    router_.answer_taken(asked.from, {asked.ticket, taken ? 1U : 0U, code, hold_ms});
 }
 
 // Nothing of it is in the log, and a later leader may know a durable member.
-void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code) {
+void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code,
+                          uint16_t hold_ms) {
     const auto tell = [this](const WorkerRouter::Unconfirmed& what) {
         confirms_ ? router_.answer_confirmed(shard_, what) : router_.give(what);
     };
     if (publish.to_outbox) {
         const OutboxSource& from = *publish.source;
-        tell(HandOverDone{from.stream.source, from.stream.target, from.number});
+        tell(HandOverDone{from.stream.source, from.stream.target, from.number, hold_ms});
     } else if (publish.ticket != 0) {
-        tell(std::pair(publish.from, TakenBatch::Taken{publish.ticket, receivers, code}));
+        tell(std::pair(publish.from, TakenBatch::Taken{publish.ticket, receivers, code, hold_ms}));
     }
 }
 
 void SharedLeader::forward(Group& group, const GroupPublish& publish,
-                           const mqtt::MessageView& message) {
+                           const mqtt::MessageView& message, const ShardState& state) {
     const bool answered = message.qos != mqtt::QoS::AtMostOnce;
     const bool anyone = group.dispatcher.members() > 0;
     if (!anyone) {
@@ -219,13 +265,20 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     if (!sent && answered) {
         if (group.waiting.size() >= options_.waiting_max ||
             group.waiting_bytes >= options_.waiting_bytes_max) {
+            if (supervisor_ != nullptr) {
+                supervisor_->note(state,
+                                  {LimitAction::Kind::Refused, QueueLimit::Messages, SessionId(),
+                                   "$share/" + group.name, 1},
+                                  clock_());
+            }
             answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
             return;
         }
         group.waiting.push_back(std::move(held));
         group.waiting_bytes += publish.message.size();
     }
-    answer(publish, 1, mqtt::ReasonCode::Success);
+    answer(publish, 1, mqtt::ReasonCode::Success,
+           !sent && answered ? hold_of(group.name, state) : uint16_t{0});
 }
 
 WaitingShared SharedLeader::waiting(const SharedBytes& flat,
@@ -280,6 +333,7 @@ bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
         if (router_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
         return true;
     }
+    ++group.consumed;
     const uint64_t ticket = flights_.take_off(std::move(flight));
     send(ticket, *flights_.find(ticket));
     return true;
@@ -437,7 +491,7 @@ void SharedLeader::commit_waiting(Group& group) {
         publish.from = local_port(router_.outbound().self());
         publish.group = {shard_, group.name};
         publish.message = message->message;
-        commit(publish);
+        commit(group, publish);
     }
     if (!group.waiting.empty()) look_at(group);
 }
@@ -469,7 +523,8 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
     touched.swap(touched_);
     for (Group* to : touched) {
         to->touched = false;
-        if (!to->loaded) load(*to, state);
+        if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
+            load(*to, state);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
         drain(*to);
         const bool over = to->dispatcher.members() == 0 && to->waiting.empty() &&
@@ -484,26 +539,28 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     group.more = false;
     if (group.outbox_full || group.dispatcher.members() == 0) return {};
     uint32_t read = 0;
-    const Status status =
-        state.read_group(group.name, group.picked.next(), kPickPage, leader_now,
-                         [&](MessageNumber number, const mqtt::MessageView& message) {
-                             if (!group.picking.contains(number)) {
-                                 group.more = group.picking.size() >= kPicksMax;
-                                 if (group.more) return false;
-                                 const auto member = group.dispatcher.pick(seen(message));
-                                 if (!member) return false;
-                                 propose_pick(group, number, *member);
-                             }
-                             group.picked = number;
-                             ++read;
-                             return true;
-                         });
+    const Status status = state.read_group(
+        group.name, group.picked.next(), kPickPage, leader_now,
+        [&](MessageNumber number, const mqtt::MessageView& message) {
+            if (!group.picking.contains(number)) {
+                group.more = group.picking.size() >= kPicksMax;
+                if (group.more) return false;
+                const auto member = group.dispatcher.pick(seen(message, leader_now));
+                waits_ = waits_ || group.dispatcher.waits_for_preferred();
+                if (!member) return false;
+                propose_pick(group, number, *member);
+            }
+            group.picked = number;
+            ++read;
+            return true;
+        });
     if (status.ok() && read == kPickPage) look_at(group);
     return status;
 }
 
 void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member) {
-    if (member.durable()) group.dispatcher.unpick(member.member);
+    if (member.durable() && !group.dispatcher.bounded()) group.dispatcher.unpick(member.member);
+    ++group.consumed;
     const uint64_t token = next_pick_++;
     picks_[token] = {&group, number, member.member};
     group.picking.insert(number);
@@ -520,7 +577,8 @@ void SharedLeader::on_pick(uint64_t token, AnswerCode code) {
     if (code != AnswerCode::Applied) {
         // Its member is gone, it has expired, or the outbox is full. If it is still queued, it is
         // picked again, by the members as they are now.
-        if (pick.member.kind == DestinationKind::Connection) group.dispatcher.unpick(pick.member);
+        if (pick.member.kind == DestinationKind::Connection || group.dispatcher.bounded())
+            group.dispatcher.unpick(pick.member);
         group.picked = std::min(group.picked, MessageNumber(pick.number.value() - 1));
         if (code == AnswerCode::LimitExceeded) group.outbox_full = any_outbox_full_ = true;
         group.loaded = false;

@@ -39,6 +39,8 @@
 
 namespace quorate::cluster {
 
+class QueueSupervisor;
+
 // What became of an outbox entry: gone, or to be back in its group's queue.
 enum class HandedOver : uint8_t { Taken, Returned };
 
@@ -64,11 +66,13 @@ struct LedSharedGroup {
     bool loaded = false;   // the members are those of the state
     bool touched = false;  // has a place in SharedLeader::touched_
     bool any_durable = false;
+    bool drops_oldest = false;          // when it is full and no member is connected
     std::deque<WaitingShared> waiting;  // memory only
     uint64_t waiting_bytes = 0;
     MessageNumber picked;             // of the replicated queue, up to here
     std::set<MessageNumber> picking;  // picks on their way through the log
     bool more = false;                // picking goes on when one of them is through
+    uint64_t consumed = 0;            // messages given to members
     bool outbox_full = false;         // picking goes on when the outbox moves
 };
 
@@ -88,6 +92,14 @@ class SharedLeader {
           done_(std::move(done)),
           clock_(std::move(clock)),
           flights_(router.nodes() != nullptr) {}
+
+    // Who paces and logs; it outlives this object's use. Without one nothing is paced.
+    void set_supervisor(QueueSupervisor& supervisor) { supervisor_ = &supervisor; }
+    // A picked message has reached the queue of its durable member, or never will.
+    void handed_over(std::string_view group, const Destination& member);
+    // Some group waits for a member that may have hung: retry() is to be called soon.
+    [[nodiscard]] bool waits() const { return waits_; }
+    void retry();
 
     // Leads in this term.
     void start(Term term) { term_ = term; }
@@ -141,8 +153,11 @@ class SharedLeader {
     Group& group(std::string_view name);
     void look_at(Group& group);
     void load(Group& group, const ShardState& state);
-    void commit(const GroupPublish& publish);
-    void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message);
+    void commit(const Group& group, const GroupPublish& publish);
+    // For a message that the group has just taken (G11).
+    [[nodiscard]] uint16_t hold_of(std::string_view name, const ShardState& state);
+    void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message,
+                 const ShardState& state);
     // To the member of a flight; also again.
     void send(uint64_t ticket, const SharedFlight& flight);
     void member_ended(uint64_t ticket);
@@ -169,7 +184,8 @@ class SharedLeader {
     void forget_room(const Group& group);
     // QoS 0 for a durable member: a live copy, if it is connected.
     void send_live(const Group& group, const GroupMember& member, const SharedBytes& flat);
-    void answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code);
+    void answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code,
+                uint16_t hold_ms = 0);
 
     ShardId shard_;
     WorkerRouter& router_;
@@ -189,6 +205,8 @@ class SharedLeader {
     uint64_t dropped_ = 0;
     uint64_t next_pick_ = 1;  // of this process, so that no answer is taken for a later one's
     bool confirms_ = false;
+    bool waits_ = false;
+    QueueSupervisor* supervisor_ = nullptr;
 };
 
 }  // namespace quorate::cluster

@@ -20,6 +20,8 @@ void add(ShardCounts& sum, const ShardCounts& part) {
     sum.outbox_bytes += part.outbox_bytes;
     sum.lanes += part.lanes;
     sum.oldest_queued_s = std::max(sum.oldest_queued_s, part.oldest_queued_s);
+    sum.oldest_offline_s = std::max(sum.oldest_offline_s, part.oldest_offline_s);
+    sum.pacing_queues += part.pacing_queues;
 }
 
 void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
@@ -30,6 +32,8 @@ void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& sin
     sum.denied += part.denied - since.denied;
     sum.session_ended += part.session_ended - since.session_ended;
     sum.purged += part.purged - since.purged;
+    sum.over_budget += part.over_budget - since.over_budget;
+    sum.evictions += part.evictions - since.evictions;
     sum.sessions_created += part.sessions_created - since.sessions_created;
     sum.sessions_expired += part.sessions_expired - since.sessions_expired;
     sum.takeovers += part.takeovers - since.takeovers;

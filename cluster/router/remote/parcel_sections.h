@@ -40,6 +40,7 @@ void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.taken.taken);
     visit(parcel.answers);
     visit(parcel.stream_answers);
+    visit(parcel.backlogs);
 }
 
 }  // namespace quorate::cluster

@@ -11,6 +11,8 @@
 namespace quorate::cluster {
 namespace {
 
+constexpr uint32_t kEvictedBit = 1U << 31U;  // beside the shard of a LetGoRequest
+
 // A batch's bytes are judged by reading it as its receiver will.
 template <typename Batch, typename Check>
 void read_batch(RecordReader& in, Batch& batch, Check&& check) {
@@ -191,13 +193,25 @@ void write_field(RecordWriter& out, const SharedPresence& presence) {
     out.id(presence.shard);
     out.text(presence.group);
     presence.member.write(out);
-    write_flag(out, presence.connected);
+    out.u8(static_cast<uint8_t>((presence.connected ? 1U : 0U) | (presence.room ? 2U : 0U)));
+    if (presence.room) out.u32(*presence.room);
 }
 void read_field(RecordReader& in, SharedPresence& presence) {
     presence.shard = in.id<ShardId>();
     presence.group = in.text();
     presence.member = Destination::read(in);
-    presence.connected = read_flag(in);
+    const uint8_t flags = in.u8();
+    if (flags > 3) in.fail();
+    presence.connected = (flags & 1U) != 0;
+    if ((flags & 2U) != 0) presence.room = in.u32();
+}
+
+void write_field(RecordWriter& out, const BacklogNotice& notice) {
+    write_connection(out, notice.connection);
+}
+
+void read_field(RecordReader& in, BacklogNotice& notice) {
+    notice.connection = read_connection(in);
 }
 
 // Who asks is named, because a query of a durable session goes on from the worker of its shard to
@@ -321,13 +335,15 @@ void read_field(RecordReader& in, SharedDelivery& delivery) {
 }
 
 void write_field(RecordWriter& out, const LetGoRequest& request) {
-    out.id(request.shard);
+    out.u32(request.shard.value() | (request.let_go.evicted ? kEvictedBit : 0));
     write_connection(out, request.let_go.connection);
     out.id(request.let_go.session);
     out.id(request.let_go.epoch);
 }
 void read_field(RecordReader& in, LetGoRequest& request) {
-    request.shard = in.id<ShardId>();
+    const uint32_t shard = in.u32();
+    request.shard = ShardId(shard & ~kEvictedBit);
+    request.let_go.evicted = (shard & kEvictedBit) != 0;
     request.let_go.connection = read_connection(in);
     request.let_go.session = in.id<SessionId>();
     request.let_go.epoch = in.id<Epoch>();

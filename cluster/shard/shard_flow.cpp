@@ -1,0 +1,380 @@
+// Flow control in the state machine: the limits of queues, eviction, and the commands by which a
+// node keeps its budgets (G11).
+
+#include <algorithm>
+
+#include "cluster/mutants.h"
+#include "cluster/shard/shard_impl.h"
+
+namespace quorate::cluster {
+namespace {
+
+// A queue that paces may grow to 1.25 times this, which has to fit SessionQueue::kSpanMax.
+constexpr uint32_t kQueueMessagesMax = 12'000'000;
+constexpr uint64_t kLongQueueBytes = uint64_t{256} << 10U;
+
+uint64_t with_headroom(uint64_t limit) {
+    return limit + std::max<uint64_t>(1, limit / 4);
+}
+
+QueueLimit limit_of(QueueBudget budget) {
+    return budget == QueueBudget::Disk ? QueueLimit::DiskBudget : QueueLimit::IndexBudget;
+}
+
+// The limit that `messages` and `bytes` exceed, if any.
+std::optional<QueueLimit> exceeded(const QueueLimits& limits, uint64_t messages, uint64_t bytes) {
+    if (messages > limits.messages_max) return QueueLimit::Messages;
+    if (bytes > limits.bytes_max) return QueueLimit::Bytes;
+    return std::nullopt;
+}
+
+}  // namespace
+
+QueueLimits ShardState::Impl::limits_of(const Session& session) const {
+    QueueLimits limits = session.durable->flow.limits.value_or(
+        QueueLimits{options_.queue_messages_max, options_.queue_bytes_max, options_.queue_full});
+    if (options_.flow_control)
+        limits.messages_max = std::min(limits.messages_max, kQueueMessagesMax);
+    return limits;
+}
+
+// A group holds the backlog of all its members, so it may hold what they could.
+QueueLimits ShardState::Impl::limits_of(const SharedGroup& group) const {
+    QueueLimits limits{options_.group_messages_max, options_.group_bytes_max, options_.queue_full};
+    if (!options_.flow_control) return limits;
+    const uint64_t members = std::clamp<uint64_t>(group.members.size(), 1, UINT16_MAX);
+    const auto messages = static_cast<uint32_t>(
+        std::min<uint64_t>(members * options_.queue_messages_max, kQueueMessagesMax));
+    const uint64_t bytes = members * options_.queue_bytes_max;
+    if (limits.policy == QueuePolicy::Pace) return {messages, bytes, limits.policy};
+    return {std::max(messages, limits.messages_max), std::max(bytes, limits.bytes_max),
+            limits.policy};
+}
+
+bool ShardState::Impl::is_long(const Session& session, const QueueLimits& limits) const {
+    const SessionQueue& queue = session.durable->queue;
+    if (!session.attached() || session.durable->flow.evicted) return false;
+    const uint64_t window = session.attachment->receive_maximum;
+    return queue.messages() > std::min<uint64_t>(2 * window, limits.messages_max / 4) ||
+           queue.bytes() > limits.bytes_max / 4 ||
+           (queue.bytes() > kLongQueueBytes &&
+            queue.bytes() / queue.messages() > kLongQueueBytes / 16);
+}
+
+QueueStatus ShardState::Impl::status_of(const Session& session) const {
+    const DurableState& durable = *session.durable;
+    QueueStatus status;
+    status.session = session.id;
+    status.epoch = session.epoch;
+    status.limits = limits_of(session);
+    status.messages = durable.queue.messages();
+    status.bytes = durable.queue.bytes();
+    status.acknowledged = durable.acknowledged;
+    status.shared = durable.queue.shared();
+    status.first_unacked = durable.queue.first_unacked();
+    status.next = durable.queue.next();
+    status.counts_messages = durable.queue.counts_messages();
+    status.evicted = durable.flow.evicted;
+    status.capped = durable.flow.cap != 0;
+    status.is_long = is_long(session, status.limits);
+    if (!session.attachment) return status;
+    status.connection = session.attachment->connection;
+    status.receive_maximum = session.attachment->receive_maximum;
+    status.window_end = durable.queue.window_end();
+    return status;
+}
+
+// A client that leaves its oldest message open while newer ones are dropped behind it makes the
+// span of numbers grow: from some point on the newest are dropped instead.
+uint64_t ShardState::Impl::span_max(const QueueLimits& limits) const {
+    return std::min(SessionQueue::kSpanMax,
+                    uint64_t{limits.messages_max} * 4 + options_.queue_span_slack);
+}
+
+bool ShardState::Impl::make_room(Session& session, uint64_t bytes, EnqueueResult& result) {
+    SessionQueue& queue = session.durable->queue;
+    SessionFlow& flow = session.durable->flow;
+    const QueueLimits limits = limits_of(session);
+    const bool paces = limits.policy == QueuePolicy::Pace;
+    const auto refuse = [&](QueueLimit limit) {
+        const bool rejects = limits.policy == QueuePolicy::Reject;
+        ++(rejects ? result.rejected : result.dropped_full);
+        count_drop(session, limit,
+                   rejects ? LimitAction::Kind::Refused : LimitAction::Kind::Dropped);
+        return false;
+    };
+
+    if (paces && session.attached() && !flow.evicted && !mutated(RuleMutant::DropWithoutEviction)) {
+        const bool count_fits = queue.messages() < with_headroom(limits.messages_max) &&
+                                queue.span() < span_max(limits);
+        const bool bytes_fit =
+            queue.messages() == 0 || queue.bytes() + bytes <= with_headroom(limits.bytes_max);
+        if (count_fits && bytes_fit) return true;
+        evict(session, count_fits ? QueueLimit::Bytes : QueueLimit::Messages);
+    }
+    if (flow.cap != 0 && queue.messages() <= flow.cap / 2) flow.cap = 0;
+    if (flow.cap != 0 && queue.messages() >= flow.cap) return refuse(QueueLimit::Cap);
+    if (bytes > limits.bytes_max) return refuse(QueueLimit::Bytes);
+    const bool limit_lowered = queue.messages() > limits.messages_max;
+    if (queue.span() >= span_max(limits) && !limit_lowered) return refuse(QueueLimit::Messages);
+
+    const uint64_t bytes_before = queue.bytes();
+    uint32_t dropped = 0;
+    while (const auto limit = exceeded(limits, queue.messages() + 1, queue.bytes() + bytes)) {
+        // A queue far above its limit shrinks in steps; it is enough that it does not grow.
+        if (paces && dropped >= TrimQueue::kStep && queue.bytes() + bytes <= bytes_before) break;
+        if (!paces && limits.policy != QueuePolicy::DropOldest) return refuse(*limit);
+        if (!drop_oldest(session, *limit)) return refuse(*limit);
+        ++dropped;
+        ++result.dropped_full;
+    }
+    const bool shrinking = paces && dropped > 0 && queue.span() < SessionQueue::kSpanMax;
+    return shrinking || queue.span() < span_max(limits) || refuse(QueueLimit::Messages);
+}
+
+bool ShardState::Impl::make_room(SharedGroup& group, uint64_t bytes, bool may_drop) {
+    const QueueLimits limits = limits_of(group);
+    if (group.cap != 0 && group.messages.size() <= group.cap / 2) {
+        group.cap = 0;
+        groups_.mark(group);
+    }
+    const auto full = [&]() -> std::optional<QueueLimit> {
+        if (group.cap != 0 && group.messages.size() >= group.cap) return QueueLimit::Cap;
+        return exceeded(limits, group.messages.size() + 1,
+                        group.bytes > 0 ? group.bytes + bytes : 0);
+    };
+    const auto limit = full();
+    if (!limit) return true;
+    uint32_t dropped = 0;
+    for (; may_drop && dropped < TrimQueue::kStep && !group.messages.empty() && full(); ++dropped)
+        bodies_.release(groups_.take(group, group.messages.begin()->first, *batch_)->body);
+    counters_.queue_full += dropped;
+    actions_->limited.push_back(
+        {dropped > 0 ? LimitAction::Kind::Dropped : LimitAction::Kind::Refused, *limit, SessionId(),
+         "$share/" + group.name, std::max(dropped, 1U)});
+    return dropped > 0;
+}
+
+bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNumber before) {
+    SessionQueue& queue = session.durable->queue;
+    const auto oldest = queue.oldest_droppable();
+    if (!oldest || *oldest >= before) return false;
+    settle(session, *oldest);
+    queue.advance();
+    count_drop(session, limit, LimitAction::Kind::Dropped);
+    return true;
+}
+
+void ShardState::Impl::count_drop(Session& session, QueueLimit limit, LimitAction::Kind kind) {
+    const bool by_budget = limit != QueueLimit::Messages && limit != QueueLimit::Bytes;
+    ++(by_budget ? counters_.over_budget : counters_.queue_full);
+    if (options_.flow_control) {
+        ++session.durable->flow.dropped;
+        sessions_.mark(session, SessionTable::kCursor);
+    }
+    std::vector<LimitAction>& limited = actions_->limited;
+    const bool again = !limited.empty() && limited.back().session == session.id &&
+                       limited.back().kind == kind && limited.back().limit == limit;
+    if (again) {
+        ++limited.back().count;
+    } else {
+        limited.push_back({kind, limit, session.id, {}, 1});
+    }
+}
+
+void ShardState::Impl::evict(Session& session, QueueLimit limit) {
+    session.durable->flow.evicted = true;
+    sessions_.mark(session, SessionTable::kCursor);
+    ++counters_.evictions;
+    actions_->limited.push_back(
+        {LimitAction::Kind::Evicted, limit, session.id, session.client_id, 1});
+    actions_->let_go.push_back({session.attachment->connection, session.id, session.epoch, true});
+    if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
+    trim_evicted(session, 0);
+}
+
+void ShardState::Impl::trim_evicted(Session& session, uint64_t steps) {
+    if (!session.durable->flow.evicted) return;
+    const SessionQueue& queue = session.durable->queue;
+    const QueueLimits limits = limits_of(session);
+    while (const auto limit = exceeded(limits, queue.messages(), queue.bytes())) {
+        if (steps-- == 0) {
+            timers_.set(session.purge_at, ClusterTime(now_.value() + 1), TimerKind::QueuePurge,
+                        session.id.value());
+            return;
+        }
+        if (!drop_oldest(session, *limit)) return;
+    }
+}
+
+void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked) {
+    DurableState& durable = *session.durable;
+    SessionFlow& flow = durable.flow;
+    if (options_.flow_control) {
+        flow.limits = asked.queue_limits;
+        // The returning client needs the headroom above its limit, or it would be evicted again.
+        trim_evicted(session, UINT64_MAX);
+        flow.evicted = false;
+        flow.cap = 0;
+        flow.offline_since = ClusterTime();
+        flow.reported = flow.dropped - std::exchange(flow.dropped_at_attach, flow.dropped);
+        durable.queue.count_messages();
+    }
+    durable.acknowledged = 0;
+    durable.queue.attach(asked.receive_maximum);
+    connected_messages_ += durable.queue.messages();
+    connected_bytes_ += durable.queue.bytes();
+    sessions_.mark(session, SessionTable::kCursor);
+}
+
+void ShardState::Impl::detach_queue(Session& session,
+                                    std::optional<MessageNumber> highest_written) {
+    SessionQueue& queue = session.durable->queue;
+    connected_messages_ -= queue.messages();
+    connected_bytes_ -= queue.bytes();
+    if (highest_written) {
+        queue.detach(*highest_written);
+    } else {
+        queue.detach_unknown();
+    }
+    if (options_.flow_control) session.durable->flow.offline_since = std::max(now_, ClusterTime(1));
+    sessions_.mark(session, SessionTable::kCursor);
+}
+
+// A session that went offline below Feature::FlowControl has no record of when. Its expiry tells;
+// without one it has been offline at least since the feature came into use.
+std::optional<ClusterTime> ShardState::Impl::offline_since(const Session& session) const {
+    if (session.attached() || !session.durable) return std::nullopt;
+    if (session.durable->flow.offline_since.value() != 0)
+        return session.durable->flow.offline_since;
+    const uint64_t expiry_ms = uint64_t{session.expiry_s} * 1000;
+    if (session.expires_at.value() != 0 && session.expires_at.value() >= expiry_ms)
+        return ClusterTime(session.expires_at.value() - expiry_ms);
+    return options_.flow_control ? std::optional(flow_control_since_) : std::nullopt;
+}
+
+void ShardState::Impl::count_offline(const Session& session, bool enters) {
+    const auto since = offline_since(session);
+    if (!since) return;
+    const uint32_t second = QueueAges::second_of(*since);
+    enters ? offline_ages_.add(second) : offline_ages_.remove(second);
+}
+
+void ShardState::Impl::note_member_room(const Session& session) {
+    std::vector<SessionId>& members = actions_->member_room;
+    if (options_.flow_control && (members.empty() || members.back() != session.id))
+        members.push_back(session.id);
+}
+
+void ShardState::Impl::on(const TrimQueue& body) {
+    Session* session = sessions_.find(body.session);
+    if (session == nullptr || !session->durable) return answer(AnswerCode::NotFound);
+    const QueuePolicy policy = limits_of(*session).policy;
+    const bool owed =
+        policy == QueuePolicy::Reject ||
+        (policy == QueuePolicy::Pace && session->attached() && !session->durable->flow.evicted);
+    if ((session->epoch != body.epoch || owed) && !mutated(RuleMutant::TrimWhileConnected))
+        return answer(AnswerCode::StaleEpoch);
+    for (uint32_t step = 0; step < TrimQueue::kStep; ++step) {
+        if (!drop_oldest(*session, limit_of(body.budget), body.before)) break;
+    }
+    tail_.trim(sessions_);
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::on(const Evict& body) {
+    Session* session = attached_session(body.session, body.epoch);
+    if (session == nullptr) return;
+    const bool paces = limits_of(*session).policy == QueuePolicy::Pace;
+    if (paces && !session->durable->flow.evicted) evict(*session, limit_of(body.budget));
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::on(const CapQueue& body) {
+    uint32_t* cap = nullptr;
+    std::string name;
+    if (SharedGroup* group = body.group.empty() ? nullptr : groups_.find(body.group)) {
+        groups_.mark(*group);
+        cap = &group->cap;
+        name = "$share/" + group->name;
+    } else if (Session* session = body.group.empty() ? sessions_.find(body.session) : nullptr;
+               session != nullptr && session->durable &&
+               limits_of(*session).policy == QueuePolicy::Reject) {
+        sessions_.mark(*session, SessionTable::kCursor);
+        cap = &session->durable->flow.cap;
+        name = session->client_id;
+    }
+    if (cap == nullptr || body.messages == 0) return answer(AnswerCode::NotFound);
+    *cap = *cap == 0 ? body.messages : std::min(*cap, body.messages);
+    actions_->limited.push_back(
+        {LimitAction::Kind::Capped, limit_of(body.budget), body.session, std::move(name), 1});
+    answer(AnswerCode::Applied);
+}
+
+// Reads.
+
+std::optional<QueueStatus> ShardState::queue_status(SessionId id) const {
+    const Session* found = impl_->sessions_.find(id);
+    if (found == nullptr || !found->durable) return std::nullopt;
+    return impl_->status_of(*found);
+}
+
+void ShardState::for_each_queue(const std::function<void(const QueueStatus&)>& visit) const {
+    impl_->sessions_.for_each([&](const Session& each) {
+        if (each.durable && each.durable->queue.messages() > 0) visit(impl_->status_of(each));
+    });
+}
+
+MessageNumber ShardState::trim_point(SessionId id, uint64_t keep) const {
+    const Session* found = impl_->sessions_.find(id);
+    if (found == nullptr || !found->durable) return {};
+    const SessionQueue& queue = found->durable->queue;
+    MessageNumber before;
+    uint64_t left = queue.messages();
+    queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
+        if (left <= keep) return false;
+        if (queue.droppable(number, entry)) --left;
+        before = number.next();
+        return true;
+    });
+    return before;
+}
+
+std::vector<std::string_view> ShardState::shared_filters(SessionId id) const {
+    std::vector<std::string_view> filters;
+    const Session* found = impl_->sessions_.find(id);
+    if (found == nullptr || !found->durable) return filters;
+    for (const auto& [number, filter] : found->durable->shares) {
+        if (found->durable->subscriptions.contains(filter)) filters.emplace_back(filter);
+    }
+    return filters;
+}
+
+ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
+    const SharedGroup* found = impl_->groups_.find(name);
+    if (found == nullptr) return {0, 0, impl_->limits_of(SharedGroup{}), 0};
+    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap};
+}
+
+QueueUsage ShardState::usage() const {
+    const Impl& impl = *impl_;
+    const uint64_t group_index =
+        impl.groups_.messages() * (QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes);
+    QueueUsage used;
+    used.disk = impl.inline_bytes_ + impl.bodies_.bytes();
+    used.index = impl.queued_messages_ * QueueUsage::kIndexBytes +
+                 impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
+                 impl.groups_.messages() * QueueUsage::kGroupIndexBytes;
+    // Sessions that share a body each count all of it.
+    used.connected_disk = std::min(used.disk, impl.connected_bytes_ + impl.groups_.bytes());
+    used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes + group_index;
+    used.cache = impl.tail_.bytes() + impl.bodies_.cache_bytes();
+    return used;
+}
+
+void ShardState::shrink_caches(uint64_t bytes_max) {
+    impl_->tail_.shrink(bytes_max / 2, impl_->sessions_);
+    impl_->bodies_.shrink_cache(bytes_max / 2);
+}
+
+}  // namespace quorate::cluster

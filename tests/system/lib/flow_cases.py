@@ -1,0 +1,393 @@
+"""Flow control (G11) from outside. The same cases run on one node and on three.
+
+Most cases reach a limit through a queue rule for their client id, so they share one broker whose
+options are otherwise the defaults.
+"""
+
+import concurrent.futures
+import os
+import tempfile
+
+from lib import mqtt_wire as wire
+from lib.broker import Broker
+from lib.case import BrokerCase
+from lib.spread_broker import SpreadBroker
+from lib.wait import let_pass, wait_until, wait_until_still
+
+LIMIT = 400
+RULES = f"""rules:
+  - {{client_id: "small*", max_queued_messages: {LIMIT}}}
+  - {{client_id: "lossy*", max_queued_messages: {LIMIT}, queue_full: drop_oldest}}
+  - {{client_id: "archive*", queue_full: reject}}
+"""
+PATIENCE = 120
+QUOTA_EXCEEDED = 0x97
+PACED = "quorate_publish_paced_total"
+
+
+def upload(client, topic, numbers, qos=1, window=20, pad=0):
+    """Publishes with `window` messages in flight. Returns the reason codes, in order."""
+    numbers, codes = list(numbers), []
+    sent = done = 0
+    while done < len(numbers):
+        if sent - done <= window // 2 and sent < len(numbers):
+            batch = numbers[sent:done + window]
+            client.send(b"".join(
+                wire.publish(topic, f"{number:<{pad}}", qos=qos, packet_id=client.take_id(),
+                             version=client.version) for number in batch))
+            sent += len(batch)
+        packet = client.read_packet(PATIENCE)
+        if packet.kind == wire.PUBLISH:
+            client.inbox.append(packet)
+            continue
+        if packet.kind not in (wire.PUBACK, wire.PUBREC, wire.PUBCOMP):
+            raise AssertionError(f"expected an acknowledgement, got {packet}")
+        if packet.kind != wire.PUBCOMP:
+            codes.append(packet.code or 0)
+        if packet.kind == wire.PUBREC and codes[-1] < 0x80:
+            client.send(wire.acknowledge(wire.PUBREL, packet.packet_id, version=client.version))
+        else:
+            done += 1
+    return codes
+
+
+def download(client, count, pause=0.0):
+    """The numbers in the next `count` messages of QoS 1, each acknowledged after `pause`."""
+    numbers = []
+    for _ in range(count):
+        packet = client.next_publish(PATIENCE)
+        if pause:
+            let_pass(pause)
+        client.acknowledge(packet)
+        numbers.append(int(packet.payload))
+    return numbers
+
+
+class FlowCase(BrokerCase):
+    """`self.broker` has `node_count` nodes, with `options` and the rules above."""
+
+    node_count = 1
+
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(folder.cleanup)
+        rules = os.path.join(folder.name, "queues.yaml")
+        with open(rules, "w", encoding="utf-8") as out:
+            out.write(RULES)
+        options = {"mqtt.queue_rules": rules, **cls.options}
+        cls.broker = (Broker(options) if cls.node_count == 1
+                      else SpreadBroker(cls.node_count, options, ("tcp",), None))
+        cls.addClassCleanup(cls.broker.stop)
+        cls.broker.start()
+        cls.servers = [cls.broker] if cls.node_count == 1 else list(cls.broker.nodes)
+
+    def total(self, name, **labels):
+        return sum(server.metric(name, **labels) for server in self.servers)
+
+    def logged(self, *parts):
+        return [line for line in self.broker.lines if all(part in line for part in parts)]
+
+    def assert_logged(self, *parts):
+        wait_until(lambda: self.logged(*parts), f"a log line with {parts}")
+
+    def subscriber(self, prefix, topic, durable=True, window=None, client_id=None, **options):
+        props = {} if window is None else {"receive_maximum": window}
+        connect = self.durable if durable else self.client
+        client = connect(client_id=client_id or self.new_id(prefix), props=props, **options)
+        if not client.connack.session_present:
+            self.assertEqual(client.subscribe(topic, qos=1).codes, [1])
+        return client
+
+    def offline(self, prefix, topic):
+        client = self.subscriber(prefix, topic)
+        client.disconnect()
+        return client.client_id
+
+    def fill(self, topic, numbers, **options):
+        """Publishes with a client of its own; all must be acknowledged."""
+        codes = upload(self.client(), topic, numbers, **{"window": 200, **options})
+        self.assertEqual([code for code in codes if code >= 0x80], [])
+
+    def in_background(self, work, *arguments, **options):
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        self.addCleanup(pool.shutdown, wait=False)
+        return pool.submit(work, *arguments, **options)
+
+
+class Queues(FlowCase):
+    def test_an_upload_far_ahead_of_its_subscribers_arrives_whole(self):
+        topic, count = self.topic(), 12_000
+        readers = [self.subscriber("c", topic, durable) for durable in (True, False)]
+        self.fill(topic, range(count))
+        for reader in readers:
+            self.assertEqual(download(reader, count), list(range(count)))
+
+    def slow_subscriber_paces(self, durable, publisher, qos=1):
+        topic, count, paced = self.topic(), 4 * LIMIT, self.total(PACED)
+        reader = self.subscriber("small", topic, durable, window=10)
+        upload(publisher, topic, range(150), qos)
+        first = download(reader, 30, 0.002)
+        codes = self.in_background(upload, publisher, topic, range(150, count), qos)
+        self.assertEqual(first + download(reader, count - 30, 0.002), list(range(count)))
+        self.assertEqual(set(codes.result(PATIENCE)), {0})
+        return reader, paced
+
+    def assert_paced(self, reader, before):
+        wait_until(lambda: self.total(PACED) > before, "publishes were paced")
+        self.assert_logged("paced", reader.client_id, "mqtt.max_queued_messages")
+        self.assertEqual(len(self.logged("paced", reader.client_id)), 1)
+
+    def test_a_slow_durable_subscriber_paces_its_publisher_and_loses_nothing(self):
+        self.assert_paced(*self.slow_subscriber_paces(True, self.client()))
+
+    def test_a_slow_clean_session_paces_a_version_3_publisher_and_loses_nothing(self):
+        self.assert_paced(*self.slow_subscriber_paces(False, self.client(4)))
+
+    def test_a_durable_qos_2_publisher_is_paced_through_its_next_pubrecs(self):
+        self.assert_paced(*self.slow_subscriber_paces(True, self.durable(), qos=2))
+
+    def test_a_hung_subscriber_paces_nobody_and_is_evicted_with_its_will(self):
+        for durable in (True, False):
+            with self.subTest(durable=durable):
+                topic, will = self.topic(f"t{durable}"), self.topic(f"will{durable}")
+                watcher = self.subscriber("c", will, durable=False)
+                hung = self.subscriber("small", topic, durable, window=10,
+                                       will={"topic": will, "payload": "gone", "qos": 1})
+                paced, evictions = self.total(PACED), self.total("quorate_evictions_total")
+                self.fill(topic, range(2 * LIMIT))
+                self.assert_closed(hung, QUOTA_EXCEEDED)
+                self.assertEqual(watcher.message().payload, b"gone")
+                self.assert_logged("disconnected", hung.client_id, "mqtt.max_queued_messages")
+                wait_until(lambda n=evictions: self.total("quorate_evictions_total") == n + 1,
+                           "the eviction is counted")
+                self.assertEqual(self.total(PACED), paced)
+
+    def test_an_evicted_client_is_told_its_loss_and_returns_to_headroom(self):
+        topic = self.topic()
+        hung = self.subscriber("small", topic, window=10)
+        self.fill(topic, range(2 * LIMIT))
+        self.assert_closed(hung, QUOTA_EXCEEDED)
+        back = self.subscriber("small", topic, window=10, client_id=hung.client_id)
+        self.assertEqual(back.connack.props["user_property"],
+                         [("quorate-dropped-messages", str(LIMIT))])
+        self.fill(topic, range(2 * LIMIT, 2 * LIMIT + 50))
+        numbers = download(back, LIMIT + 50)
+        self.assertEqual(numbers, sorted(set(numbers)))
+        self.assertEqual(numbers[10:], list(range(LIMIT + 10, 2 * LIMIT + 50)))
+        back.disconnect()
+        again = self.durable(client_id=hung.client_id)
+        self.assertNotIn("user_property", again.connack.props)
+
+    def test_an_offline_session_at_its_limit_drops_the_oldest_and_the_log_says_so_once(self):
+        topic = self.topic()
+        away = self.offline("small", topic)
+        self.fill(topic, range(LIMIT + 100))
+        self.assert_logged("dropped", away, "mqtt.max_queued_messages")
+        back = self.subscriber("small", topic, client_id=away)
+        self.assertEqual(download(back, LIMIT), list(range(100, LIMIT + 100)))
+        self.assertEqual(len(self.logged("dropped", away)), 1)
+
+    def test_a_rule_with_drop_oldest_neither_paces_nor_evicts(self):
+        for durable in (True, False):
+            with self.subTest(durable=durable):
+                topic, paced = self.topic(f"t{durable}"), self.total(PACED)
+                reader = self.subscriber("lossy", topic, durable, window=10)
+                self.fill(topic, range(2 * LIMIT))
+                self.fill(topic, [-1])
+                numbers = [int(packet.payload) for packet in reader.until("-1")]
+                self.assertEqual(numbers[:10], list(range(10)))
+                self.assertEqual(numbers[-300:], list(range(2 * LIMIT - 300, 2 * LIMIT)))
+                self.assertLess(len(numbers), LIMIT + 20)
+                self.assert_logged("dropped", reader.client_id, "mqtt.max_queued_messages")
+                self.assertEqual(self.total(PACED), paced)
+
+    def test_a_message_that_is_never_acknowledged_takes_one_slot(self):
+        count = 67_000  # packet identifiers come round
+        for durable in (False, True):
+            with self.subTest(durable=durable):
+                topic = self.topic(f"t{durable}")
+                reader = self.subscriber("c", topic, durable)
+                filled = self.in_background(self.fill, topic, range(count))
+                stuck = reader.next_publish(PATIENCE)
+                for number in range(1, count):
+                    packet = reader.next_publish(PATIENCE)
+                    self.assertEqual(int(packet.payload), number)
+                    self.assertNotEqual(packet.packet_id, stuck.packet_id)
+                    reader.acknowledge(packet)
+                filled.result(PATIENCE)
+        reader.disconnect()
+        back = self.subscriber("c", topic, client_id=reader.client_id)
+        again = back.message()
+        self.assertEqual((again.payload, again.packet_id, again.dup), (b"0", stuck.packet_id, True))
+        self.fill(topic, [count])
+        self.assertEqual(download(back, 1), [count])
+
+    def test_held_acknowledgements_leave_before_a_take_over_ends_the_connection(self):
+        topic, paced = self.topic(), self.total(PACED)
+        reader = self.subscriber("small", topic, window=10)
+        publisher = self.client()
+        upload(publisher, topic, range(LIMIT // 2))
+        download(reader, 1)
+        reader.messages(9)
+        reader.next_publish()  # the acknowledgements are committed: the reader makes progress
+        publisher.send(b"".join(wire.publish(topic, "0", qos=1, packet_id=1000 + n)
+                                for n in range(200)))
+        wait_until(lambda: self.total(PACED) > paced, "answers are held")
+        wait_until(lambda: self.total("quorate_inflight_messages", direction="in") == 0,
+                   "all are stored")
+        self.client(client_id=publisher.client_id)
+        kinds = [publisher.read_packet().kind for _ in range(201)]
+        self.assertEqual(kinds, [wire.PUBACK] * 200 + [wire.DISCONNECT])
+
+    def test_a_publisher_whose_own_queue_is_above_its_threshold_is_not_held(self):
+        for durable in (True, False):
+            with self.subTest(durable=durable):
+                inbound, outbound = self.topic(f"in{durable}"), self.topic(f"out{durable}")
+                service = self.subscriber("small", inbound, durable, window=10)
+                self.fill(inbound, range(LIMIT * 3 // 4))
+                slow = self.subscriber("small", outbound, window=10)
+                other = self.client()
+                upload(other, outbound, range(LIMIT // 2))
+                download(slow, 10)
+                slow.next_publish()
+                paced = self.total(PACED)
+                upload(service, outbound, range(40))
+                self.assertEqual(self.total(PACED), paced)
+                upload(other, outbound, [0])
+                self.assertEqual(self.total(PACED), paced + 1)
+
+    def test_a_reader_that_makes_progress_gets_a_burst_of_qos_0(self):
+        count, size = 40, 500_000
+        for durable in (False, True):
+            with self.subTest(durable=durable):
+                reader = self.subscriber("c", self.topic(f"{durable}/#"), durable)
+                publisher = self.client()
+                burst = b"".join(
+                    wire.publish(self.topic(f"{durable}/{n}"), f"{n:<{size}}", retain=n < 8)
+                    for n in range(count))
+                sent = self.in_background(publisher.send, burst)
+                numbers = []
+                for _ in range(count):
+                    numbers.append(int(reader.next_publish(PATIENCE).payload))
+                    let_pass(size * 8 / 100e6)
+                sent.result(PATIENCE)
+                self.assertEqual(sorted(numbers), list(range(count)))
+
+    def test_the_one_member_of_a_shared_group_that_returns_gets_the_whole_backlog(self):
+        topic = self.topic()
+        members = [self.offline("c", f"$share/g/{topic}") for _ in range(3)]
+        wait_until(lambda: self.total("quorate_connections") == 0, "all have left")
+        self.fill(topic, range(600))
+        back = self.subscriber("c", topic, client_id=members[1])
+        self.assertEqual(download(back, 600), list(range(600)))
+
+    def test_a_hung_member_of_a_shared_group_holds_no_more_than_its_window(self):
+        topic = self.topic()
+        hung = self.subscriber("c", f"$share/g/{topic}", window=5)
+        worker = self.subscriber("c", f"$share/g/{topic}")
+        self.fill(topic, range(600))
+        numbers = download(worker, 595)
+        numbers += [int(hung.next_publish().payload) for _ in range(5)]
+        self.assertEqual(sorted(numbers), list(range(600)))
+
+
+class SharedGroups(FlowCase):
+    options = {"mqtt.max_queued_messages": LIMIT}
+
+    def test_a_slow_group_paces_its_publisher(self):
+        topic, count = self.topic(), 4 * LIMIT
+        member = self.subscriber("c", f"$share/g/{topic}", window=50)
+        publisher = self.client()
+        upload(publisher, topic, range(190))
+        first = download(member, 60, 0.002)
+        codes = self.in_background(upload, publisher, topic, range(190, count))
+        self.assertEqual(first + download(member, count - 60, 0.002), list(range(count)))
+        self.assertEqual(set(codes.result(PATIENCE)), {0})
+        self.assert_logged("paced", f"$share/g/{topic}", "mqtt.max_queued_messages")
+
+    def test_a_full_group_with_a_connected_member_refuses_and_logs_what_an_outbox_brings(self):
+        topic = self.topic()
+        member = self.subscriber("c", f"$share/g/{topic}", window=5)
+        codes = upload(self.client(), topic, range(LIMIT + 100))
+        taken = [number for number, code in enumerate(codes) if code == 0]
+        self.assertEqual(set(codes), {0, QUOTA_EXCEEDED})
+        self.assert_logged("refused", f"$share/g/{topic}", "mqtt.max_queued_messages")
+
+        def refused():
+            return self.total("quorate_publish_dropped_total", reason="refused")
+        wait_until(lambda: refused() == len(codes) - len(taken), "the refusals are counted")
+        self.assertEqual(upload(self.durable(), topic, [9999], qos=2), [0])
+        wait_until(lambda: refused() == len(codes) - len(taken) + 1, "the drop is counted")
+        self.assertEqual(download(member, len(taken)), taken)
+
+    def test_a_full_group_without_a_connected_member_drops_its_oldest(self):
+        topic = self.topic()
+        away = self.offline("c", f"$share/g/{topic}")
+        self.fill(topic, range(LIMIT + 100))
+        self.assert_logged("dropped", f"$share/g/{topic}", "mqtt.max_queued_messages")
+        back = self.subscriber("c", topic, client_id=away)
+        self.assertEqual(download(back, LIMIT), list(range(100, LIMIT + 100)))
+
+
+class Budgets(FlowCase):
+    """The index budget holds 26,214 messages, the others 1,000 of 4 KiB."""
+
+    options = {"limits.queue_index_bytes": "1MiB", "limits.queue_disk_bytes": "4MiB",
+               "limits.queue_memory_bytes": "4MiB"}
+
+    def end_session(self, client_id):
+        self.client(client_id=client_id).disconnect()
+
+    def used(self, budget):
+        return max(server.metric("quorate_queue_budget_used_bytes", budget=budget)
+                   for server in self.servers)
+
+    def await_within(self, budget, limit):
+        wait_until(lambda: 0 < self.used(budget) <= limit, f"the {budget} budget is kept")
+        wait_until_still(lambda: self.used(budget), "trimming has ended", 1, PATIENCE)
+
+    def test_abandoned_sessions_are_trimmed_and_small_and_connected_queues_are_spared(self):
+        flood, quiet = self.topic("flood"), self.topic("quiet")
+        abandoned = self.offline("c", flood)
+        small = self.offline("c", quiet)
+        connected = self.subscriber("c", quiet, window=10)
+        for client_id in (abandoned, small, connected.client_id):
+            self.addCleanup(self.end_session, client_id)
+        self.fill(quiet, range(1000))
+        self.fill(flood, range(30_000))
+        self.assert_logged("dropped", abandoned, "limits.queue_index_bytes")
+        self.await_within("index", 1 << 20)
+        self.assertEqual(download(connected, 1000), list(range(1000)))
+        self.assertEqual(download(self.subscriber("c", quiet, client_id=small), 1000),
+                         list(range(1000)))
+        back = self.subscriber("c", flood, client_id=abandoned)
+        dropped = int(back.connack.props["user_property"][0][1])
+        self.assertLess(dropped, 20_000)
+        self.assertEqual(download(back, 30_000 - dropped), list(range(dropped, 30_000)))
+
+    def test_the_largest_connected_queue_is_evicted_above_a_budget(self):
+        for durable, option in ((True, "queue_disk_bytes"), (False, "queue_memory_bytes")):
+            with self.subTest(durable=durable):
+                flood, quiet = self.topic(f"flood{durable}"), self.topic(f"quiet{durable}")
+                hung = self.subscriber("c", flood, durable, window=10)
+                modest = self.subscriber("c", quiet, durable, window=10)
+                self.fill(quiet, range(100), pad=4096)
+                self.fill(flood, range(1300), pad=4096)
+                self.assert_closed(hung, QUOTA_EXCEEDED)
+                self.assert_logged("disconnected", hung.client_id, f"limits.{option}")
+                self.assertEqual(download(modest, 100), list(range(100)))
+                self.end_session(hung.client_id)
+
+    def test_a_reject_queue_is_never_trimmed_and_its_publishers_are_refused(self):
+        topic = self.topic()
+        archive = self.offline("archive", topic)
+        self.addCleanup(self.end_session, archive)
+        publisher = self.client()
+        codes = upload(publisher, topic, range(1200), pad=4096)
+        self.assert_logged("takes no more", archive, "limits.queue_disk_bytes")
+        self.assertEqual(upload(publisher, topic, [9999], pad=4096), [QUOTA_EXCEEDED])
+        taken = [number for number, code in enumerate(codes) if code == 0]
+        self.assertGreater(len(taken), 1000)
+        back = self.subscriber("archive", topic, client_id=archive)
+        self.assertEqual(download(back, len(taken)), taken)
