@@ -80,7 +80,8 @@ AttemptMark AuthFailures::mark_of(AttemptMark::Kind kind, std::string_view text)
 int64_t AuthFailures::cost_of(AttemptMark mark) const {
     const int64_t cost = cost_ms_.load(std::memory_order_relaxed);
     if (mark.kind != AttemptMark::Kind::ClientId) return cost;
-    return std::min(2 * cost, period_ms_.load(std::memory_order_relaxed));
+    // Fewer than four attempts a period are too few to share.
+    return 4 * cost <= period_ms_.load(std::memory_order_relaxed) ? 2 * cost : cost;
 }
 
 bool AuthFailures::banned(std::string_view user, const PeerAddress& peer, Time now,

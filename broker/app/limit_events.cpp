@@ -27,6 +27,8 @@ constexpr auto kClosingLimits = std::to_array<ClosingLimit>({
      "mqtt.allow_control_characters"},
     {"control character in a property", "connection closed: control character in a property",
      "mqtt.allow_control_characters"},
+    {"control character in a filter", "connection closed: control character in a filter",
+     "mqtt.allow_control_characters"},
     {"client identifier too long", "connection refused: client id too long",
      "mqtt.max_client_id_bytes"},
     {"too many user properties", "connection closed: too many user properties",
@@ -80,10 +82,14 @@ void log_limit_on(FrontEnd& front_end, Client& client, LogText message, std::str
 bool log_limit_end(FrontEnd& front_end, Client& client, const CloseCause& cause) {
     for (const ClosingLimit& limit : kClosingLimits) {
         if (limit.cause != cause.text) continue;
-        const bool of_connect =
-            cause.kind == CloseKind::PacketTooLarge && client.channel().client_id().empty();
-        log_limit_on(front_end, client, limit.message,
-                     of_connect ? "mqtt.max_connect_packet_size" : limit.option);
+        std::string_view option = limit.option;
+        if (cause.kind == CloseKind::PacketTooLarge && client.channel().client_id().empty()) {
+            option = "mqtt.max_connect_packet_size";
+        } else if (cause.kind == CloseKind::KeepAliveTimeout &&
+                   front_end.channel_context().limits.max_keep_alive.count() == 0) {
+            option = "mqtt.server_keep_alive";
+        }
+        log_limit_on(front_end, client, limit.message, option);
         return true;
     }
     return false;
@@ -123,15 +129,13 @@ void log_unanswered(FrontEnd& front_end, Client& client) {
 
 void log_filter_refused(FrontEnd& front_end, Client& client, std::string_view filter) {
     const ChannelLimits& limits = front_end.channel_context().limits;
-    std::string_view option = "mqtt.allow_control_characters";
+    std::string_view option = "mqtt.max_topic_levels";
     if (!limits.shared_available && filter.starts_with("$share/")) {
         option = "mqtt.shared";
     } else if (!limits.wildcard_available && mqtt::has_wildcard(filter)) {
         option = "mqtt.wildcard";
     } else if (filter.size() > limits.decode.topics.bytes_max) {
         option = "mqtt.max_topic_bytes";
-    } else if (mqtt::level_count(filter) > limits.decode.topics.levels_max) {
-        option = "mqtt.max_topic_levels";
     }
     log_limit_on(front_end, client, "subscription refused: the filter is not allowed", option);
 }

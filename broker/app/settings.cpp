@@ -245,6 +245,9 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
         mqtt.max_keep_alive == kNever
             ? std::chrono::seconds(0)
             : std::chrono::duration_cast<std::chrono::seconds>(mqtt.max_keep_alive);
+    if (mqtt.server_keep_alive != kNever) {
+        limits.server_keep_alive = std::chrono::floor<std::chrono::seconds>(mqtt.server_keep_alive);
+    }
     limits.tcp_keep_alive = std::chrono::ceil<std::chrono::seconds>(config.limits.tcp_keep_alive);
     limits.session_expiry_max = seconds_or_never(mqtt.session_expiry_max);
     limits.connect_timeout = config.limits.connect_timeout;

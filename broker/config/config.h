@@ -198,6 +198,7 @@ struct MqttConfig {
     uint32_t topic_alias_maximum = 32;
     uint32_t topic_alias_maximum_out = 32;
     Milliseconds max_keep_alive = kNever;
+    Milliseconds server_keep_alive{3'600'000};
     Milliseconds session_expiry_max = kNever;
     Milliseconds message_expiry_max = kNever;
     uint32_t max_topic_levels = 64;

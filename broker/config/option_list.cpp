@@ -182,9 +182,12 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(mqtt.topic_alias_maximum_out, 0, 65'535, Live,
            "Topic aliases set towards a client that allows them."),
     OPTION(mqtt.max_keep_alive, kSecond, kNeverMax, Live,
-           "Longest keep-alive. `never`: every keep-alive is honoured, also 0 (none). With a "
-           "duration, a client that asks for more or for none is closed after 1.5 times this "
-           "without a packet; only MQTT 5 clients are told (Server Keep Alive)."),
+           "Longest keep-alive of all clients: one that asks for more, or for none (0), is closed "
+           "after 1.5 times this without a packet. Only MQTT 5 clients can be told. `never`: MQTT "
+           "3 clients get what they ask for, and `mqtt.server_keep_alive` applies to MQTT 5."),
+    OPTION(mqtt.server_keep_alive, kSecond, kNeverMax, Live,
+           "Server Keep Alive that an MQTT 5 client is told when it asks for more or for none, "
+           "unless `mqtt.max_keep_alive` is set. `never`: it gets what it asks for."),
     OPTION(mqtt.session_expiry_max, 0, kNeverMax, Live,
            "Longest life of a session without its client, also of MQTT 3 sessions with Clean "
            "Session 0."),

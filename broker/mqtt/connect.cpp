@@ -98,7 +98,10 @@ mqtt::DecodeResult Channel::check_connect(const mqtt::Connect& connect) const {
 
 void Channel::keep_terms(const mqtt::Connect& connect) {
     const ChannelLimits& limits = context_.limits;
-    const int64_t keep_alive_max = std::min<int64_t>(limits.max_keep_alive.count(), 65535);
+    // A version 3 client cannot be told another keep-alive than its own.
+    const bool negotiated = version_ == ProtocolVersion::V5 && limits.max_keep_alive.count() == 0;
+    const int64_t keep_alive_max = std::min<int64_t>(
+        (negotiated ? limits.server_keep_alive : limits.max_keep_alive).count(), 65535);
     keep_alive_s_ = connect.keep_alive_s;
     if (keep_alive_max > 0 && (keep_alive_s_ == 0 || keep_alive_s_ > keep_alive_max)) {
         keep_alive_s_ = static_cast<uint16_t>(keep_alive_max);

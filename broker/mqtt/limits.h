@@ -58,7 +58,8 @@ struct ChannelLimits {
     uint16_t receive_maximum = 1024;        // QoS 1 and 2 a client may have unanswered
     uint16_t max_inflight_out = 32;         // the same towards a client, at most its own maximum
     uint16_t topic_alias_maximum_out = 32;  // aliases used towards a client, at most its maximum
-    std::chrono::seconds max_keep_alive = std::chrono::hours(1);    // 0: any, also none
+    std::chrono::seconds max_keep_alive = std::chrono::hours(1);  // 0: any, also none
+    std::chrono::seconds server_keep_alive{0};  // the same for version 5, while that is 0
     std::chrono::seconds tcp_keep_alive = std::chrono::minutes(5);  // idle time, for keep-alive 0
     uint32_t session_expiry_max = 7 * 24 * 3600;          // seconds; kExpiryNever: no bound
     LoopTime connect_timeout = std::chrono::seconds(10);  // accept to whole CONNECT

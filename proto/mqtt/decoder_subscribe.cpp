@@ -106,8 +106,10 @@ DecodeResult decode_subscribe(ProtocolVersion version, const Frame& frame,
         if (!reader.u8(options)) return malformed("no subscription options");
         const DecodeResult result = read_options(version, options, request);
         if (!result.ok()) return result;
-        if (!within_limits(request.filter, limits.topics) ||
-            (!limits.allow_control_characters && has_control_character(request.filter))) {
+        if (!limits.allow_control_characters && has_control_character(request.filter)) {
+            return {ReasonCode::TopicFilterInvalid, "control character in a filter"};
+        }
+        if (!within_limits(request.filter, limits.topics)) {
             request.refused = ReasonCode::TopicFilterInvalid;
         }
     }

@@ -146,22 +146,35 @@ void SubscriptionDesk::plan_work() {
 
 void SubscriptionDesk::work() {
     work_planned_ = false;
-    if (!backlog_.empty()) work_on_backlog();
+    const bool served = work_on_backlog();
     if (!reviews_.empty()) work_on_review();
-    if (!backlog_.empty() || !reviews_.empty()) plan_work();
+    if (served || !reviews_.empty()) plan_work();
 }
 
-void SubscriptionDesk::work_on_backlog() {
-    auto next = backlog_.upper_bound(last_served_);
-    if (next == backlog_.end()) next = backlog_.begin();
+bool SubscriptionDesk::work_on_backlog() {
+    // A slice waits for the answers to the one before, so that it does not crowd out other clients
+    // at the shards.
+    const auto ready = [this](const auto& entry) {
+        const Request& request = requests_.at(entry.second.front());
+        return request.told || request.awaited == 1;
+    };
+    auto next = std::find_if(backlog_.upper_bound(last_served_), backlog_.end(), ready);
+    if (next == backlog_.end()) next = std::find_if(backlog_.begin(), backlog_.end(), ready);
+    if (next == backlog_.end()) return false;
     last_served_ = next->first;
+    // A large request, and those behind it, are late when it stands still, not when it takes long.
+    for (const uint64_t waiting : next->second) {
+        if (!requests_.at(next->second.front()).told)
+            requests_.at(waiting).since = front_end_.now();
+    }
     const uint64_t id = next->second.front();
     Request& request = requests_.at(id);
     Client* client = client_of(request.client, request.generation);
-    if (client != nullptr && !request.told && !take_slice(*client, id, request)) return;
+    if (client != nullptr && !request.told && !take_slice(*client, id, request)) return true;
     next->second.pop_front();
     if (next->second.empty()) backlog_.erase(next);
     arrived(id);
+    return true;
 }
 
 void SubscriptionDesk::note_refused(Client& client, bool groups) {
@@ -429,8 +442,7 @@ void SubscriptionDesk::remove_route(const std::string& filter) {
 void SubscriptionDesk::arrived(uint64_t id) {
     const auto found = requests_.find(id);
     if (found == requests_.end()) return;
-    // A large request is late when it stands still, not when it takes long.
-    if (found->second.entries.size() > kSliceFilters) found->second.since = front_end_.now();
+    if (!backlog_.empty()) plan_work();
     if (--found->second.awaited > 0) return;
     if (!found->second.told) return answer(id);
     (void)close(id);
@@ -449,6 +461,7 @@ void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
 
 void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     request.told = true;
+    if (!backlog_.empty()) plan_work();
     Client* client = client_of(request.client, request.generation);
     if (client == nullptr) return;
     log_limit_on(front_end_, *client, "subscription change refused: no quorum answered in time",
@@ -522,6 +535,11 @@ void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
         SubscribeEntry entry = request.entries[i];
         if (mqtt::is_failure(request.codes[i]) || !entry.share_name.empty()) continue;
+        if (entry.retain_handling == mqtt::RetainHandling::Send &&
+            !scan_allowed(entry.filter, limits_.scan_levels_min)) {
+            log_limit_on(front_end_, client, "retained messages not sent: the filter is too broad",
+                         "mqtt.retained_scan_min_levels");
+        }
         if (client.durable_) {
             const cluster::ReplayId id = request.replays[i];
             if (id == cluster::ReplayId()) continue;

@@ -4,7 +4,7 @@
 // here, in memory. Either way the answer comes when every route is made and shown to all threads of
 // the node (G3). Shared subscriptions of memory sessions are memberships at the group's shard.
 //
-// A packet with many filters is taken in slices, one a turn and one command each, so that it
+// A packet with many filters is taken in slices, one at a time and one command each, so that it
 // neither holds up the loop nor exceeds what a link carries. The client's later packets keep their
 // order.
 //
@@ -138,7 +138,8 @@ class SubscriptionDesk {
     // Has work() called in the next turn.
     void plan_work();
     void work();
-    void work_on_backlog();
+    // False: no request is ready for its next slice.
+    [[nodiscard]] bool work_on_backlog();
     void work_on_review();
     [[nodiscard]] bool begin_review(Client& client, bool tell);
     // Takes the next slice of it. True when that was the last.

@@ -66,6 +66,7 @@ TEST_CASE("what strangers can do to a broker is bounded by default", "[config]")
         {"mqtt.topic_alias_maximum", "32"},
         {"mqtt.topic_alias_maximum_out", "32"},
         {"mqtt.max_keep_alive", "never"},
+        {"mqtt.server_keep_alive", "1h"},
         {"limits.tcp_keep_alive", "5m"},
         {"mqtt.allow_control_characters", "false"},
         {"mqtt.session_expiry_max", "never"},

@@ -60,7 +60,7 @@ TEST_CASE("an empty file is the default configuration", "[config]") {
         const Config config = good(yaml);
         CHECK(config.listeners.size() == 1);
         CHECK(config.listeners[0].url.text() == "tcp://127.0.0.1:1883");
-        CHECK(config.mqtt.max_packet_size == mib(1));
+        CHECK(config.mqtt.max_packet_size == mib(3));
         CHECK(config.allow_anonymous());
     }
 }
