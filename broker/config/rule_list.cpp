@@ -13,6 +13,17 @@ std::size_t line_of(const YAML::Mark& mark) {
     return static_cast<std::size_t>(std::max(mark.line, 0)) + 1;
 }
 
+// The likely cause of a syntax error, where an editor hides it or the parser's words do not name
+// it.
+std::string_view syntax_hint(std::string_view text) {
+    const auto has = [text](std::string_view part) { return text.find(part) != text.npos; };
+    if (has("\r") && !has("\n")) return "; lines end with CR alone, save them with LF";
+    if (has("\n\t")) return "; the file is indented with tabs, use spaces";
+    if (has("\xC2\xA0")) return "; the file has a no-break space (U+00A0), use a plain one";
+    if (text.starts_with("```")) return "; remove the Markdown fence (```)";
+    return "";
+}
+
 }  // namespace
 
 Status RuleReader::read(const RuleText& from) {
@@ -20,7 +31,8 @@ Status RuleReader::read(const RuleText& from) {
     try {
         read_list(from, YAML::Load(std::string(from.text)));
     } catch (const YAML::Exception& failure) {
-        wrong_ = Wrong{line_of(failure.mark), fmt::format("not YAML: {}", failure.msg)};
+        wrong_ = Wrong{line_of(failure.mark),
+                       fmt::format("not YAML: {}{}", failure.msg, syntax_hint(from.text))};
     }
     if (!wrong_) return {};
     return Error{ErrorCode::InvalidArgument,

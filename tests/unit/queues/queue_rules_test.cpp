@@ -118,6 +118,14 @@ TEST_CASE("A mistake refuses the queue rules and names line and cause") {
     CHECK(error_of("").starts_with("queues.yaml:1: expected a list of rules"));
 }
 
+TEST_CASE("A syntax error in queue rules names what an editor hides") {
+    CHECK(error_of("rules:\r  - user: a\r    queue_full: pace\r").ends_with("save them with LF"));
+    CHECK(error_of("rules:\n  - user: a\n\tqueue_full: pace\n").ends_with("use spaces"));
+    CHECK(error_of("rules:\n  - user: a\n    queue_full:\xC2\xA0pace\n    group: b\n")
+              .ends_with("use a plain one"));
+    CHECK(error_of("```yaml\nrules: []\n```\n").ends_with("Markdown fence (```)"));
+}
+
 TEST_CASE("Queue rules in a second YAML document are refused, not ignored") {
     const std::string one = "rules: [{user: a, queue_full: pace}]\n";
     CHECK(error_of(one + "---\n" + one).starts_with("queues.yaml:3: expected one YAML document"));
