@@ -362,10 +362,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(limits.max_unauthenticated_bytes, kMib, kTib, Live,
            "Bytes received on those sockets and not yet used; whoever exceeds it is closed."),
     OPTION(limits.max_tls_handshakes, 0, kCountMax, Live,
-           "TLS connections whose handshake is open; above it new ones wait, above three quarters "
-           "those of an address with 32 unauthenticated sockets. 0: 500 a loop. Whatever is set "
-           "here, at most four a loop are computed in one turn, which is "
-           "four a core."),
+           "TLS connections whose handshake is open; above it new ones wait, and above a quarter "
+           "of it those of an address with 32 unauthenticated sockets. 0: 500 a loop. Whatever is "
+           "set here, at most four a loop are computed in one turn, which is four a core."),
     OPTION(limits.takeover_rate, 0, kCountMax, Live,
            "How often one client id may take its session over before it is slowed down."),
     OPTION(limits.flapping_rate, 0, kCountMax, Live,

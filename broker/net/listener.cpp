@@ -380,8 +380,9 @@ Listener::Pause Listener::obstacle_for(uint64_t network) const {
     if (group_.newcomers(network).load(std::memory_order_relaxed) < kNewcomersShare) {
         return Pause::None;
     }
-    if (uses_tls(options.address.kind) && in_last_quarter(loop_.connections().open_handshakes(),
-                                                          loop_.options().handshakes_open_max)) {
+    // Open handshakes share the processor and their connect timeout runs; waiting costs neither.
+    if (uses_tls(options.address.kind) &&
+        loop_.connections().open_handshakes() >= loop_.options().handshakes_open_max / 4) {
         return Pause::Handshakes;
     }
     const bool scarce = options.unauthenticated != nullptr &&
