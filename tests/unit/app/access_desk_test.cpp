@@ -233,7 +233,7 @@ TEST_CASE("A durable session loses what it may not have: when rules change, and 
     held.subscriptions = {{"closed", {}}, {"t", {}}, {"$share/g/open/1", {}}, {"#", {}}};
     rig.answer(rig.command("attach").token, held);
     CHECK(client->receive(1).at(0).starts_with("CONNACK 0x00"));
-    CHECK(revoked() == std::vector<std::string>{"closed", "#"});
+    CHECK(revoked() == std::vector<std::string>{"#", "closed"});
     rig.front_end.set_rules(only("open/#"), 3);
     CHECK(revoked() == std::vector<std::string>{"t"});
     CHECK(client->receive(1).at(0).starts_with("DISCONNECT 0x87"));
