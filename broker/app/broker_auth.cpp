@@ -158,6 +158,8 @@ FrontEndOptions Broker::loop_options() const {
     options.hook = hook_.get();
     options.content = content_;
     options.queue_rules = queue_rules_;
+    options.retained = {&cluster_->retained(), config_.mqtt.retained_max, status_.users,
+                        config_.mqtt.retained_max_per_user};
     options.traces.exporter = spans_.get();
     options.listener_urls = listener_urls_;
     for (const auto& slot : tls_)

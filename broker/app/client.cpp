@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "cluster/router/loop_port.h"
 #include "proto/mqtt/encoder.h"
 
@@ -111,6 +112,9 @@ AuthOutcome Client::authenticate(const AuthenticateRequest& request) {
 
 void Client::attach(const AttachRequest& request) {
     has_will_ = request.will.has_value();
+    if (request.keep_alive_seconds == 0 && connection_ != nullptr) {
+        connection_->probe_when_idle(front_end_.channel_context().limits.tcp_keep_alive);
+    }
     front_end_.sessions().attach(*this, request);
 }
 
@@ -195,6 +199,10 @@ void Client::on_evicted(DropCause cause, uint64_t lost) {
 
 void Client::on_sent(const mqtt::PublishFields& publish) {
     front_end_.trace_delivery(*this, publish);
+}
+
+void Client::on_filter_refused(std::string_view filter) {
+    log_filter_refused(front_end_, *this, filter);
 }
 
 bool Client::may_receive(std::string_view topic) {

@@ -82,6 +82,7 @@ class Client final : public ChannelHost {
     void on_evicted(DropCause cause, uint64_t lost) override;
     void on_sent(const mqtt::PublishFields& publish) override;
     bool may_receive(std::string_view topic) override;
+    void on_filter_refused(std::string_view filter) override;
 
   private:
     friend class ClientReader;
@@ -114,10 +115,9 @@ class Client final : public ChannelHost {
     struct Extras {
         std::vector<SharedMembership> memberships;
         std::vector<cluster::AckItem> acks;  // of this turn, for the session's shard
-        uint64_t received = 0;  // bytes of numbered deliveries, as cluster::Want counts them
-        uint64_t granted = 0;   // so many was the shard told to send at most
-        uint64_t largest = 0;   // of these deliveries
-        std::vector<cluster::HeldSubscription> held;  // of a durable session
+        uint64_t received = 0;   // bytes of numbered deliveries, as cluster::Want counts them
+        uint64_t granted = 0;    // so many was the shard told to send at most
+        uint64_t largest = 0;    // of these deliveries
         std::string will_topic;  // while access rules can take the right to it away
         AccessKinds will_kind = 0;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers

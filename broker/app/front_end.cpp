@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/app/front_end_metrics.h"
+#include "broker/app/limit_events.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -83,6 +84,8 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     }
     if (publish.message.retain && publish.message.payload.size() > options_.retained_bytes_max) {
         metrics_.add<Metric::Throttled>(LimitLabel::Retained);
+        log_limit_on(*this, client, "retained message refused: too large",
+                     "mqtt.retained_max_bytes");
         free_identifier(client, publish);
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }
@@ -112,6 +115,11 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     }
     stamped.message.publisher = client.publisher();
     limit_expiry(stamped.message);
+    if (stamped.message.retain && !stamped.message.payload.empty()) {
+        const std::string_view id = client.channel().client_id();
+        if (auto full = retained_watch_.note(options_.retained, id, client.publisher()))
+            log_limit(*full);
+    }
     const bool outbox = publish.message.qos == mqtt::QoS::ExactlyOnce && client.durable_;
     const PublishVerdict verdict =
         outbox ? sessions_->publish_qos2(client, stamped) : publishes_->publish(client, stamped);
@@ -224,7 +232,7 @@ void FrontEnd::log_end(Client& client, const CloseCause& cause) {
     const Connection* connection = client.connection();
     const std::string peer = connection != nullptr ? connection->peer().text() : std::string();
     const auto code = static_cast<unsigned>(mqtt::number(cause.reason));
-    if (usual) {
+    if (log_limit_end(*this, client, cause) || usual) {
         log_.debug("connection ended", {{"client", client.channel().client_id()},
                                         {"peer", peer},
                                         {"reason_code", code},
@@ -241,6 +249,7 @@ void FrontEnd::log_end(Client& client, const CloseCause& cause) {
 void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
     if (reason == mqtt::ReasonCode::QuotaExceeded) {
         metrics_.add<Metric::Throttled>(LimitLabel::Sessions);
+        log_session_refused(*this, client);
     }
     if (mqtt::is_failure(reason)) return;
     leave_unauthenticated(client);
@@ -303,10 +312,8 @@ void FrontEnd::on_secured(Connection&, std::chrono::nanoseconds took) {
 void FrontEnd::on_write_stalled(Connection& connection) {
     auto& client = *static_cast<Client*>(connection.user());
     metrics_.add<Metric::Disconnects>(DisconnectReason::SlowReader);
-    log_.warn("connection closed: the client takes nothing for too long",
-              {{"client", client.channel().client_id()},
-               {"peer", connection.peer().text()},
-               {"waiting_bytes", connection.pending_output()}});
+    log_limit_on(*this, client, "connection closed: the client reads nothing for too long",
+                 "limits.slow_reader_timeout");
     connection.abort(EndCause::WriteStalled);
 }
 
@@ -321,7 +328,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
     }
     count_end(metrics_, cause, connection);
     const std::string detail = connection.close_detail();
-    if (!detail.empty()) {
+    if (!detail.empty() && !log_limit_end(*this, client, detail)) {
         log_.warn(
             "connection ended by its transport",
             {{"peer", connection.peer().text()}, {"cause", to_string(cause)}, {"detail", detail}});
@@ -486,6 +493,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     sessions_->sweep(now_, among_others ? options_.publish_timeout : options_.attach_timeout);
     if (among_others) subscriptions_->sweep(now_, options_.publish_timeout);
     retained_->sweep();
+    if (auto full = retained_watch_.look_again(options_.retained)) log_limit(*full);
     limit_log_.tick(now_);
     update_metrics();
 }

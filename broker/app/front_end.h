@@ -38,6 +38,7 @@
 #include "broker/app/desks/shared_budgets.h"
 #include "broker/app/desks/subscription_desk.h"
 #include "broker/app/inspect/trace_hub.h"
+#include "broker/app/retained_watch.h"
 #include "broker/app/time_wheel.h"
 #include "broker/audit/audit_log.h"
 #include "broker/auth/auth_chain.h"
@@ -59,6 +60,7 @@ namespace quorate::broker {
 
 class AuthHook;
 class ContentRules;
+class QueueRules;
 struct HookVerdict;
 
 // What all loops share; read by all, written by the broker's thread.
@@ -119,6 +121,7 @@ struct FrontEndOptions {
     uint64_t publish_bytes_rate = 0;  // bytes a second of one client; 0: no limit
     bool publish_rate_ends = false;   // above either the client is told 0x96, else it waits
     SharedLimits shared;
+    RetainedCounts retained;
     // For the loop and its listeners:
     std::chrono::milliseconds write_stall_timeout{30'000};
     uint32_t handshakes_open_max = 500;
@@ -306,6 +309,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
         std::optional<AuthMethod> method;
         const char* why = "";
         LoopTime since{0};
+        AttemptMark mark;
     };
     // Of a client that shows something now; what became of it is still open.
     [[nodiscard]] Attempt attempt_of(Client& client, const AuthenticateRequest& request) const;
@@ -393,6 +397,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     MetricsShard& metrics_;
     Log log_;
     LimitLog limit_log_{log_};
+    RetainedWatch retained_watch_;
     ChannelContext context_;
     ChannelCounters reported_;
     NetCounters reported_net_;

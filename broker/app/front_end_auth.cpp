@@ -142,12 +142,15 @@ FrontEnd::Attempt FrontEnd::attempt_of(Client& client, const AuthenticateRequest
         attempt.listener = connection->listener();
     }
     attempt.since = now_;
+    attempt.mark =
+        status_.auth_failures.mark_of(AttemptMark::Kind::Password, request.password.value_or(""));
     return attempt;
 }
 
 AuthOutcome FrontEnd::begin_exchange(Client& client, const AuthenticateRequest& request) {
     Attempt attempt = attempt_of(client, request);
     attempt.method = AuthMethod::Scram;
+    attempt.mark = status_.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
     const auto hash = scram_hash(request.method);
     auto begun = hash ? ScramExchange::begin(*hash, request.data) : std::nullopt;
     // Since the method was offered the file may have changed.
@@ -176,6 +179,7 @@ AuthOutcome FrontEnd::end_exchange(Client& client, const AuthenticateRequest& re
     Attempt attempt = attempt_of(client, request);
     attempt.method = AuthMethod::Scram;
     attempt.client_id = exchange->client_id;
+    attempt.mark = status_.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
     attempt.username = exchange->scram.username();
     attempt.why = "its answer is wrong, or there is no such user";
     if (banned(attempt)) return refused(mqtt::ReasonCode::Banned);
@@ -244,7 +248,8 @@ bool FrontEnd::on_ban_list(const Attempt& attempt, std::string_view user) {
 }
 
 bool FrontEnd::banned(const Attempt& attempt) {
-    if (!status_.auth_failures.banned(attempt.username, attempt.peer, now_)) return false;
+    if (!status_.auth_failures.banned(attempt.username, attempt.peer, now_, attempt.mark))
+        return false;
     metrics_.add<Metric::Throttled>(LimitLabel::AuthFailures);
     log_connect_limit(*this, attempt, "limits.auth_failure_rate");
     log_refusal(attempt, "too many failures before; see limits.auth_failure_rate");
@@ -252,7 +257,7 @@ bool FrontEnd::banned(const Attempt& attempt) {
 }
 
 AuthOutcome FrontEnd::turn_away(const Attempt& attempt, mqtt::ReasonCode reason) {
-    status_.auth_failures.failed(attempt.username, attempt.peer, now_);
+    status_.auth_failures.failed(attempt.username, attempt.peer, now_, attempt.mark);
     metrics_.add<Metric::Auth>(refused_by(attempt.method));
     log_refusal(attempt, attempt.why);
     return refused(reason);
@@ -282,7 +287,8 @@ AuthOutcome FrontEnd::check_password(Client& client, Attempt attempt, PasswordCh
                  rehash = options_.rehash]() mutable {
         // Guesses that were queued before their ban cost nothing, and tell nothing by their time.
         const auto waited = std::chrono::duration_cast<LoopTime>(SystemClock().now() - queued_at);
-        if (status_.auth_failures.banned(attempt.username, attempt.peer, attempt.since + waited)) {
+        if (status_.auth_failures.banned(attempt.username, attempt.peer, attempt.since + waited,
+                                         attempt.mark)) {
             return post([this, who, attempt = std::move(attempt)] {
                 (void)banned(attempt);  // counts and logs it
                 settle(who, refused(mqtt::ReasonCode::Banned));

@@ -278,7 +278,8 @@ void Channel::tick(LoopTime now) {
                 break;
             case State::Connected:  // [MQTT-3.1.2-22]
                 fail(CloseKind::KeepAliveTimeout, mqtt::ReasonCode::KeepAliveTimeout,
-                     "silent for 1.5 times the keep-alive");
+                     tell_keep_alive_ ? "silent for 1.5 times the server's keep-alive"
+                                      : "silent for 1.5 times the keep-alive");
                 break;
             case State::LettingGo:
                 finish_letting_go();

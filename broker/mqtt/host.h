@@ -250,6 +250,8 @@ class ChannelHost {
     virtual void on_sent(const mqtt::PublishFields& /*publish*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
     [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }
+    // A filter of a SUBSCRIBE breaks a limit and is not passed on.
+    virtual void on_filter_refused(std::string_view /*filter*/) {}
 };
 
 }  // namespace quorate::broker

@@ -67,6 +67,8 @@ Channel::Step Channel::on_subscribe(const mqtt::Frame& frame) {
         codes.push_back(refusal(asked, context_.limits));
         if (codes.back() == ReasonCode::Success) {
             request.entries.push_back(entry_of(asked, context_.limits.max_qos));
+        } else {
+            host_.on_filter_refused(asked.filter);
         }
     }
     if (request.entries.empty()) {
@@ -118,6 +120,12 @@ std::optional<Channel::Step> Channel::check_operation(PacketId id, std::size_t f
         return Step::Done;
     }
     if (waiting.size() >= context_.limits.max_pending_subscribes) return wait();
+    // The host holds every filter until it answers, so very large requests go one at a time.
+    constexpr std::size_t kFiltersPendingMax = 65'536;
+    std::size_t pending = filters;
+    for (const Operations::Operation& operation : waiting)
+        pending += operation.codes.size();
+    if (!waiting.empty() && pending > kFiltersPendingMax) return wait();
     return std::nullopt;
 }
 

@@ -139,9 +139,9 @@ class AcceptRouter {
 //
 // An accepted socket becomes a connection when there is capacity for it: a token of the loop's
 // rate, and on a TLS listener room for a handshake. Until then it waits, unread and without a
-// deadline, and the addresses of those that wait take turns. The last quarter of the room for
-// handshakes and for unauthenticated sockets is kept for addresses that have few of them. So a
-// fleet behind one address gets in whole, and cannot keep others out.
+// deadline, and the addresses of those that wait take turns. Three quarters of the room for
+// handshakes and a quarter of that for unauthenticated sockets are kept for addresses that have
+// few of them. So a fleet behind one address gets in whole, and cannot keep others out.
 //
 // Thread: its loop's (start() also before the loop runs). Owner: the front-end of that loop; it
 // outlives the connections it made, so destroy it after the loop has stopped.

@@ -597,6 +597,10 @@ const UserTally* Cluster::tally() const {
     return impl_->users.get();
 }
 
+const std::atomic<int64_t>& Cluster::retained() const {
+    return impl_->retained;
+}
+
 const std::atomic<int64_t>& Cluster::sessions() const {
     return impl_->sessions;
 }

@@ -199,6 +199,8 @@ class Cluster {
     [[nodiscard]] std::vector<link::LinkState> links() const;
     // Sessions of all shards, as of the last applied entries. Thread: any.
     [[nodiscard]] const std::atomic<int64_t>& sessions() const;
+    // The same for topics with a retained message.
+    [[nodiscard]] const std::atomic<int64_t>& retained() const;
     // What each user has; null: not counted. Thread: any.
     [[nodiscard]] const UserTally* tally() const;
     // Why this node should be sent no clients, for people; empty: it should. A group is unsound or

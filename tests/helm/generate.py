@@ -63,6 +63,9 @@ def schema_of(kind, bounds, meaning):
     if kind == "size":
         return {"type": ["string", "integer"], "minimum": 0,
                 "pattern": "^[0-9]+(B|KiB|MiB|GiB)?$", **common}
+    if kind == "list of topic filters":
+        return {"type": "array", "items": {"type": "string", "minLength": 1},
+                "maxItems": int(bounds.split()[-1]), **common}
     if kind in PATTERNS:
         return {"type": "string", "pattern": f"^({PATTERNS[kind]})$", **common}
     if re.fullmatch(r"`\w+`(, `\w+`)*", kind):

@@ -222,9 +222,9 @@ class Expiry(BrokerCase):
         self.assert_closed(client, 0x82)
 
     @quorate_only
-    def test_an_expiry_above_the_maximum_is_lowered_and_told(self):
+    def test_by_default_no_expiry_is_lowered(self):
         client = self.durable(expiry=4294967295)
-        self.assertEqual(client.connack.props["session_expiry"], 7 * 24 * 3600)
+        self.assertNotIn("session_expiry", client.connack.props)
 
     @statement("MQTT-3.1.2-23")
     def test_a_durable_session_resumed_without_expiry_ends_with_that_connection(self):

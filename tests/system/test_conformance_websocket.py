@@ -159,7 +159,7 @@ class Refusals(WebSocketCase):
 
     @quorate_only
     def test_a_frame_above_the_packet_limit_is_refused_at_its_first_byte(self):
-        for length in ((1 << 20) + 1, 1 << 40):
+        for length in ((3 << 20) + 1, 1 << 40):
             client = self.web()
             client.connect(self.new_id())
             client.stream.stream.send(b"\x82\xff" + struct.pack(">Q", length) + bytes(5))

@@ -7,6 +7,7 @@
 
 #include "broker/app/client.h"
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -251,7 +252,10 @@ void PublishDesk::answer(Waiting& waiting) {
         code = mqtt::ReasonCode::NoMatchingSubscribers;
         ++unmatched_;
     }
-    if (code == mqtt::ReasonCode::ImplementationSpecificError) front_end_.note_unanswered();
+    if (code == mqtt::ReasonCode::ImplementationSpecificError) {
+        front_end_.note_unanswered();
+        log_unanswered(front_end_, *client);
+    }
     front_end_.note_ack(waiting.qos, waiting.since);
     front_end_.end_span(*client, waiting.channel_ticket, code);
     const bool held = !mqtt::is_failure(code) &&
@@ -267,6 +271,10 @@ void PublishDesk::sweep(LoopTime now, LoopTime limit) {
             continue;
         }
         front_end_.note_unanswered();
+        if (Client* client = front_end_.client(waiting.client);
+            client != nullptr && client->generation() == waiting.client_generation) {
+            log_unanswered(front_end_, *client);
+        }
         waiting.code = mqtt::ReasonCode::QuotaExceeded;
         answer(waiting);
         // Its place stays taken until the answer that is still owed comes, so that a late one

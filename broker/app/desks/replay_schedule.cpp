@@ -7,14 +7,18 @@ namespace quorate::broker {
 
 void ReplaySchedule::add(Who who, Replay&& replay) {
     Client& client = clients_[who];
-    const auto same = std::ranges::find_if(client.replays, [&](const Replay& other) {
-        return !other.begun && other.entry.filter == replay.entry.filter;
-    });
-    if (same != client.replays.end()) {
-        *same = std::move(replay);
+    const auto [first, last] = client.by_filter.equal_range(replay.entry.filter);
+    const auto same =
+        std::find_if(first, last, [](const auto& other) { return !other.second->begun; });
+    if (same != last) {
+        const auto place = same->second;
+        client.by_filter.erase(same);
+        *place = std::move(replay);
+        client.by_filter.emplace(place->entry.filter, place);
         return;
     }
-    client.replays.push_back(std::move(replay));
+    const auto place = client.replays.insert(client.replays.end(), std::move(replay));
+    client.by_filter.emplace(place->entry.filter, place);
     if (client.token == 0 && !waiting_.contains(who)) list(who, client);
 }
 
@@ -24,11 +28,16 @@ void ReplaySchedule::cancel(Who who, std::string_view filter) {
     Client& client = found->second;
     const bool under_way = client.token != 0;
     if (under_way && client.replays.front().entry.filter == filter) client.cancelled = true;
-    const auto kept = client.replays.begin() + (under_way ? 1 : 0);
-    const auto ended = std::remove_if(kept, client.replays.end(), [&](const Replay& replay) {
-        return replay.entry.filter == filter;
-    });
-    client.replays.erase(ended, client.replays.end());
+    auto [named, last] = client.by_filter.equal_range(filter);
+    while (named != last) {
+        const auto place = named->second;
+        if (under_way && place == client.replays.begin()) {
+            ++named;
+        } else {
+            named = client.by_filter.erase(named);
+            client.replays.erase(place);
+        }
+    }
     if (client.replays.empty()) {
         drop(who);
     } else if (!under_way) {
@@ -46,9 +55,7 @@ void ReplaySchedule::drop(Who who) {
 
 bool ReplaySchedule::has(Who who, std::string_view filter) const {
     const auto found = clients_.find(who);
-    return found != clients_.end() &&
-           std::ranges::any_of(found->second.replays,
-                               [&](const Replay& replay) { return replay.entry.filter == filter; });
+    return found != clients_.end() && found->second.by_filter.contains(filter);
 }
 
 std::optional<ReplaySchedule::Who> ReplaySchedule::next(uint32_t pages_max) {
@@ -139,6 +146,10 @@ void ReplaySchedule::list(Who who, Client& client) {
 }
 
 void ReplaySchedule::pop(Who who, Client& client) {
+    auto named = client.by_filter.lower_bound(client.replays.front().entry.filter);
+    while (named->second != client.replays.begin())
+        ++named;
+    client.by_filter.erase(named);
     client.replays.pop_front();
     if (client.replays.empty()) {
         drop(who);

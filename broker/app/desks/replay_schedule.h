@@ -9,7 +9,7 @@
 
 #include <compare>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -35,6 +35,7 @@ class ReplaySchedule {
         cluster::RetainedCursor noted;              // and how far its shard knows it to be
         std::vector<cluster::RetainedCursor> todo;  // where to begin on the workers still to ask
         bool whole_worker = false;
+        bool all_shards = false;  // each is followed by the next, which is not in `todo` yet
         bool begun = false;
     };
     // What comes after a page.
@@ -80,10 +81,12 @@ class ReplaySchedule {
 
   private:
     struct Client {
-        std::deque<Replay> replays;  // the first is under way
-        uint64_t token = 0;          // of the page that is asked for; 0: none
-        bool cancelled = false;      // the first, while its page is under way
-        uint64_t place = 0;          // in ready_; 0: not there
+        std::list<Replay> replays;  // the first is under way
+        // The keys are views of the replays' own filters.
+        std::multimap<std::string_view, std::list<Replay>::iterator> by_filter;
+        uint64_t token = 0;      // of the page that is asked for; 0: none
+        bool cancelled = false;  // the first, while its page is under way
+        uint64_t place = 0;      // in ready_; 0: not there
     };
 
     void list(Who who, Client& client);

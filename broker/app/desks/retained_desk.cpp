@@ -43,9 +43,9 @@ void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t s
     if (const auto shard = cluster::shard_of_filter(entry.filter, port_.layout())) {
         replay.todo.push_back({*shard, {}});
     } else if (among_others_) {
-        // One at a time, since each may be led elsewhere; from the last on, as `todo` is taken.
-        for (uint32_t s = port_.layout().shards; s > 0; --s)
-            replay.todo.push_back({ShardId(s - 1), {}});
+        // One at a time, since each may be led elsewhere; take() adds the next.
+        replay.todo.push_back({ShardId(), {}});
+        replay.all_shards = true;
     } else {
         replay.whole_worker = true;
         // The lowest shard of each worker: the scan goes on from there over its others.
@@ -175,8 +175,13 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
         at = {cluster::shard_of_topic(topic, port_.layout()), std::string(topic)};
         offer(client, replay, flat);
     }
+    const ShardId following = at.shard.next();
     replay.todo.pop_back();
-    if (page.next) replay.todo.push_back(*page.next);
+    if (page.next) {
+        replay.todo.push_back(*page.next);
+    } else if (replay.all_shards && following.value() < port_.layout().shards) {
+        replay.todo.push_back({following, {}});
+    }
     if (page.next && page.noted) replay.noted = *page.next;
     if (replay.todo.empty()) return Then::Done;
     return page.full ? Then::Wait : Then::GoOn;

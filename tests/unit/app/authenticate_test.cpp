@@ -97,7 +97,7 @@ TEST_CASE("A wrong password is refused with 0x86, and counts for a client that i
     REQUIRE(rig.until(
         [&] { return rig.metrics.value<Metric::Auth>(AuthResult::PasswordRefused) == 1; }));
     auto patient = rig.open();
-    patient->send("CONNECT v5 clean id=p user=alice pass=wrong");
+    patient->send("CONNECT v5 clean id=p user=alice pass=other");
     CHECK(patient->receive(1).at(0).starts_with("CONNACK 0x86"));
     auto banned = rig.open();
     banned->send("CONNECT v5 clean id=b user=alice pass=horse");
