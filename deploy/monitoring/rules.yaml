@@ -313,9 +313,55 @@ groups:
       severity: warning
   - alert: QuorateMessagesDropped
     annotations:
+      description: A queue reached its limit. Its session is offline, was evicted, or has a policy other
+        than pace.
       summary: '{{ $value | humanize }} stored messages were dropped: {{ $labels.reason }}'
     expr: sum by (namespace, reason) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
       > 0
+    labels:
+      severity: warning
+  - alert: QuoratePublishersPaced
+    annotations:
+      description: Acknowledgements are delayed. The subscriber is evicted if its queue keeps growing.
+      summary: A slow subscriber has been pacing publishers for 15 minutes
+    expr: sum by (namespace) (rate(quorate_publish_paced_total{namespace="quorate",job="quorate-nodes"}[5m]))
+      > 0
+    for: 15m
+    labels:
+      severity: warning
+  - alert: QuorateSubscriberEvicted
+    annotations:
+      description: They have lost messages. The log names each client and the limit.
+      summary: Subscribers were disconnected because their queues were full
+    expr: sum by (namespace) (increase(quorate_evictions_total{namespace="quorate",job="quorate-nodes"}[10m]))
+      > 0
+    labels:
+      severity: warning
+  - alert: QuorateQueueBudgetHigh
+    annotations:
+      description: Above the budget the largest queues are trimmed or their clients are evicted.
+      summary: Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ $labels.pod
+        }}
+    expr: quorate_queue_budget_used_bytes{namespace="quorate",job="quorate-nodes"} / (quorate_queue_budget_limit_bytes{namespace="quorate",job="quorate-nodes"}
+      > 0) > 0.8
+    for: 5m
+    labels:
+      severity: warning
+  - alert: QuorateQueueBudgetDrops
+    annotations:
+      description: A node has no room for the queues, although they may be within their own limits.
+      summary: '{{ $value | humanize }} messages were dropped or refused to keep a queue budget'
+    expr: sum by (namespace) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason="queue_budget"}[10m]))
+      > 0
+    labels:
+      severity: critical
+  - alert: QuorateSessionsAbandoned
+    annotations:
+      description: Sessions do not expire by default, and their queues count against the budgets.
+      summary: A session has been offline for {{ $value | humanizeDuration }}
+    expr: max by (namespace) (quorate_oldest_offline_session_age_seconds{namespace="quorate",job="quorate-nodes"})
+      > 30 * 86400
+    for: 1h
     labels:
       severity: warning
   - alert: QuoratePublishesUnanswered

@@ -34,7 +34,15 @@ def observed(name, seconds, a_minute=600, **labels):
 
 
 ALLOWED = 'kube_poddisruptionbudget_status_pod_disruptions_allowed{poddisruptionbudget="quorate"}'
+BUDGET_USED = 'quorate_queue_budget_used_bytes{budget="index"}'
 HEALTHY = {
+    # Five minutes of pacing are ordinary.
+    "quorate_publish_paced_total": "0+600x5 3000x100", "quorate_evictions_total": level(2),
+    BUDGET_USED: level(7e7), 'quorate_queue_budget_limit_bytes{budget="index"}': level(1e8),
+    'quorate_queue_budget_used_bytes{budget="disk"}': level(1e9),
+    'quorate_queue_budget_limit_bytes{budget="disk"}': level(5e9),
+    'quorate_publish_dropped_total{reason="queue_budget"}': level(40),
+    "quorate_oldest_offline_session_age_seconds": level(29 * 86400),
     ALLOWED: level(1), "quorate_config_hash": level(7), "quorate_raft_leaderless_groups": level(0),
     "quorate_raft_spare_voters": level(1), 'quorate_peers{state="down"}': level(0),
     "quorate_drain_remaining_leaders": level(0), "quorate_drain_remaining_sessions": level(0),
@@ -121,6 +129,13 @@ FAULTS = (
     ("QuorateMessagesWaitLong", {"quorate_oldest_queued_age_seconds": level(90000)}, 15),
     ("QuorateMessagesDropped",
      {'quorate_publish_dropped_total{reason="queue_messages"}': "0x10 7x100"}, 12),
+    ("QuoratePublishersPaced", {"quorate_publish_paced_total": rising(60)}, 20),
+    ("QuorateSubscriberEvicted", {"quorate_evictions_total": "2x10 3x100"}, 12),
+    ("QuorateQueueBudgetHigh", {BUDGET_USED: level(8.5e7)}, 10),
+    ("QuorateQueueBudgetDrops",
+     {'quorate_publish_dropped_total{reason="queue_budget"}': "40x10 90x100"}, 12),
+    ("QuorateSessionsAbandoned",
+     {"quorate_oldest_offline_session_age_seconds": level(31 * 86400)}, 65),
     ("QuoratePublishesUnanswered",
      {'quorate_publish_dropped_total{reason="no_quorum"}': rising(5)}, 10),
     ("QuorateAcksSlowFast", observed("quorate_publish_ack_seconds", 0.5, qos="1"), 70),
@@ -189,7 +204,7 @@ class Rules(chart.ChartCase):
         return [rule["alert"] for group in self.rules["groups"] for rule in group["rules"]]
 
     def test_a_healthy_cluster_raises_none(self):
-        code, out = self.promtool([scenario(), scenario(minute=12)])
+        code, out = self.promtool([scenario(), scenario(minute=12), scenario(minute=17)])
         self.assertEqual(code, 0, out)
 
     def test_each_fires_on_its_fault(self):

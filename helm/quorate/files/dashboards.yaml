@@ -106,6 +106,40 @@
           about: "PUBLISH packets sent again after a reconnect."
           unit: "ops"
           query: 'sum by (pod) (rate(quorate_redeliveries_total{SELF}[$__rate_interval]))'
+    - title: Pacing
+      panels:
+        - title: Queues that pace
+          about: "Sessions and shared groups that are slowing their publishers."
+          unit: "short"
+          query: 'sum by (pod) (quorate_pacing_queues{SELF})'
+        - title: Delayed acknowledgements
+          about: "PUBACK and PUBREC packets that were held, by the publisher's node."
+          unit: "ops"
+          query: 'sum by (pod) (rate(quorate_publish_paced_total{SELF}[$__rate_interval]))'
+        - title: Mean pacing delay
+          about: "Of the acknowledgements that were held; at most mqtt.max_pace_delay."
+          unit: "s"
+          query: 'sum by (pod) (rate(quorate_publish_paced_seconds_total{SELF}[$__rate_interval])) / (sum by (pod) (rate(quorate_publish_paced_total{SELF}[$__rate_interval])) > 0)'
+        - title: Evictions
+          about: "Subscribers that were disconnected because their queue was full."
+          unit: "short"
+          query: 'sum by (pod) (increase(quorate_evictions_total{SELF}[$__rate_interval]))'
+    - title: Queue budgets
+      panels:
+        - title: Budgets in use
+          about: "Above 100 % the largest queues are trimmed or their clients are evicted."
+          unit: "percentunit"
+          alarm: 0.8
+          legend: '{{pod}} {{budget}}'
+          query: 'quorate_queue_budget_used_bytes{SELF} / (quorate_queue_budget_limit_bytes{SELF} > 0)'
+        - title: Dropped by a budget
+          about: "Messages that were dropped or refused because a node had no room."
+          unit: "ops"
+          query: 'sum by (pod) (rate(quorate_publish_dropped_total{SELF,reason="queue_budget"}[$__rate_interval]))'
+        - title: Longest time offline
+          about: "Of a durable session. Sessions do not expire by default."
+          unit: "s"
+          query: 'quorate_oldest_offline_session_age_seconds{SELF}'
     - title: Delay
       panels:
         - title: From publisher to subscriber, p99

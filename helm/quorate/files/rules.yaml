@@ -303,6 +303,46 @@
       labels: {severity: warning}
       annotations:
         summary: "{{ $value | humanize }} stored messages were dropped: {{ $labels.reason }}"
+        description: "A queue reached its limit. Its session is offline, was evicted, or has a policy other than pace."
+    - alert: QuoratePublishersPaced
+      expr: >-
+        sum by (namespace) (rate(quorate_publish_paced_total{SELF}[5m])) > 0
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "A slow subscriber has been pacing publishers for 15 minutes"
+        description: "Acknowledgements are delayed. The subscriber is evicted if its queue keeps growing."
+    - alert: QuorateSubscriberEvicted
+      expr: >-
+        sum by (namespace) (increase(quorate_evictions_total{SELF}[10m])) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "Subscribers were disconnected because their queues were full"
+        description: "They have lost messages. The log names each client and the limit."
+    - alert: QuorateQueueBudgetHigh
+      expr: >-
+        quorate_queue_budget_used_bytes{SELF} / (quorate_queue_budget_limit_bytes{SELF} > 0) > 0.8
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ $labels.pod }}"
+        description: "Above the budget the largest queues are trimmed or their clients are evicted."
+    - alert: QuorateQueueBudgetDrops
+      expr: >-
+        sum by (namespace)
+        (increase(quorate_publish_dropped_total{SELF,reason="queue_budget"}[10m])) > 0
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $value | humanize }} messages were dropped or refused to keep a queue budget"
+        description: "A node has no room for the queues, although they may be within their own limits."
+    - alert: QuorateSessionsAbandoned
+      expr: >-
+        max by (namespace) (quorate_oldest_offline_session_age_seconds{SELF}) > 30 * 86400
+      for: 1h
+      labels: {severity: warning}
+      annotations:
+        summary: "A session has been offline for {{ $value | humanizeDuration }}"
+        description: "Sessions do not expire by default, and their queues count against the budgets."
     - alert: QuoratePublishesUnanswered
       expr: >-
         sum by (namespace, reason)
