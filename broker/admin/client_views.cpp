@@ -44,6 +44,12 @@ void complete(const v1::Client& session, v1::Client& out) {
     out.set_queued_bytes(session.queued_bytes());
     out.set_subscriptions(session.subscriptions());
     *out.mutable_subscribed() = session.subscribed();
+    out.set_queue_policy(session.queue_policy());
+    out.set_queue_messages_max(session.queue_messages_max());
+    out.set_queue_bytes_max(session.queue_bytes_max());
+    out.set_dropped(out.dropped() + session.dropped());  // the loop counts QoS 0
+    out.set_evicted(session.evicted());
+    out.set_pace_delay_ms(session.pace_delay_ms());
 }
 
 grpc::Status unknown(const std::string& client_id, const char* what,

@@ -12,6 +12,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "broker/ctl/durations.h"
 #include "broker/ctl/manual.h"
 #include "broker/ctl/operate/verbs.h"
 
@@ -73,6 +74,14 @@ std::optional<Output> output_of(const std::string& text) {
     const auto found = std::ranges::find(kForms, text == "text" ? "table" : text);
     if (found == kForms.end()) return std::nullopt;
     return Output(static_cast<OutputForm>(found - kForms.begin()));
+}
+
+// For CLI11: rewrites `text`, or answers what is wrong with it.
+std::string duration_to_seconds(std::string& text) {
+    const auto seconds = parse_seconds(text);
+    if (!seconds) return "expected a duration such as 90s, 15m, 12h or 30d, got " + text;
+    text = std::to_string(*seconds);
+    return "";
 }
 
 // What is typed, before it is a Request.
@@ -370,7 +379,9 @@ class Commands {
             CLI::Option& option =
                 *std::visit([&](auto* to) { return argument(made, each, *to); }, each.to);
             if (*each.type != '\0') option.type_name(each.type);
-            if (option.get_positional()) option.required();
+            if (option.get_positional() && !each.optional) option.required();
+            if (std::string_view(each.type) == kDurationType)
+                option.transform(CLI::Validator(duration_to_seconds, ""));
             // 0 stands for "not said", which for a token or a ban is for ever.
             if (std::string_view(each.name) == "--for")
                 option.check(CLI::Range(1U, UINT32_MAX).description(""));

@@ -186,8 +186,10 @@ struct ClientQuery {
     std::string node;
     std::string after;  // where an earlier list ended
     uint64_t queued_min = 0;
-    uint32_t limit = 0;  // 0: all
-    bool away = false;   // of sessions: only those without a connection
+    uint32_t limit = 0;         // 0: all
+    bool away = false;          // of sessions: only those without a connection
+    uint32_t away_seconds = 0;  // and for at least this long
+    bool shared = false;        // of queues: those of shared subscriptions
 };
 
 // Of `publish` and `subscribe`, which are clients like any other.

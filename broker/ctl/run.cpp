@@ -17,6 +17,7 @@
 #include "broker/ctl/backup.h"
 #include "broker/ctl/checks.h"
 #include "broker/ctl/command_line.h"
+#include "broker/ctl/durations.h"
 #include "broker/ctl/operate/messages.h"
 #include "broker/ctl/operate/nodes.h"
 #include "broker/ctl/operate/shards.h"
@@ -75,7 +76,9 @@ bool agreed(const Request& request) {
         fmt::print(stderr, "quoratectl: this cannot be taken back; say --yes\n");
         return false;
     }
-    fmt::print(stderr, "This cannot be taken back for {}. Type yes: ", request.name);
+    const uint32_t away = request.clients.away_seconds;
+    fmt::print(stderr, "This cannot be taken back for {}. Type yes: ",
+               away == 0 ? request.name : "the sessions away for " + rounded_duration(away));
     std::string answer;
     for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
         answer.push_back(static_cast<char>(c));

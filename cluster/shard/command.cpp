@@ -210,6 +210,9 @@ void write(RecordWriter& out, const Void& body) {
 }
 void write(RecordWriter& out, const EndSession& body) {
     out.text(body.client_id);
+    if (!body.only_if) return;
+    out.id(body.only_if->session);
+    out.id(body.only_if->epoch);
 }
 void write(RecordWriter& out, const PurgeQueue& body) {
     out.id(body.session);
@@ -494,6 +497,13 @@ CommandHeader read_header(RecordReader& in) {
     return header;
 }
 
+EndSession read_end_session(RecordReader& in) {
+    EndSession body{in.text()};
+    if (!in.failed() && !in.rest().empty())
+        body.only_if = EndSession::Unchanged{in.id<SessionId>(), in.id<Epoch>()};
+    return body;
+}
+
 CommandBody read_body(RecordReader& in, Kind kind) {
     switch (kind) {
         case Kind::Attach:
@@ -529,7 +539,7 @@ CommandBody read_body(RecordReader& in, Kind kind) {
         case Kind::Void:
             return read_void(in);
         case Kind::EndSession:
-            return EndSession{in.text()};
+            return read_end_session(in);
         case Kind::GroupPick:
             return read_group_pick(in);
         case Kind::OutboxReturn:

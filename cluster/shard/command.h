@@ -234,7 +234,14 @@ struct Void {
 };
 
 struct EndSession {
+    // The session as it was seen. With clean start its client would have another one.
+    struct Unchanged {
+        SessionId session;
+        Epoch epoch;
+    };
     std::string_view client_id;
+    // Ends it only if no client has attached since, else StaleEpoch. Needs Feature::FlowControl.
+    std::optional<Unchanged> only_if{};
 };
 
 struct GroupPick {

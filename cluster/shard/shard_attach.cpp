@@ -293,6 +293,12 @@ void ShardState::Impl::on(const EndSession& body) {
         answer(AnswerCode::NotFound);
         return;
     }
+    const auto& seen = body.only_if;
+    if (seen &&
+        (session->attached() || session->id != seen->session || session->epoch != seen->epoch)) {
+        answer(AnswerCode::StaleEpoch);
+        return;
+    }
     if (session->attached()) {
         session->end_on_detach = true;
         sessions_.mark(*session, SessionTable::kRecord);

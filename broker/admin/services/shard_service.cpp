@@ -133,6 +133,10 @@ class ShardService final : public v1::Shards::Service {
 
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
+        if (request->away_seconds_min() != 0) {
+            if (grpc::Status refused = may_list(*context, "time away"); !refused.ok())
+                return refused;
+        }
         return tell(*context, *request, *writer,
                     {shards(), &Question::mutable_sessions, &v1::SessionListReply::sessions_size});
     }
@@ -149,7 +153,40 @@ class ShardService final : public v1::Shards::Service {
             *context, *request, *reply,
             {"session delete", client_shard(request->name()), &Question::mutable_end_session});
     }
+    grpc::Status SessionDeleteAway(grpc::ServerContext* context,
+                                   const v1::RemoveAwayRequest* request,
+                                   v1::RemoveReply* reply) override {
+        AdminChange change;
+        const auto act = [&]() -> grpc::Status {
+            if (request->away_seconds() == 0)
+                return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds: expected at least 1"};
+            grpc::Status status = all_know(cluster::Feature::FlowControl, "time away");
+            if (!status.ok()) return status;
+            v1::NodeQuestion question = of(client_shard(request->client_id()));
+            v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
+            asked = *request;
+            asked.set_dry_run(true);  // as in remove()
+            Leaders leaders(target_);
+            status = read(leaders.ask(question, true), *reply);
+            if (!status.ok() || request->dry_run()) return status;
+            asked.set_dry_run(false);
+            if (context->IsCancelled()) return {grpc::StatusCode::CANCELLED, "nobody waits for it"};
+            return read_removal(leaders.ask(question, false), *reply, change);
+        };
+        const std::string verb =
+            fmt::format("session delete --away-for {}s", request->away_seconds());
+        return gate_.perform(*context, AdminRole::Admin, act_name(verb, request->dry_run()),
+                             request->client_id(), act, change);
+    }
 
+    grpc::Status SharedQueueList(grpc::ServerContext* context, const v1::ListRequest* request,
+                                 grpc::ServerWriter<v1::SharedQueueListReply>* writer) override {
+        if (grpc::Status refused = may_list(*context, "list of shared queues"); !refused.ok())
+            return refused;
+        return tell(
+            *context, *request, *writer,
+            {shards(), &Question::mutable_shared_queues, &v1::SharedQueueListReply::groups_size});
+    }
     grpc::Status QueueShow(grpc::ServerContext* context, const v1::ListRequest* request,
                            grpc::ServerWriter<v1::QueueShowReply>* writer) override {
         const Part part{client_shard(request->client_id()), NodeId()};
@@ -232,14 +269,33 @@ class ShardService final : public v1::Shards::Service {
         return read(Leaders(target_).ask(question, true), reply);
     }
 
-    [[nodiscard]] grpc::Status all_know_purge() const {
+    [[nodiscard]] grpc::Status all_know(cluster::Feature feature, const char* what) const {
         const auto summary = target_.summary();
         if (!summary.ok()) return {grpc::StatusCode::UNAVAILABLE, summary.error().message};
-        if (allows(summary->feature_level, cluster::Feature::PurgeQueue)) return grpc::Status::OK;
+        if (allows(summary->feature_level, feature)) return grpc::Status::OK;
         return {
             grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("the oldest node keeps the cluster at feature level {}, which has no purge",
-                        summary->feature_level)};
+            fmt::format("the oldest node keeps the cluster at feature level {}, which has no {}",
+                        summary->feature_level, what)};
+    }
+    // For what a node from before flow control would ignore or refuse.
+    grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
+        if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
+        return all_know(cluster::Feature::FlowControl, what);
+    }
+
+    static grpc::Status read_removal(const Result<std::string>& answer, v1::RemoveReply& reply,
+                                     AdminChange& change) {
+        if (!answer.ok() && answer.error().code == ErrorCode::Unavailable) {
+            return {grpc::StatusCode::DEADLINE_EXCEEDED,
+                    "it may yet be done: " + answer.error().message};
+        }
+        grpc::Status status = read(answer, reply);
+        if (status.ok()) {
+            change = {fmt::format("{} messages", reply.removed() + reply.kept()),
+                      fmt::format("{} messages", reply.kept())};
+        }
+        return status;
     }
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::RemoveRequest& request,
@@ -253,21 +309,12 @@ class ShardService final : public v1::Shards::Service {
             asked.set_dry_run(true);
             Leaders leaders(target_);
             grpc::Status status = read(leaders.ask(question, true), reply);
-            if (status.ok() && question.shard().has_purge_queue()) status = all_know_purge();
+            if (status.ok() && question.shard().has_purge_queue())
+                status = all_know(cluster::Feature::PurgeQueue, "purge");
             if (!status.ok() || request.dry_run()) return status;
             if (context.IsCancelled()) return {grpc::StatusCode::CANCELLED, "nobody waits for it"};
             asked.set_dry_run(false);
-            const auto answer = leaders.ask(question, false);
-            if (!answer.ok() && answer.error().code == ErrorCode::Unavailable) {
-                return {grpc::StatusCode::DEADLINE_EXCEEDED,
-                        "it may yet be done: " + answer.error().message};
-            }
-            status = read(answer, reply);
-            if (status.ok()) {
-                change = {fmt::format("{} messages", reply.removed() + reply.kept()),
-                          fmt::format("{} messages", reply.kept())};
-            }
-            return status;
+            return read_removal(leaders.ask(question, false), reply, change);
         };
         return gate_.perform(context, AdminRole::Admin, act_name(what.verb, request.dry_run()),
                              request.name(), act, change);

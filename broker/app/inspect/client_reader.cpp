@@ -7,7 +7,9 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "broker/app/inspect/flow_fields.h"
 #include "broker/app/inspect/patterns.h"
+#include "broker/mqtt/subscriber_flow.h"
 #include "proto/base/environment.h"
 #include "proto/mqtt/topic.h"
 
@@ -17,6 +19,20 @@ namespace {
 std::string rfc3339(std::chrono::milliseconds since_1970) {
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(since_1970).count();
     return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(static_cast<std::time_t>(seconds)));
+}
+
+// The channel's pacer is as of the last message that was offered, which may be long ago.
+uint16_t present_hold_ms(const Channel& channel, FrontEnd& loop) {
+    const SubscriberFlow* flow = channel.flow();
+    if (flow == nullptr || !flow->pacer.above_threshold()) return 0;
+    const MemoryQueueLimits limits = channel.queue_limits();
+    const ChannelContext& context = loop.channel_context();
+    QueuePacer pacer = flow->pacer;
+    pacer.observe(loop.now(), {{channel.queued_messages(), channel.queued_bytes()},
+                               {limits.messages_max, limits.bytes_max},
+                               flow->acknowledged,
+                               context.queue_pressure});
+    return pacer.hold_ms(context.limits.max_pace_delay);
 }
 
 }  // namespace
@@ -101,6 +117,19 @@ void ClientReader::fill(const Client& client, v1::Client& out) const {
     out.set_output_bytes(client.output_bytes());
     const std::size_t shared = client.extras_ != nullptr ? client.extras_->memberships.size() : 0;
     out.set_subscriptions(static_cast<uint32_t>(client.filters_.size() + shared));
+    if (const SubscriberFlow* flow = channel.flow()) {
+        out.set_dropped(flow->dropped);
+        out.set_evicted(flow->evicted);
+    }
+    if (!client.durable_) {
+        set_queue_limits(channel.queue_limits(), out);
+        out.set_pace_delay_ms(present_hold_ms(channel, front_end_));
+    }
+    if (const PaceAccount* account = client.paced()) {
+        const LoopTime left = std::max(LoopTime(0), account->held_until() - front_end_.now());
+        out.set_held_acks(account->held_answers());
+        out.set_held_ms(static_cast<uint32_t>(left.count()));
+    }
 }
 
 void ClientReader::add_subscriptions(const Client& client, v1::Client& out) const {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/app/inspect/client_reader.h"
+#include "broker/app/inspect/flow_fields.h"
 #include "broker/app/inspect/node_report.h"
 #include "broker/app/inspect/shard_reader.h"
 #include "cluster/router/look/node_look.h"
@@ -24,6 +25,7 @@ void fill(const cluster::SessionLook& look, v1::Client& out) {
     out.set_subscriptions(session.subscriptions);
     out.set_queued(session.queued);
     out.set_queued_bytes(session.queued_bytes);
+    set_session_flow(look, out);
     for (const cluster::HeldSubscription& each : look.subscriptions) {
         v1::ClientSubscription& added = *out.add_subscribed();
         added.set_filter(each.filter);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/app/inspect/client_reader.h"
+#include "broker/app/inspect/flow_fields.h"
 #include "broker/app/inspect/loop_visit.h"
 #include "broker/app/inspect/patterns.h"
 #include "cluster/router/look/node_look.h"
@@ -87,6 +88,7 @@ void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out
     out.set_queued(session.queued);
     out.set_queued_bytes(session.queued_bytes);
     out.set_will(session.has_will);
+    set_session_flow(cluster::look_at_session(shard, session), out);
 }
 
 // Of a queue entry or a retained message.
@@ -104,9 +106,11 @@ std::vector<SessionView> sessions_from(const ShardRunner& shard, const v1::ListR
     const SessionId before(std::max<uint64_t>(from.number, 1) - 1);
     std::vector<SessionView> out = shard.state().sessions(before, kPageEntries);
     if (out.size() == kPageEntries) next = std::to_string(out.back().id.value() + 1);
+    const std::chrono::seconds away_min(request.away_seconds_min());
     std::erase_if(out, [&](const SessionView& each) {
         return !fits(request.client_id(), each.client_id) || !fits(request.user(), each.identity) ||
-               each.queued < request.queued_min() || (request.away() && each.connection);
+               each.queued < request.queued_min() || (request.away() && each.connection) ||
+               cluster::time_away(each, shard.time()) < away_min;
     });
     return out;
 }
@@ -129,6 +133,30 @@ Status read(const ShardRunner& shard, const std::string& client_id, v1::Session&
     const auto session = cluster::find_session(shard.state(), client_id);
     if (!session.ok()) return session.error();
     fill(shard, *session, out);
+    return {};
+}
+
+// A place is the name of the last group that was looked at.
+Status read(const ShardRunner& shard, const v1::ListRequest& request,
+            v1::SharedQueueListReply& out) {
+    const std::vector<std::string> names = shard.state().groups();  // sorted
+    Room room(request);
+    for (auto name = std::ranges::upper_bound(names, request.after()); name != names.end();
+         ++name) {
+        const auto queue = shard.state().group_queue(*name);
+        const auto group = shard.state().group(*name);
+        if (!group || queue.messages < request.queued_min()) continue;
+        v1::SharedQueue& added = *out.add_groups();
+        added.set_group("$share/" + *name);
+        added.set_shard(shard.shard().value());
+        added.set_members(static_cast<uint32_t>(group->members.size()));
+        added.set_queued(queue.messages);
+        added.set_queued_bytes(queue.bytes);
+        set_queue_limits(queue.limits, added);
+        if (room.take(added)) continue;
+        out.set_next(*name);
+        break;
+    }
     return {};
 }
 
@@ -267,16 +295,30 @@ Result<std::string> look_at(const ShardLook& look, const Asked& asked) {
     return reply.SerializeAsString();
 }
 
-Result<std::string> remove(const ShardLook& look, decltype(&ShardLook::end_session) how,
-                           const v1::RemoveRequest& request) {
-    const auto effect = request.dry_run() ? cluster::Effect::DryRun : cluster::Effect::Real;
-    const auto done = (look.*how)(request.name(), effect);
+cluster::Effect effect_of(bool dry_run) {
+    return dry_run ? cluster::Effect::DryRun : cluster::Effect::Real;
+}
+
+Result<std::string> removal_reply(const Result<cluster::Removal>& done, bool dry_run) {
     if (!done.ok()) return done.error();
     v1::RemoveReply reply;
     reply.set_removed(done->removed);
     reply.set_kept(done->kept);
-    reply.set_dry_run(request.dry_run());
+    reply.set_dry_run(dry_run);
     return reply.SerializeAsString();
+}
+
+Result<std::string> remove(const ShardLook& look, decltype(&ShardLook::end_session) how,
+                           const v1::RemoveRequest& request) {
+    return removal_reply((look.*how)(request.name(), effect_of(request.dry_run())),
+                         request.dry_run());
+}
+
+Result<std::string> remove_away(const ShardLook& look, const v1::RemoveAwayRequest& request) {
+    const std::chrono::seconds away(request.away_seconds());
+    return removal_reply(
+        look.end_away_session(request.client_id(), away, effect_of(request.dry_run())),
+        request.dry_run());
 }
 
 Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& question) {
@@ -287,6 +329,10 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
             return look_at<v1::Session>(look, question.session());
         case v1::ShardQuestion::kEndSession:
             return remove(look, &ShardLook::end_session, question.end_session());
+        case v1::ShardQuestion::kEndAwaySession:
+            return remove_away(look, question.end_away_session());
+        case v1::ShardQuestion::kSharedQueues:
+            return look_at<v1::SharedQueueListReply>(look, question.shared_queues());
         case v1::ShardQuestion::kQueue:
             return look_at<v1::QueueShowReply>(look, question.queue());
         case v1::ShardQuestion::kPeek:

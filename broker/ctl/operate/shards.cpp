@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <type_traits>
 #include <utility>
 
 #include <grpcpp/channel.h>
@@ -9,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/ctl/operate/away_sessions.h"
+#include "broker/ctl/operate/flow_rows.h"
 #include "broker/ctl/output.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/utf8.h"
@@ -33,6 +36,7 @@ v1::ListRequest list_request(const Request& request) {
     out.set_client_id(of_one ? request.name : query.client_id);
     out.set_user(query.user);
     out.set_away(query.away);
+    out.set_away_seconds_min(query.away_seconds);
     if (!of_one) out.set_topic(request.name);
     if (request.verb == Verb::QueueList)
         out.set_queued_min(std::max<uint64_t>(query.queued_min, 1));
@@ -52,16 +56,23 @@ Answer<ExitCode> list(AdminClient& client, const Request& request, ListMethod<Re
     Reply all;
     bool headers = request.headers;
     const auto print = [&] {
-        fmt::print("{}", shown(all, whole ? Rows() : columns_of(all, columns), request.output,
-                               std::exchange(headers, false)));
+        Rows rows = whole ? Rows() : columns_of(all, columns);
+        if (request.output == OutputForm::Table) make_readable(rows);
+        fmt::print("{}",
+                   shown(all, std::move(rows), request.output, std::exchange(headers, false)));
         Reply::GetReflection()->ClearField(&all, field);
     };
+    std::optional<Refusal> unfiltered;
     // Another server than the one that fails goes on where that was.
     auto refusal = client.ask(request.timeout, [&](const auto& channel, auto& context) {
         Stub stub(channel);
         const auto reader = (stub.*method)(&context, asked);
         bool done = false;
         for (Reply page; reader->Read(&page);) {
+            if constexpr (std::is_same_v<Reply, v1::SessionListReply>) {
+                if (!unfiltered) unfiltered = check_time_away(asked, page);
+                if (unfiltered) continue;
+            }
             done = page.next().empty() || (asked.limit() != 0 && entries(page) >= asked.limit());
             if (!done && asked.limit() != 0) asked.set_limit(asked.limit() - entries(page));
             asked.set_after(page.next());
@@ -72,6 +83,7 @@ Answer<ExitCode> list(AdminClient& client, const Request& request, ListMethod<Re
         const grpc::Status ended = reader->Finish();
         return done ? grpc::Status::OK : ended;
     });
+    if (unfiltered) return *unfiltered;
     if (refusal && (whole || all.next().empty())) return *refusal;
     print();
     if (!whole && !all.next().empty()) {
@@ -81,6 +93,52 @@ Answer<ExitCode> list(AdminClient& client, const Request& request, ListMethod<Re
         fmt::print(stderr, "quoratectl: without {}: {}\n", each.part(), each.why());
     if (refusal) return *refusal;
     return all.missing().empty() ? ExitCode::Ok : ExitCode::Partial;
+}
+
+// Scripts read CSV by position, so without a new option it has no new column.
+Answer<ExitCode> list_sessions(AdminClient& client, const Request& request) {
+    std::vector<std::string> columns{"client_id",    "user",          "node",  "durable",
+                                     "seconds_left", "subscriptions", "queued"};
+    if (request.clients.away_seconds != 0 ||
+        (request.clients.away && request.output == OutputForm::Table))
+        columns.emplace_back("away_seconds");
+    return list(client, request, &Stub::SessionList, columns);
+}
+
+// False also when the server cannot tell.
+bool has_shared_backlog(AdminClient& client, const Request& request) {
+    v1::ListRequest asked = list_request(request);
+    asked.set_limit(1);
+    v1::SharedQueueListReply page;
+    bool found = false;
+    const auto note = [&] {
+        found = found || !page.groups().empty();
+        return true;
+    };
+    return !client.call({"Shards.SharedQueueList", request.timeout, note}, asked, page) && found;
+}
+
+Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
+    const ClientQuery& query = request.clients;
+    if (query.shared) {
+        return list(client, request, &Stub::SharedQueueList,
+                    {"group", "members", "queued", "queued_bytes", "queue_messages_max",
+                     "queue_bytes_max", "queue_policy"});
+    }
+    std::vector<std::string> columns{"client_id", "user", "node", "queued", "queued_bytes"};
+    if (request.output != OutputForm::Table)
+        return list(client, request, &Stub::SessionList, columns);
+    columns.insert(columns.end(), {"queue_messages_max", "queue_bytes_max", "queue_policy",
+                                   "dropped", "evicted", "pace_delay_ms"});
+    auto answer = list(client, request, &Stub::SessionList, columns);
+    const auto* code = std::get_if<ExitCode>(&answer);
+    const bool all = query.client_id.empty() && query.user.empty() && query.after.empty();
+    if (all && code != nullptr && *code == ExitCode::Ok && has_shared_backlog(client, request)) {
+        std::fflush(stdout);
+        fmt::print(stderr,
+                   "quoratectl: shared subscriptions have a backlog: see queue list --shared\n");
+    }
+    return answer;
 }
 
 Answer<ExitCode> show_session(AdminClient& client, const Request& request) {
@@ -151,16 +209,15 @@ Answer<ExitCode> remove(AdminClient& client, const Request& request,
 Answer<ExitCode> answer_shards(AdminClient& client, const Request& request) {
     switch (request.verb) {
         case Verb::SessionList:
-            return list(client, request, &Stub::SessionList,
-                        {"client_id", "user", "node", "durable", "seconds_left", "subscriptions",
-                         "queued"});
+            return list_sessions(client, request);
         case Verb::SessionShow:
             return show_session(client, request);
         case Verb::SessionDelete:
+            if (request.clients.away_seconds != 0)
+                return delete_away_sessions(client, request, list_request(request));
             return remove(client, request, &Stub::SessionDelete);
         case Verb::QueueList:
-            return list(client, request, &Stub::SessionList,
-                        {"client_id", "user", "node", "queued", "queued_bytes"});
+            return list_queues(client, request);
         case Verb::QueueShow:
             return list(client, request, &Stub::QueueShow,
                         {"number", "topic", "qos", "bytes", "state", "seconds_left"});

@@ -12,12 +12,22 @@ std::vector<VerbRow> session_rows(const Usual& as) {
     const ArgumentRow away{"--away", &as.to.clients.away, "", "Only those without a connection"};
     const ArgumentRow queued{"--queued", &as.to.clients.queued_min, "NUMBER",
                              "With so many messages at least [1]"};
+    const ArgumentRow away_for{"--away-for", &as.to.clients.away_seconds, kDurationType,
+                               "Only those away for at least this long: 90s, 15m, 12h, 30d"};
+    const ArgumentRow all_away{"--away-for", &as.to.clients.away_seconds, kDurationType,
+                               "Instead of CLIENT: every session that has been away for at least "
+                               "this long, such as 30d. A client that returns meanwhile keeps its "
+                               "session"};
+    const ArgumentRow shared{"--shared", &as.to.clients.shared, "",
+                             "List the backlog of shared subscriptions instead"};
+    ArgumentRow one_client = as.client;
+    one_client.optional = true;
     return {
         {Verb::SessionList,
          "session",
          "list",
          "All, or those that fit",
-         {as.clients, as.user, away, as.limit, as.after},
+         {as.clients, as.user, away, away_for, as.limit, as.after},
          Watch::Yes},
         {Verb::SessionShow,
          "session",
@@ -29,12 +39,12 @@ std::vector<VerbRow> session_rows(const Usual& as) {
          "session",
          "delete",
          "With its queue and subscriptions; its connection ends and its will is published",
-         {as.client, as.dry_run}},
+         {one_client, all_away, as.clients, as.user, as.dry_run}},
         {Verb::QueueList,
          "queue",
          "list",
-         "Sessions for which messages wait",
-         {as.clients, as.user, away, queued, as.limit, as.after},
+         "Sessions for which messages wait, with their limits, drops and pacing",
+         {as.clients, as.user, away, queued, shared, as.limit, as.after},
          Watch::Yes},
         {Verb::QueueShow,
          "queue",
@@ -214,6 +224,15 @@ bool is_text(const Request& request) {
     return std::ranges::all_of(all, [](const std::string& each) { return mqtt::valid_utf8(each); });
 }
 
+const char* fault_of_session_delete(const Request& request) {
+    const ClientQuery& query = request.clients;
+    if (query.away_seconds != 0)
+        return request.name.empty() ? nullptr : "expected either CLIENT or --away-for, not both";
+    if (!query.client_id.empty() || !query.user.empty())
+        return "--client and --user need --away-for";
+    return request.name.empty() ? "CLIENT: expected a Client Identifier, or --away-for" : nullptr;
+}
+
 }  // namespace
 
 std::vector<VerbRow> verb_rows(Request& request) {
@@ -266,6 +285,15 @@ const char* fault_of(const Request& request) {
                                                                 : "--topic: expected a Topic Name";
         case Verb::Subscribe:
             return mqtt::parse_filter(name) ? nullptr : "FILTER: expected a Topic Filter";
+        case Verb::SessionDelete:
+            return fault_of_session_delete(request);
+        case Verb::QueueList: {
+            const ClientQuery& query = request.clients;
+            const bool of_sessions = !query.client_id.empty() || !query.user.empty() || query.away;
+            return query.shared && of_sessions
+                       ? "--shared cannot be used with --client, --user or --away"
+                       : nullptr;
+        }
         case Verb::ClientBan:
         case Verb::ClientUnban:
         case Verb::ClientShow:
@@ -273,7 +301,6 @@ const char* fault_of(const Request& request) {
         case Verb::SubscriptionShow:
         case Verb::QueuePeek:
         case Verb::SessionShow:
-        case Verb::SessionDelete:
         case Verb::QueueShow:
         case Verb::QueuePurge:
             if (!name.empty() && mqtt::valid_utf8(name)) return nullptr;

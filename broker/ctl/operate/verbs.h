@@ -18,7 +18,11 @@ struct ArgumentRow {
     std::variant<bool*, std::string*, uint32_t*, uint64_t*, std::vector<std::string>*> to;
     const char* type;  // of an option's value, for people
     const char* about;
+    bool optional = false;  // although it goes by its position
 };
+
+// The type of an argument in seconds that is typed with a unit, such as 30d.
+inline constexpr const char* kDurationType = "DURATION";
 
 enum class Watch : uint8_t { No, Yes };
 

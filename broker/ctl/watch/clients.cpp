@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/ctl/durations.h"
+#include "broker/ctl/operate/flow_rows.h"
 #include "broker/ctl/output.h"
 
 namespace quorate::ctl {
@@ -28,10 +30,7 @@ std::string age(const std::string& rfc3339) {
     std::tm at{};
     if (::strptime(rfc3339.c_str(), "%Y-%m-%dT%H:%M:%SZ", &at) == nullptr) return "";
     const int64_t seconds = std::max<int64_t>(std::time(nullptr) - ::timegm(&at), 0);
-    if (seconds < 120) return fmt::format("{}s", seconds);
-    if (seconds < 120 * 60) return fmt::format("{}m", seconds / 60);
-    if (seconds < 48 * 3600) return fmt::format("{}h", seconds / 3600);
-    return fmt::format("{}d", seconds / 86'400);
+    return rounded_duration(static_cast<uint64_t>(seconds));
 }
 
 Rows rows_of(const v1::ClientListReply& reply) {
@@ -73,6 +72,7 @@ Rows rows_of(const v1::Client& client) {
     add("queued", fmt::format("{} messages, {} bytes", client.queued(), client.queued_bytes()));
     add("in flight", std::to_string(client.in_flight()));
     add("unsent", fmt::format("{} bytes", client.output_bytes()));
+    add_flow_rows(client, out);
     for (const v1::ClientSubscription& each : client.subscribed())
         add("subscribed", fmt::format("{} (QoS {})", each.filter(), each.qos()));
     out.names.push_back(client.client_id());

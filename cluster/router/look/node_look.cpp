@@ -9,6 +9,10 @@
 
 namespace quorate::cluster {
 
+SessionLook look_at_session(const ShardRunner& shard, const SessionView& session) {
+    return {session, {}, time_away(session, shard.time()), shard.supervisor().hold_ms(session.id)};
+}
+
 void NodeLook::on_workers(const std::function<void(WorkerId)>& read) const {
     for (uint32_t at = 0; at < host_.workers(); ++at) {
         const WorkerId worker(static_cast<uint16_t>(at));
@@ -30,7 +34,7 @@ std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& clie
             if (shard.router().id() != worker || !shard.serving()) continue;
             const auto session = shard.state().session(client_id);
             if (!session) continue;
-            SessionLook& look = out.emplace_back(SessionLook{*session, {}});
+            SessionLook& look = out.emplace_back(look_at_session(shard, *session));
             if (!with_subscriptions) continue;
             for (const SubscriptionView& each : shard.state().subscriptions(session->id))
                 look.subscriptions.push_back({std::string(each.filter), each.qos});

@@ -26,7 +26,12 @@ namespace quorate::cluster {
 struct SessionLook {
     SessionView session;
     std::vector<HeldSubscription> subscriptions;  // of a durable one, when they were asked for
+    std::chrono::seconds away{0};
+    uint16_t hold_ms = 0;  // of its publishers; 0: its queue does not pace
 };
+
+// Without subscriptions. Thread: the shard's worker.
+[[nodiscard]] SessionLook look_at_session(const ShardRunner& shard, const SessionView& session);
 
 // A durable session that gets a topic's messages, by one of its filters.
 struct TopicSubscriber {

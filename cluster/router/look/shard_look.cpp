@@ -1,5 +1,6 @@
 #include "cluster/router/look/shard_look.h"
 
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <string>
@@ -25,6 +26,11 @@ bool is_true_by(const std::shared_future<bool>& answer,
 }
 
 }  // namespace
+
+std::chrono::seconds time_away(const SessionView& session, ClusterTime now) {
+    const ClusterTime since = std::min(session.offline_since.value_or(now), now);
+    return std::chrono::seconds(static_cast<int64_t>((now.value() - since.value()) / 1000));
+}
 
 Result<SessionView> find_session(const ShardState& state, std::string_view client_id) {
     if (auto found = state.session(client_id)) return std::move(*found);
@@ -87,6 +93,8 @@ Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
                 applied->set_value(shard.state().counters().purged - before);
             } else if (code == AnswerCode::NotFound) {
                 applied->set_value(Error{ErrorCode::NotFound, "the session has just ended"});
+            } else if (code == AnswerCode::StaleEpoch) {
+                applied->set_value(Error{ErrorCode::NotFound, "the client has just connected"});
             } else {
                 applied->set_value(undecided());
             }
@@ -117,6 +125,30 @@ Result<Removal> ShardLook::end_session(std::string_view client_id, Effect effect
         if (std::chrono::steady_clock::now() >= deadline_) return held;
         std::this_thread::sleep_for(kLetGoPoll);
     }
+    return out;
+}
+
+Result<Removal> ShardLook::end_away_session(std::string_view client_id, std::chrono::seconds away,
+                                            Effect effect) const {
+    Removal out;
+    EndSession command{client_id};
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        // Until then a replica may be of a version that cannot read the condition.
+        if (!shard.state().limits().flow_control)
+            return Error{ErrorCode::Unavailable, "the shard does not use feature level 4 yet"};
+        const auto session = find_session(shard.state(), client_id);
+        if (!session.ok()) return session.error();
+        if (session->connection || time_away(*session, shard.time()) < away) {
+            return Error{ErrorCode::NotFound, session->client_id + " has not been away for " +
+                                                  std::to_string(away.count()) + " s"};
+        }
+        command.only_if = EndSession::Unchanged{session->id, session->epoch};
+        out.removed = session->queued + shard.kept_qos0().messages(session->id);
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun) return out;
+    if (const auto done = commit(command); !done.ok()) return done.error();
     return out;
 }
 

@@ -44,6 +44,10 @@ class ShardLook {
 
     // Returns when it has ended: a connection has let go by then.
     [[nodiscard]] Result<Removal> end_session(std::string_view client_id, Effect effect) const;
+    // NotFound unless the session has been away for `away` and still is when the command is
+    // applied.
+    [[nodiscard]] Result<Removal> end_away_session(std::string_view client_id,
+                                                   std::chrono::seconds away, Effect effect) const;
     // Of what waits at the time of the call.
     [[nodiscard]] Result<Removal> purge_queue(std::string_view client_id, Effect effect) const;
     // Subscribers are not told.
@@ -61,6 +65,9 @@ class ShardLook {
     const std::chrono::steady_clock::time_point deadline_;
     std::shared_future<bool> ahead_;
 };
+
+// 0: it is connected, or the time is not known.
+[[nodiscard]] std::chrono::seconds time_away(const SessionView& session, ClusterTime now);
 
 // NotFound, with a text for people.
 [[nodiscard]] Result<SessionView> find_session(const ShardState& state, std::string_view client_id);

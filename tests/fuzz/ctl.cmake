@@ -1,0 +1,1 @@
+quorate_fuzzer(ctl_duration_fuzz SOURCES ctl_duration_fuzz.cpp DEPS quorate_ctl)
