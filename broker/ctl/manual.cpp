@@ -53,7 +53,7 @@ std::string in_roff(const std::string& text) {
 }
 
 // Within single quotes of a shell.
-std::string quoted(const std::string& text) {
+std::string shell_quoted(const std::string& text) {
     std::string out = "'";
     for (const char c : text) {
         if (c == '\'') {
@@ -107,15 +107,16 @@ std::string bash_script(const std::vector<CommandHelp>& commands) {
     std::string answers;
     std::string values;
     for (const CommandHelp& command : commands) {
-        if (!command.path.empty()) known += quoted(" " + command.path) + "|";
+        if (!command.path.empty()) known += shell_quoted(" " + command.path) + "|";
         answers += fmt::format(
-            "        {}) words={} ;;\n", quoted(command.path.empty() ? "" : " " + command.path),
-            quoted(fmt::format("{}", fmt::join(words_after(commands, command), " "))));
+            "        {}) words={} ;;\n",
+            shell_quoted(command.path.empty() ? "" : " " + command.path),
+            shell_quoted(fmt::format("{}", fmt::join(words_after(commands, command), " "))));
     }
     for (const OptionHelp& option : commands.front().options) {
         if (option.values.empty()) continue;
         values += fmt::format("        {}) words={} ;;\n", fmt::join(option.names, "|"),
-                              quoted(fmt::format("{}", fmt::join(option.values, " "))));
+                              shell_quoted(fmt::format("{}", fmt::join(option.values, " "))));
     }
     known.pop_back();
     return "_quoratectl() {\n"
@@ -148,17 +149,18 @@ std::string fish_script(const std::vector<CommandHelp>& commands) {
             when = seen({parent}) + "; and not " + seen(words_below(commands, parent));
         }
         if (!command.path.empty()) {
-            out += fmt::format("complete -c quoratectl -n {} -a {} -d {}\n", quoted(when),
-                               last_word(command.path), quoted(command.about));
+            out += fmt::format("complete -c quoratectl -n {} -a {} -d {}\n", shell_quoted(when),
+                               last_word(command.path), shell_quoted(command.about));
         }
         std::string here;
         if (!command.path.empty()) {
             here = parent.empty() ? seen({command.path})
                                   : seen({parent}) + "; and " + seen({last_word(command.path)});
-            here = " -n " + quoted(here);
+            here = " -n " + shell_quoted(here);
         }
         for (const OptionHelp& option : command.options) {
-            const std::string values = quoted(fmt::format("{}", fmt::join(option.values, " ")));
+            const std::string values =
+                shell_quoted(fmt::format("{}", fmt::join(option.values, " ")));
             if (option.positional()) {
                 if (!option.values.empty())
                     out += fmt::format("complete -c quoratectl{} -a {}\n", here, values);
@@ -173,7 +175,7 @@ std::string fish_script(const std::vector<CommandHelp>& commands) {
             } else if (!option.type.empty()) {
                 out += " -x";
             }
-            out += " -d " + quoted(option.about) + "\n";
+            out += " -d " + shell_quoted(option.about) + "\n";
         }
     }
     return out;
