@@ -135,6 +135,8 @@ std::optional<Refusal> AdminClient::ask(std::chrono::milliseconds limit, const A
             return ask(impl_->channel(), context);
         });
     if (status.ok()) return std::nullopt;
+    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED && status.error_message().empty())
+        return Refusal{ExitCode::Failure, "the server is an older version without this method"};
     return Refusal{exit_code_of(status.error_code()), status.error_message()};
 }
 

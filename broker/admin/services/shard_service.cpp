@@ -134,7 +134,7 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
         if (request->away_seconds_min() != 0) {
-            if (grpc::Status refused = may_list(*context, "time away"); !refused.ok())
+            if (grpc::Status refused = may_list(*context, "selection by time away"); !refused.ok())
                 return refused;
         }
         return tell(*context, *request, *writer,
@@ -160,7 +160,7 @@ class ShardService final : public v1::Shards::Service {
         const auto act = [&]() -> grpc::Status {
             if (request->away_seconds() == 0)
                 return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds: expected at least 1"};
-            grpc::Status status = all_know(cluster::Feature::FlowControl, "time away");
+            grpc::Status status = all_know(cluster::Feature::FlowControl, "selection by time away");
             if (!status.ok()) return status;
             v1::NodeQuestion question = of(client_shard(request->client_id()));
             v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();

@@ -25,9 +25,19 @@ std::string pacing_cell(const std::string& cell) {
     return cell == "0" ? "no" : cell + "ms";
 }
 
-// 0 is no limit: the node has not reported one.
-std::string limit_cell(const std::string& cell) {
-    return cell == "0" ? "-" : cell;
+// Without a policy the node is an older one: the columns from the limits on have no values.
+void blank_unreported(Rows& table) {
+    const auto first = std::ranges::find(table.titles, "LIMIT") - table.titles.begin();
+    const auto policy = std::ranges::find(table.titles, "POLICY");
+    if (policy == table.titles.end()) return;
+    for (std::vector<std::string>& row : table.rows) {
+        if (row[static_cast<std::size_t>(policy - table.titles.begin())] == "-")
+            std::fill(row.begin() + first, row.end(), "-");
+    }
+}
+
+void rename_column(Rows& table, const std::string& title, const std::string& new_title) {
+    std::ranges::replace(table.titles, title, new_title);
 }
 
 void rewrite_column(Rows& table, const char* title, const char* new_title, CellText text) {
@@ -44,9 +54,10 @@ void rewrite_column(Rows& table, const char* title, const char* new_title, CellT
 void make_readable(Rows& table) {
     rewrite_column(table, "AWAY SECONDS", "AWAY", away_cell);
     rewrite_column(table, "PACE DELAY MS", "PACING", pacing_cell);
-    rewrite_column(table, "QUEUE MESSAGES MAX", "LIMIT", limit_cell);
-    rewrite_column(table, "QUEUE BYTES MAX", "BYTES LIMIT", limit_cell);
-    std::ranges::replace(table.titles, std::string("QUEUE POLICY"), std::string("POLICY"));
+    rename_column(table, "QUEUE MESSAGES MAX", "LIMIT");
+    rename_column(table, "QUEUE BYTES MAX", "BYTES LIMIT");
+    rename_column(table, "QUEUE POLICY", "POLICY");
+    blank_unreported(table);
 }
 
 void add_flow_rows(const v1::Client& client, Rows& out) {

@@ -228,7 +228,8 @@ class Operator(FlowCase):
             with open(os.path.join(self.servers[0].data_dir, "audit.log"), encoding="ascii") as log:
                 lines = [json.loads(line) for line in log if line.endswith("\n")]
             return sorted(line["on"] for line in lines
-                          if line["act"] == "session delete --away-for 1s")
+                          if (line["act"], line["result"]) ==
+                          ("session delete --away-for 1s", "done"))
         wait_until(lambda: audited() == sorted(gone), "each deletion is in the audit log")
 
     def test_a_session_whose_client_returned_after_the_listing_is_not_deleted(self):
@@ -240,7 +241,7 @@ class Operator(FlowCase):
         self.assertEqual((delete(0), delete(3600)), (USAGE, NOT_FOUND))
         back = self.durable(client_id=name)
         self.assertEqual(delete(1), NOT_FOUND)
-        self.assertEqual(upload(back, self.topic("other"), [0]), [0])
+        self.assertEqual(upload(back, self.topic(), [0]), [0])  # its subscription is still there
 
     def test_deleting_by_time_away_needs_the_admin_role(self):
         name = self.delete_later(self.offline("c", self.topic()))

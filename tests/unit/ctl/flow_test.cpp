@@ -3,6 +3,7 @@
 
 #include "broker/ctl/command_line.h"
 #include "broker/ctl/durations.h"
+#include "broker/ctl/operate/flow_rows.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::ctl {
@@ -29,6 +30,17 @@ TEST_CASE("a duration is shown in the largest unit that leaves at least 2", "[ct
     CHECK(rounded_duration(120) == "2m");
     CHECK(rounded_duration(172'799) == "47h");
     CHECK(rounded_duration(2'678'405) == "31d");
+}
+
+TEST_CASE("a queue on an older node is listed without the figures that it lacks", "[ctl]") {
+    using Row = std::vector<std::string>;
+    Rows table{{"QUEUED", "QUEUE MESSAGES MAX", "QUEUE POLICY", "DROPPED", "PACE DELAY MS"},
+               {{"7", "400", "pace", "25", "120"}, {"9", "0", "-", "0", "0"}},
+               {}};
+    make_readable(table);
+    CHECK(table.titles == Row{"QUEUED", "LIMIT", "POLICY", "DROPPED", "PACING"});
+    CHECK(table.rows[0] == Row{"7", "400", "pace", "25", "120ms"});
+    CHECK(table.rows[1] == Row{"9", "-", "-", "-", "-"});
 }
 
 TEST_CASE("session delete takes either a client or a time away", "[ctl]") {
