@@ -122,6 +122,8 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::Sessio
     for (const SessionView& session : sessions_from(shard, request, *from, *out.mutable_next())) {
         v1::Session& added = *out.add_sessions();
         fill(shard, session, added);
+        // Scripts compare plain lists, which a new running clock would make differ every second.
+        if (!request.away() && request.away_seconds_min() == 0) added.clear_away_seconds();
         if (room.take(added)) continue;
         out.set_next(std::to_string(session.id.value() + 1));
         break;
