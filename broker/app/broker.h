@@ -257,6 +257,7 @@ class Broker {
     cluster::ShardCounters reported_;                 // by the thread that scrapes
     uint64_t reported_unread_dropped_ = 0;            // as reported_
     uint64_t reported_link_dropped_ = 0;              // the same
+    uint64_t reported_leader_change_ = 0;             // the same
     uint64_t reported_link_strange_ = 0;
     uint64_t reported_cut_off_ = 0;  // the same
     uint64_t not_retained_ = 0;      // the same

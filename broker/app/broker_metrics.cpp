@@ -66,10 +66,10 @@ void Broker::refresh_metrics(MetricsShard& shard) {
                                                           metrics_.total(Metric::LinkUnread));
     refresh_drain(shard);
     const auto more = [](uint64_t now, uint64_t& last) { return now - std::exchange(last, now); };
-    shard.add<Metric::PublishDropped>(DropReason::ThreadBusy,
-                                      more(counts.unread_dropped, reported_unread_dropped_));
-    shard.add<Metric::PublishDropped>(DropReason::Refused,
-                                      more(counts.publishes_cut_off, reported_cut_off_));
+    const auto drop = [&](auto why, uint64_t n) { shard.add<Metric::PublishDropped>(why, n); };
+    drop(DropReason::ThreadBusy, more(counts.unread_dropped, reported_unread_dropped_));
+    drop(DropReason::LeaderChange, more(counts.leader_change_dropped, reported_leader_change_));
+    drop(DropReason::Refused, more(counts.publishes_cut_off, reported_cut_off_));
     shard.add<Metric::Throttled>(LimitLabel::Retained, more(counts.not_retained, not_retained_));
     shard.add<Metric::Throttled>(LimitLabel::Disk, more(counts.disk_refusals, disk_refusals_));
     shard.add<Metric::LinkFull>(TrafficClass::Publishes,

@@ -136,6 +136,10 @@ void Client::release(PacketId packet_id) {
     front_end_.sessions().release(*this, packet_id);
 }
 
+bool Client::may_subscribe() {
+    return front_end_.order().may_subscribe(*this);
+}
+
 void Client::subscribe(SubscribeRequest&& request) {
     if (front_end_.traced()) {
         for (const SubscribeEntry& entry : request.entries) {

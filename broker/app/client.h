@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/access/access_rules.h"
+#include "broker/app/desks/connection_order.h"
 #include "broker/app/desks/publish_pacer.h"
 #include "broker/auth/principal.h"
 #include "broker/auth/scram.h"
@@ -72,6 +73,7 @@ class Client final : public ChannelHost {
                 MessageNumber highest_written) override;
     PublishVerdict publish(const InboundPublish& publish) override;
     void release(PacketId packet_id) override;
+    bool may_subscribe() override;
     void subscribe(SubscribeRequest&& request) override;
     void unsubscribe(UnsubscribeRequest&& request) override;
     void acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) override;
@@ -91,6 +93,7 @@ class Client final : public ChannelHost {
     friend class SubscriptionDesk;
     friend class RetainedDesk;
     friend class PublishDesk;
+    friend class OrderDesk;
     friend class AccessDesk;
 
     struct Exchange {
@@ -142,6 +145,7 @@ class Client final : public ChannelHost {
     uint64_t attach_token_ = 0;           // of the Attach whose answer is awaited
     uint32_t unauthenticated_bytes_ = 0;  // received before CONNACK and not yet used
     LoopTime opened_at_;
+    ConnectionOrder order_;
     TokenBucket rate_;                      // of its messages
     std::chrono::nanoseconds bytes_at_{0};  // until then its bytes have used up their rate
     std::vector<std::string> filters_;      // of its own subscriptions on this loop

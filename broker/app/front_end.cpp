@@ -53,6 +53,7 @@ FrontEnd::~FrontEnd() = default;
 
 void FrontEnd::set_port(std::unique_ptr<cluster::LoopPort> port) {
     port_ = std::move(port);
+    order_ = std::make_unique<OrderDesk>(*this, *port_, options_);
     publishes_ = std::make_unique<PublishDesk>(*this, *port_, local_);
     sessions_ = std::make_unique<SessionDesk>(*this, *port_);
     retained_ = std::make_unique<RetainedDesk>(*this, *port_, options_.subscriptions.scans_max);
@@ -92,6 +93,10 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     if (!leased_) leased_ = port_->may_accept();
     if (!leased_) [[unlikely]]
         return without_lease(client, publish);
+    const bool follows = client.channel().awaits_subscription() || client.order_.awaits_will ||
+                         client.order_.in_turn > 0;
+    if (follows && !order_->may_publish(client, publish.message)) [[unlikely]]
+        return {PublishVerdict::Kind::Busy, {}};
     // A client that always waits for something would carry that one wait for ever.
     if (client.held_ && now_ - client.waits_since(now_) >= options_.publish_timeout)
         client.held_ = false;
@@ -455,6 +460,7 @@ void FrontEnd::end_turn() {
     memory_queues_.end_turn();
     sessions_->end_turn();
     port_->flush();
+    order_->end_turn();
     over_.clear();
     if (scratch_.size() > kScratchKept) std::vector<std::byte>().swap(scratch_);
     context_.enough = false;
@@ -481,10 +487,9 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     memory_queues_.tick();
     // Leaders move and time runs out without a parcel for this loop.
     const bool among_others = port_->owner_distributes();
-    if (among_others) {
-        receive();
-        sessions_->tick(now_);
-    }
+    if (among_others) receive();
+    order_->tick();
+    sessions_->tick(now_);
     watch_lease();
     if (now_ - last_sweep_ < LoopTime(1000)) return;
     last_sweep_ = now_;

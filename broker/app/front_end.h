@@ -31,6 +31,7 @@
 #include "broker/app/desks/client_rates.h"
 #include "broker/app/desks/local_subscriptions.h"
 #include "broker/app/desks/memory_queues.h"
+#include "broker/app/desks/order_desk.h"
 #include "broker/app/desks/publish_desk.h"
 #include "broker/app/desks/publish_pacer.h"
 #include "broker/app/desks/retained_desk.h"
@@ -155,6 +156,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] uint32_t slots() const { return static_cast<uint32_t>(clients_.size()); }
     [[nodiscard]] cluster::LoopPort& port() { return *port_; }
     [[nodiscard]] ChannelContext& channel_context() { return context_; }
+    [[nodiscard]] OrderDesk& order() { return *order_; }
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
     [[nodiscard]] SessionDesk& sessions() { return *sessions_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return *subscriptions_; }
@@ -290,6 +292,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_let_go(const cluster::LetGoRequest& request) override;
     void on_backlog(const cluster::BacklogNotice& notice) override;
     void on_shown(uint64_t token) override;
+    void on_receipt(uint64_t token) override { order_->on_receipt(token); }
+    void on_outbox(const cluster::OutboxReport& report) override { order_->on_outbox(report); }
     void on_credit() override;
     void on_moved(ShardId shard) override;
     void end_memory_sessions() override;
@@ -418,6 +422,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     MemoryQueues memory_queues_{*this, status_.queue_memory, metrics_};
     LocalSubscriptions local_;
     std::unique_ptr<cluster::LoopPort> port_;
+    std::unique_ptr<OrderDesk> order_;
     std::unique_ptr<PublishDesk> publishes_;
     std::unique_ptr<SessionDesk> sessions_;
     std::unique_ptr<RetainedDesk> retained_;

@@ -190,6 +190,8 @@ class Channel {
     [[nodiscard]] bool durable() const { return durable_; }
     // PUBLISH packets of QoS 1 and 2 that the host called Pending and has not answered.
     [[nodiscard]] uint32_t unanswered_publishes() const;
+    // A SUBSCRIBE or UNSUBSCRIBE is unanswered. Its answer resumes a PUBLISH that was Busy.
+    [[nodiscard]] bool awaits_subscription() const { return subscribing_; }
     [[nodiscard]] std::size_t queued_messages() const;
     [[nodiscard]] std::size_t queued_bytes() const;
     [[nodiscard]] std::size_t inflight_out() const { return window_.in_flight(); }
@@ -346,6 +348,7 @@ class Channel {
     bool tell_expiry_ : 1 = false;
     bool want_response_information_ : 1 = false;
     bool reauthenticating_ : 1 = false;
+    bool subscribing_ : 1 = false;  // Operations::waiting is not empty
     bool left_ : 1 = false;         // LettingGo: its client had left before, see unread_farewell(),
     bool left_expiry_ : 1 = false;  // and has set session_expiry_
 };

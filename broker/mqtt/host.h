@@ -225,6 +225,8 @@ class ChannelHost {
     [[nodiscard]] virtual PublishVerdict publish(const InboundPublish& publish) = 0;
     // PUBREL in a durable session. Answered by on_released().
     virtual void release(PacketId packet_id) = 0;
+    // False: the channel keeps the SUBSCRIBE unread until resume().
+    [[nodiscard]] virtual bool may_subscribe() { return true; }
     // Answered by on_subscribed(), with one code for each entry.
     virtual void subscribe(SubscribeRequest&& request) = 0;
     // Answered by on_unsubscribed(), with one code for each entry.

@@ -46,6 +46,7 @@ Channel::Operations& Channel::operations() {
 }
 
 Channel::Step Channel::on_subscribe(const mqtt::Frame& frame) {
+    if (!host_.may_subscribe()) return wait();
     mqtt::Subscribe& packet = context_.subscribe;
     mqtt::DecodeResult result =
         mqtt::decode_subscribe(version_, frame, context_.limits.decode, packet);
@@ -76,6 +77,7 @@ Channel::Step Channel::on_subscribe(const mqtt::Frame& frame) {
         return Step::Done;
     }
     operations().waiting.push_back({packet.packet_id, PacketType::Suback, std::move(codes)});
+    subscribing_ = true;
     host_.subscribe(std::move(request));
     return Step::Done;
 }
@@ -158,6 +160,7 @@ Channel::Step Channel::on_unsubscribe(const mqtt::Frame& frame) {
         return Step::Done;
     }
     operations().waiting.push_back({packet.packet_id, PacketType::Unsuback, std::move(codes)});
+    subscribing_ = true;
     host_.unsubscribe(std::move(request));
     return Step::Done;
 }
@@ -184,6 +187,7 @@ void Channel::on_operation(PacketId id, std::span<const ReasonCode> codes, Packe
     }
     std::vector<ReasonCode> all = std::move(operation->codes);
     waiting.erase(operation);
+    subscribing_ = !waiting.empty();
     blocked_ = false;
     send_codes(id, std::move(all), answer);
 }

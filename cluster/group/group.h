@@ -184,6 +184,8 @@ class Group {
     // The core's own, with its errors; Unavailable when not Sound.
     [[nodiscard]] Result<EntryId> change(const raft::Configuration& target);
     [[nodiscard]] Status transfer(ReplicaId to);
+    // The same once the machine has prepared for it; see StateMachine::prepare_transfer.
+    [[nodiscard]] Status plan_transfer(ReplicaId to);
     void set_known(std::vector<ReplicaId> replicas);
     void set_priority(uint32_t priority);
     // It is idle, and needs neither messages nor ticks until something happens.

@@ -22,6 +22,14 @@ Status Group::transfer(ReplicaId to) {
     return raft_->transfer(to);
 }
 
+Status Group::plan_transfer(ReplicaId to) {
+    const bool possible = health() == GroupHealth::Sound && leading_ && !raft_->transferring() &&
+                          to != self() && raft_->configuration().votes(to);
+    if (!possible || !machine_.prepare_transfer(to)) return transfer(to);
+    touch();
+    return {};
+}
+
 void Group::set_known(std::vector<ReplicaId> replicas) {
     if (raft_) raft_->set_known(std::move(replicas));
 }

@@ -48,6 +48,10 @@ class StateMachine {
     // It led in an earlier term and does not any more. Commands it proposed may still be applied.
     virtual void on_follower(Term term) = 0;
 
+    // A planned transfer of leadership is wanted. True: the machine prepares for it and then calls
+    // Group::transfer itself.
+    [[nodiscard]] virtual bool prepare_transfer(ReplicaId /*to*/) { return false; }
+
     // The replica was removed from this node: the store that `load` gave and the group are about to
     // go. Another may be loaded later.
     virtual void unloaded() {}

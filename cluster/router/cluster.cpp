@@ -364,6 +364,7 @@ void Cluster::Impl::report(WorkerId worker) {
 }
 
 void Cluster::Impl::stop() {
+    if (exchange) exchange->note_loops_stopped();
     if (nodes && running) nodes->leave();
     if (nodes) nodes->stop();
     if (!std::exchange(running, false)) return;
@@ -582,6 +583,7 @@ ClusterCounts Cluster::counts() const {
     }
     counts.unread_bytes = impl_->exchange->unread();
     counts.unread_dropped = impl_->exchange->dropped();
+    counts.leader_change_dropped = impl_->exchange->lost();
     if (impl_->nodes != nullptr) {
         counts.link_dropped = impl_->nodes->dropped();
         counts.link_strange = impl_->nodes->refused();

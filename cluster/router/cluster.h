@@ -90,9 +90,11 @@ struct ClusterOptions {
 struct ClusterCounts {
     ShardCounts shards;
     ShardCounters counters;
-    uint64_t filters = 0;            // in the directory
-    uint64_t unread_bytes = 0;       // of messages between threads, see Exchange
-    uint64_t unread_dropped = 0;     // QoS 0, because of them
+    uint64_t filters = 0;         // in the directory
+    uint64_t unread_bytes = 0;    // of messages between threads, see Exchange
+    uint64_t unread_dropped = 0;  // QoS 0, because of them
+    // QoS 0; see Exchange::lost.
+    uint64_t leader_change_dropped = 0;
     uint64_t publishes_cut_off = 0;  // at owners, see Owner::cut_off; or CopyDesk::refused
     uint64_t not_retained = 0;       // at owners, see Owner::not_retained
     uint64_t disk_refusals = 0;      // see WorkerRouter::disk_refusals

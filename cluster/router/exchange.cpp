@@ -1,7 +1,9 @@
 #include "cluster/router/exchange.h"
 
 #include <bit>
+#include <utility>
 
+#include "cluster/group/group_ids.h"
 #include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 
@@ -32,6 +34,21 @@ void Exchange::post(WorkerId worker, std::unique_ptr<WorkerParcel> parcel) {
     unread_[port_of(worker).value()].bytes.fetch_add(parcel->message_bytes(),
                                                      std::memory_order_relaxed);
     post_to_worker_(worker, std::move(parcel));
+}
+
+void Exchange::broadcast(const PortRef& from, const TransferNotice& notice) {
+    for (uint16_t at = 0; notice.for_loops() && !loops_stopped() && at < loops_; ++at) {
+        auto parcel = std::make_unique<LoopParcel>();
+        parcel->from = from;
+        parcel->transfer_notices.push_back(notice);
+        post(LoopId(at), std::move(parcel));
+    }
+    for (uint16_t at = 0; notice.for_workers() && at < workers_; ++at) {
+        auto parcel = std::make_unique<WorkerParcel>();
+        parcel->from = from;
+        parcel->transfer_notices.push_back(notice);
+        post(WorkerId(at), std::move(parcel));
+    }
 }
 
 uint64_t Exchange::unread() const {
@@ -71,6 +88,16 @@ WorkerParcel& Outbound::leader(GroupId group) {
 LoopParcel& Outbound::at(const ConnectionRef& connection) {
     if (here(connection.incarnation)) return loop(connection.loop);
     return remote_->loop(remote_port(connection));
+}
+
+LoopParcel& Outbound::at(const PortRef& loop_port) {
+    if (here(loop_port.node)) return loop(exchange_.loop_at(loop_port.port));
+    return remote_->loop(loop_port);
+}
+
+WorkerParcel& Outbound::shard_on(Incarnation start, ShardId shard) {
+    if (here(start)) return worker(exchange_.worker_of(group_of(shard)));
+    return remote_->leaders(node_of(start));
 }
 
 LoopParcel& Outbound::loop(LoopId loop) {
@@ -183,10 +210,13 @@ void Outbound::flush() {
         exchange_.post(LoopId(loop), std::move(loops_[loop]));
     }
     dirty_loops_.clear();
+    std::unique_lock lock(exchange_.posting(), std::defer_lock);
+    if (std::exchange(atomic_, false)) lock.lock();
     for (const uint16_t worker : dirty_workers_) {
         exchange_.post(WorkerId(worker), std::move(workers_[worker]));
     }
     dirty_workers_.clear();
+    if (lock.owns_lock()) lock.unlock();
     if (remote_) others_->office.pump();
 }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <vector>
 
@@ -68,6 +69,13 @@ class Exchange {
     // 0, which nobody answers, by Outbound::admit; so a post cannot fail. Thread: any.
     void post(LoopId loop, std::unique_ptr<LoopParcel> parcel);
     void post(WorkerId worker, std::unique_ptr<WorkerParcel> parcel);
+    // Posts the notice to every loop or worker of this node that it is for. Thread: any.
+    void broadcast(const PortRef& from, const TransferNotice& notice);
+    // The loops have stopped for good and answer nothing more. Thread: any.
+    void note_loops_stopped() { loops_stopped_.store(true); }
+    [[nodiscard]] bool loops_stopped() const { return loops_stopped_.load(); }
+    // Held while a thread posts to the workers; see Outbound::post_atomically.
+    [[nodiscard]] std::mutex& posting() { return posting_; }
     // Thread: the loop's; its size() from any.
     [[nodiscard]] LoopMailbox& mailbox(LoopId loop) { return doors_[loop.value()].mailbox; }
     // The receiver is done with a parcel of so many message_bytes().
@@ -85,6 +93,9 @@ class Exchange {
     void count_drop(uint64_t messages = 1) {
         dropped_.fetch_add(messages, std::memory_order_relaxed);
     }
+    // QoS 0 messages that were lost because a shard's leader changed or was unknown. Thread: any.
+    [[nodiscard]] uint64_t lost() const { return lost_.load(std::memory_order_relaxed); }
+    void count_lost(uint64_t messages = 1) { lost_.fetch_add(messages, std::memory_order_relaxed); }
     [[nodiscard]] uint64_t unread_bytes_max() const { return unread_bytes_max_; }
 
   private:
@@ -103,6 +114,9 @@ class Exchange {
     };
     std::vector<Unread> unread_;  // by port
     std::atomic<uint64_t> dropped_{0};
+    std::atomic<uint64_t> lost_{0};
+    std::atomic<bool> loops_stopped_{false};
+    std::mutex posting_;
 };
 
 // The right to match with this node's tables. Thread: any. Owner: the Cluster.
@@ -140,6 +154,9 @@ class Outbound {
     }
     // For the loop of a connection, here or on another node.
     [[nodiscard]] LoopParcel& at(const ConnectionRef& connection);
+    [[nodiscard]] LoopParcel& at(const PortRef& loop_port);
+    // For the shard's worker on that start of a node (0: this one), whether it leads there or not.
+    [[nodiscard]] WorkerParcel& shard_on(Incarnation start, ShardId shard);
     // Answers for whoever asked.
     [[nodiscard]] std::vector<TakenBatch::Taken>& taken(const PortRef& asker);
     [[nodiscard]] std::vector<GroupAnswer>& answers(const PortRef& asker);
@@ -172,6 +189,9 @@ class Outbound {
     [[nodiscard]] Leaders::Place leader_place(GroupId group) const {
         return others_ == nullptr ? Leaders::Place{} : others_->leaders.at(group);
     }
+    // All workers see the parcels of the next flush in the same order relative to those of other
+    // threads' flushes that asked for this.
+    void post_atomically() { atomic_ = true; }
     // Hands everything over.
     void flush();
     [[nodiscard]] PortId self() const { return self_; }
@@ -193,6 +213,7 @@ class Outbound {
     std::vector<std::unique_ptr<WorkerParcel>> workers_;
     std::vector<uint16_t> dirty_loops_;
     std::vector<uint16_t> dirty_workers_;
+    bool atomic_ = false;
 };
 
 }  // namespace quorate::cluster

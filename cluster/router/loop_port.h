@@ -45,6 +45,10 @@ class LoopSink {
     virtual void on_backlog(const BacklogNotice& /*notice*/) {}
     // Answers LoopPort::loop_route.
     virtual void on_shown(uint64_t token) = 0;
+    // Answers LoopPort::request_receipt.
+    virtual void on_receipt(uint64_t /*token*/) {}
+    // Answers LoopPort::query_outbox.
+    virtual void on_outbox(const OutboxReport& /*report*/) {}
     // Room in a lane that had refused.
     virtual void on_credit() = 0;
     // Another node leads the shard now, or the way to its leader broke: Wants and retained pages
@@ -73,6 +77,22 @@ class LoopPort {
     // False when the owner's queue is full.
     [[nodiscard]] virtual bool publish_to_owner(Ticket ticket, const mqtt::MessageView& message,
                                                 bool skip_loops) = 0;
+    // The same on a single node, by the Sequencer of worker `via`: it distributes the messages of
+    // one publisher in the order of these calls, whatever their topics.
+    [[nodiscard]] virtual bool publish_in_order(WorkerId /*via*/, Ticket ticket,
+                                                const mqtt::MessageView& message, bool skip_loops) {
+        return publish_to_owner(ticket, message, skip_loops);
+    }
+    // Among other nodes: on_receipt(token) follows when the QoS 0 that was published on the topic
+    // up to the end of this turn has reached its destinations, or never. False: nothing was asked.
+    [[nodiscard]] virtual bool request_receipt(std::string_view /*topic*/, uint64_t /*token*/) {
+        return false;
+    }
+    // Whether publish_to_owner refuses the topic because its shard's leadership is being
+    // transferred. on_credit follows.
+    [[nodiscard]] virtual bool transferring(std::string_view /*topic*/) const { return false; }
+    // Answered by on_outbox, unless the query or its answer is lost.
+    virtual void query_outbox(const OutboxQuery& /*query*/) {}
     // Among other nodes the owner alone knows where a topic leads: then every publish goes to it,
     // answered ones with a ticket, in the order of the calls for each topic, and `match`,
     // `publish_to_shard`, `publish_to_group` and `publish_to_loop` are not for publishes of

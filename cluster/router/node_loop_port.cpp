@@ -24,6 +24,7 @@ NodeLoopPort::NodeLoopPort(const Context& context, LoopSink& sink)
     if (context.others != nullptr) {
         places_.resize(context.layout.shards);
         streams_.resize(context.layout.shards);
+        pauses_.emplace(context.others->leaders);
         shared_.emplace(context.layout.shards,
                         static_cast<SharedFilter::Outcome>(SharedAck::Kind::Settled));
     }
@@ -77,6 +78,20 @@ bool NodeLoopPort::publish_to_owner(Ticket ticket, const mqtt::MessageView& mess
     const GroupId group = group_of(shard_of_topic(message.topic, context_.layout));
     outbound_.leader(group).owned.add(ticket, skip_loops ? WorkerParcel::kSkipLoops : 0, message);
     return true;
+}
+
+bool NodeLoopPort::publish_in_order(WorkerId via, Ticket ticket, const mqtt::MessageView& message,
+                                    bool skip_loops) {
+    if (!take_credit(message.payload.size() + message.topic.size())) return false;
+    const uint8_t skip = skip_loops ? WorkerParcel::kSkipLoops : 0;
+    outbound_.worker(via).owned.add(ticket, WorkerParcel::kInOrder | skip, message);
+    // The publisher's previous message may be in this turn's parcel for another worker.
+    if (!skip_loops) outbound_.post_atomically();
+    return true;
+}
+
+void NodeLoopPort::query_outbox(const OutboxQuery& query) {
+    outbound_.leader(group_of(query.shard)).outbox_queries.push_back(query);
 }
 
 void NodeLoopPort::publish_to_shard(ShardId shard, const mqtt::MessageView& message) {
@@ -252,6 +267,12 @@ void NodeLoopPort::give_answers(const LoopParcel& parcel) {
         sink_.on_backlog(notice);
     for (const uint64_t token : parcel.shown)
         sink_.on_shown(token);
+    for (const Receipt& receipt : parcel.receipts)
+        sink_.on_receipt(receipt.token);
+    for (const OutboxReport& report : parcel.outbox_reports)
+        sink_.on_outbox(report);
+    for (const TransferNotice& notice : parcel.transfer_notices)
+        on_notice(parcel.from, notice);
 }
 
 void NodeLoopPort::give_up_held() {
@@ -303,6 +324,8 @@ void NodeLoopPort::receive() {
     }
     if (!act) give_up_held();
     if (owner_distributes()) look_after_streams();
+    const auto place_of = [this](ShardId shard) { return places_[shard.value()]; };
+    if (pauses_ && pauses_->expire(now, place_of)) sink_.on_credit();
     if (refused_ && relaxed()) {
         refused_ = false;
         sink_.on_credit();
@@ -369,6 +392,7 @@ void NodeLoopPort::flush() {
     const bool waited = std::exchange(streams_wait_, !may_act());
     if (waited && !streams_wait_) begin_waiting_streams();
     if (!streams_wait_) send_streams();
+    send_markers();
     outbound_.flush();
     reader_.unpin();
 }

@@ -31,6 +31,7 @@
 #include "cluster/router/exchange.h"
 #include "cluster/router/lane_client.h"
 #include "cluster/router/loop_port.h"
+#include "cluster/router/transfer_pauses.h"
 #include "cluster/stream/credit.h"
 #include "cluster/stream/publish_stream.h"
 #include "cluster/stream/shared_filter.h"
@@ -67,6 +68,11 @@ class NodeLoopPort final : public LoopPort {
     void give_up(std::vector<uint64_t> tokens) override;
     bool publish_to_owner(Ticket ticket, const mqtt::MessageView& message,
                           bool skip_loops) override;
+    bool publish_in_order(WorkerId via, Ticket ticket, const mqtt::MessageView& message,
+                          bool skip_loops) override;
+    bool request_receipt(std::string_view topic, uint64_t token) override;
+    bool transferring(std::string_view topic) const override;
+    void query_outbox(const OutboxQuery& query) override;
     bool owner_distributes() const override { return context_.others != nullptr; }
     bool has(Feature feature) const override {
         return context_.others != nullptr ? context_.others->peers.all_have(feature)
@@ -115,6 +121,10 @@ class NodeLoopPort final : public LoopPort {
     void look_after_streams();
     void send_streams();
     void begin_waiting_streams();
+    void count_lost(const PublishStream::Output& unsent);
+    void on_notice(const PortRef& from, const TransferNotice& notice);
+    // Receipt requests and acknowledgements of notices, which follow the turn's publishes.
+    void send_markers();
     void send_routes();
     // Both leases are valid now. To be asked after the bytes were read.
     [[nodiscard]] bool may_act() const {
@@ -156,6 +166,9 @@ class NodeLoopPort final : public LoopPort {
     std::set<ShardId> used_;                          // streams with something unanswered
     Credit in_streams_;                               // answers count from the next look on
     std::chrono::nanoseconds next_expire_{0};
+    std::optional<TransferPauses> pauses_;  // only among other nodes
+    std::vector<Receipt> receipts_;         // requests of this turn
+    std::vector<std::pair<Incarnation, TransferAck>> transfer_acks_;
     std::optional<SharedFilter> shared_;                  // only among other nodes
     std::vector<std::unique_ptr<LoopParcel>> mail_;       // of this turn
     std::deque<Waiting> arrived_;                         // the first may be given in part

@@ -19,14 +19,18 @@ NodeLoopPort::Stream& NodeLoopPort::stream(ShardId shard) {
 
 bool NodeLoopPort::into_stream(Ticket ticket, const mqtt::MessageView& message) {
     const ShardId shard = shard_of_topic(message.topic, context_.layout);
+    if (pauses_->contains(shard)) return false;
     Stream& stream = this->stream(shard);
     if (!stream.items.open()) begin(shard, stream);
     if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
         // Dropped, and counted, when the owner's thread is far behind or nobody is known to own.
         if (!outbound_.admit(group_of(shard), message.payload.size())) return true;
         const bool may_join = context_.others->peers.all_have(Feature::Series);
-        const bool added = !streams_wait_ && stream.items.add_qos0(message, may_join);
-        if (!added) context_.exchange.count_drop();
+        if (streams_wait_) {
+            context_.exchange.count_drop();
+        } else if (!stream.items.add_qos0(message, may_join)) {
+            context_.exchange.count_lost();
+        }
         stage(shard, stream);
         return true;
     }
@@ -60,6 +64,7 @@ void NodeLoopPort::begin(ShardId shard, Stream& stream) {
     const GroupId group = group_of(shard);
     const bool known = outbound_.leader_place(group).node != NodeId();
     if (!known || context_.others->clock.now() < stream.begin_at) return;
+    count_lost(stream.items.take());
     stream.items.begin(context_.others->leaders.term(group));
     stage(shard, stream);
 }
@@ -119,6 +124,7 @@ void NodeLoopPort::send_streams() {
         stream.staged = false;
         PublishStream::Output out = stream.items.take();
         if (!out.begin && out.items.empty()) continue;
+        if (outbound_.leader_place(group_of(shard)).node == NodeId()) count_lost(out);
         StreamParcel parcel{shard, context_.loop, out.begin, {}};
         std::size_t bytes = 0;
         for (StreamItem& item : out.items) {
@@ -133,6 +139,44 @@ void NodeLoopPort::send_streams() {
         }
         outbound_.leader(group_of(shard)).streams.push_back(std::move(parcel));
     }
+}
+
+void NodeLoopPort::count_lost(const PublishStream::Output& unsent) {
+    for (const StreamItem& item : unsent.items) {
+        if (item.number == 0) context_.exchange.count_lost(messages_in(item.message.text()));
+    }
+}
+
+bool NodeLoopPort::request_receipt(std::string_view topic, uint64_t token) {
+    if (!owner_distributes() || !has(Feature::PublishOrder)) return false;
+    const ShardId shard = shard_of_topic(topic, context_.layout);
+    // Without an owner the message was dropped, and nothing has to wait for it.
+    if (outbound_.leader_place(group_of(shard)).node == NodeId()) return false;
+    receipts_.push_back({shard, token, std::string(topic)});
+    return true;
+}
+
+bool NodeLoopPort::transferring(std::string_view topic) const {
+    return pauses_ && pauses_->contains(shard_of_topic(topic, context_.layout));
+}
+
+void NodeLoopPort::on_notice(const PortRef& from, const TransferNotice& notice) {
+    if (notice.step == TransferNotice::Step::Resume) {
+        if (pauses_->resume(notice)) sink_.on_credit();
+        return;
+    }
+    if (notice.step == TransferNotice::Step::PausePublishes)
+        pauses_->pause(notice, places_[notice.shard.value()], context_.others->clock.now());
+    transfer_acks_.push_back({from.node, {notice.shard, notice.round, context_.exchange.loops()}});
+}
+
+void NodeLoopPort::send_markers() {
+    for (Receipt& request : receipts_)
+        outbound_.leader(group_of(request.shard)).receipts.push_back(std::move(request));
+    receipts_.clear();
+    for (const auto& [node, ack] : transfer_acks_)
+        outbound_.shard_on(node, ack.shard).transfer_acks.push_back(ack);
+    transfer_acks_.clear();
 }
 
 void NodeLoopPort::hold(LoopParcel& parcel) {

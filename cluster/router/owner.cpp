@@ -1,5 +1,6 @@
 #include "cluster/router/owner.h"
 
+#include <algorithm>
 #include <bit>
 #include <chrono>
 #include <iterator>
@@ -47,7 +48,7 @@ void Owner::pass_on(const Series& series) {
     if (!held_.empty() && held_.contains(series.first.topic))
         return series.for_each([this](const auto& message) { publish({}, 0, message, false); });
     const ShardId shard = shard_of_topic(series.first.topic, layout_);
-    if (!host_.owns(shard)) return;
+    if (!host_.owns(shard)) return host_.count_lost(messages_in(series.bytes));
     destinations_.clear();
     // Who the match did not reach before it was cut off goes without.
     if (!match(series.first, false)) cut_off_ += messages_in(series.bytes);
@@ -77,6 +78,63 @@ void Owner::hand_over(const HandOver& entry, const std::optional<LoopAsker>& ask
     accept(std::move(item), message);
 }
 
+void Owner::write(PortRef asker, Ticket ticket, const mqtt::MessageView& message) {
+    Waiting item;
+    item.asker = LoopAsker{asker, ticket};
+    item.job = Job::Write;
+    accept(std::move(item), message);
+}
+
+void Owner::distribute_now(PortRef asker, Ticket ticket, const mqtt::MessageView& message,
+                           bool skip_loops) {
+    const uint64_t token = open(LoopAsker{asker, ticket});
+    Operation& operation = *find(token);
+    operation.shard = shard_of_topic(message.topic, layout_);
+    operation.skip_loops = skip_loops;
+    distribute(token, message);
+}
+
+void Owner::request_receipt(PortRef loop, const Receipt& request) {
+    Waiting item;
+    item.asker = LoopAsker{loop, request.token};
+    item.job = Job::Receipt;
+    mqtt::MessageView marker;
+    marker.topic = request.topic;
+    accept(std::move(item), marker);
+}
+
+void Owner::probe_destinations(uint64_t token, const mqtt::MessageView& message) {
+    Operation& operation = *find(token);
+    operation.awaited = 1;
+    destinations_.clear();
+    (void)match(message, false);
+    for (const ShardRoute& route : destinations_.shards) {
+        if (host_.probe(route.shard, token)) ++operation.awaited;
+    }
+    for (const Incarnation node : destinations_.nodes) {
+        if (host_.probe(node, operation.shard, token)) ++operation.awaited;
+    }
+    arrived(token, 0, mqtt::ReasonCode::Success);
+}
+
+uint64_t Owner::waiting_qos0(ShardId shard) const {
+    const auto is_qos0 = [](const SharedBytes& flat) {
+        return unflatten(flat).qos == mqtt::QoS::AtMostOnce;
+    };
+    uint64_t count = 0;
+    for (const auto& [topic, items] : held_) {
+        if (shard_of_topic(topic, layout_) != shard) continue;
+        for (const Waiting& item : items) {
+            if (item.job == Job::Publish && is_qos0(item.message)) ++count;
+        }
+    }
+    for (const Operation& operation : operations_) {
+        const bool writing = operation.open && operation.retaining && !operation.abandoned;
+        if (writing && operation.shard == shard && is_qos0(operation.message)) ++count;
+    }
+    return count;
+}
+
 void Owner::accept(Waiting&& item, const mqtt::MessageView& message) {
     const auto held = held_.find(message.topic);
     if (held == held_.end()) {
@@ -95,6 +153,17 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     operation.skip_loops = item.skip_loops;
     operation.from_outbox = item.from_outbox;
     if (item.from_outbox || message.qos == mqtt::QoS::ExactlyOnce) operation.source = item.source;
+    operation.job = item.job;
+    if (item.job == Job::Receipt) {
+        probe_destinations(token, message);
+        return false;
+    }
+    if (item.job == Job::Write && !message.retain) {
+        held_.try_emplace(std::string(message.topic));
+        operation.awaited = 1;
+        arrived(token, 0, mqtt::ReasonCode::Success);
+        return true;
+    }
     if (!message.retain) {
         distribute(token, message);
         return false;
@@ -241,6 +310,10 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         // What was written before has been sent on: of QoS 0 it goes to nobody again.
         const bool again =
             answer.code == AnswerCode::Duplicate && message.qos == mqtt::QoS::AtMostOnce;
+        if (operation->job == Job::Write && operation->code == mqtt::ReasonCode::Success) {
+            operation->awaited = 1;
+            return arrived(token, 0, mqtt::ReasonCode::Success);  // the topic stays held
+        }
         if (operation->code == mqtt::ReasonCode::Success && !again) {
             distribute(token, message);
         } else {
@@ -281,6 +354,14 @@ void Owner::abandon(uint64_t token) {
     arrived(token, 0, mqtt::ReasonCode::Success);
 }
 
+// Nobody sends these again.
+uint64_t Owner::count_unanswered(const std::deque<Waiting>& items) {
+    return static_cast<uint64_t>(std::ranges::count_if(items, [](const Waiting& item) {
+        const auto* loop = std::get_if<LoopAsker>(&item.asker);
+        return loop != nullptr && loop->ticket == 0;
+    }));
+}
+
 void Owner::follow(ShardId shard) {
     for (Operation& operation : operations_) {
         if (operation.open && operation.shard == shard) operation.abandoned = true;
@@ -288,6 +369,7 @@ void Owner::follow(ShardId shard) {
     for (auto at = held_.begin(); at != held_.end();) {
         const bool gone = shard_of_topic(at->first, layout_) == shard;
         if (gone) held_count_ -= at->second.size();
+        if (gone) host_.count_lost(count_unanswered(at->second));
         at = gone ? held_.erase(at) : std::next(at);
     }
 }
@@ -306,7 +388,9 @@ void Owner::arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code) {
 void Owner::finish(Operation& operation) {
     if (operation.abandoned) return;
     if (const auto* loop = std::get_if<LoopAsker>(&operation.asker)) {
-        if (loop->ticket != 0) {
+        if (operation.job == Job::Receipt) {
+            host_.receipt(loop->port, {operation.shard, loop->ticket});
+        } else if (loop->ticket != 0) {
             host_.answer(loop->port,
                          {loop->ticket, operation.receivers, operation.code, operation.hold_ms});
         }

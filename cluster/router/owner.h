@@ -82,6 +82,17 @@ class OwnerHost {
     [[nodiscard]] virtual bool to_live(ShardId shard, uint64_t token,
                                        const mqtt::MessageView& message) = 0;
 
+    // Asks whether the QoS 0 that this worker has sent to the shard's sessions, or to that node in
+    // the name of shard `of`, has arrived. True: Owner::on_taken(token) follows.
+    [[nodiscard]] virtual bool probe(ShardId /*shard*/, uint64_t /*token*/) { return false; }
+    [[nodiscard]] virtual bool probe(Incarnation /*node*/, ShardId /*of*/, uint64_t /*token*/) {
+        return false;
+    }
+    // QoS 0 messages that go nowhere because another node owns their topic now.
+    virtual void count_lost(uint64_t /*messages*/) {}
+    // Answers Owner::request_receipt.
+    virtual void receipt(PortRef /*loop*/, const Receipt& /*answer*/) {}
+
     virtual void answer(PortRef asker, const TakenBatch::Taken& taken) = 0;
     virtual void answer(const HandOverDone& done) = 0;
 };
@@ -105,6 +116,21 @@ class Owner {
     void pass_on(const Series& series);
     // From the outbox of a shard. Answered to `asker` when one is given, else to the outbox.
     void hand_over(const HandOver& item, const std::optional<LoopAsker>& asker = std::nullopt);
+
+    // The three parts of publish(), for a Sequencer. write() waits for the topic, retains the
+    // message if it is to be retained, and answers. After success it holds the topic until
+    // release(). distribute_now() waits for nothing and may run on any worker of a single node.
+    void write(PortRef asker, Ticket ticket, const mqtt::MessageView& message);
+    void distribute_now(PortRef asker, Ticket ticket, const mqtt::MessageView& message,
+                        bool skip_loops);
+    void release(std::string_view topic) { release_topic(topic); }
+    [[nodiscard]] bool holds(std::string_view topic) const { return held_.contains(topic); }
+
+    // Answered by OwnerHost::receipt when the QoS 0 messages that came before it on the topic have
+    // reached the threads of their destinations, shared groups excepted.
+    void request_receipt(PortRef loop, const Receipt& request);
+    // QoS 0 messages of the shard's topics that wait for a retained write.
+    [[nodiscard]] uint64_t waiting_qos0(ShardId shard) const;
 
     void on_command(uint64_t token, const Answer& answer);
     void on_taken(const TakenBatch::Taken& taken);
@@ -130,10 +156,13 @@ class Owner {
   private:
     using Asker = std::variant<LoopAsker, HandOverDone>;
 
+    enum class Job : uint8_t { Publish, Write, Receipt };
+
     // One publish on its way. The message is kept only while it must wait.
     struct Operation {
         Asker asker;
         ShardId shard;  // of the topic
+        Job job = Job::Publish;
         bool open = false;
         uint32_t awaited = 0;
         uint32_t receivers = 0;
@@ -153,12 +182,14 @@ class Owner {
         bool from_outbox = false;
         std::optional<OutboxSource> source;
         SharedBytes message;
+        Job job = Job::Publish;
     };
 
     void accept(Waiting&& item, const mqtt::MessageView& message);
     // True when it holds its topic from now on.
     bool start(const Waiting& item, const mqtt::MessageView& message);
     void distribute(uint64_t token, const mqtt::MessageView& message);
+    void probe_destinations(uint64_t token, const mqtt::MessageView& message);
     // As OwnerHost::match, into destinations_.
     [[nodiscard]] bool match(const mqtt::MessageView& message, bool from_outbox);
     void to_sessions(uint64_t token, const mqtt::MessageView& message, bool committed);
@@ -166,6 +197,7 @@ class Owner {
     void abandon(uint64_t token);
     void finish(Operation& operation);
     void release_topic(std::string_view topic);
+    [[nodiscard]] static uint64_t count_unanswered(const std::deque<Waiting>& items);
 
     [[nodiscard]] uint64_t open(Asker asker);
     [[nodiscard]] Operation* find(uint64_t token);

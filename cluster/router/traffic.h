@@ -403,6 +403,58 @@ struct NodeRouteOp {
     uint64_t token = 0;  // of LoopPort::loop_route; 0: nobody waits
 };
 
+// Asks whether the QoS 0 messages that were sent before it have arrived, and comes back to its
+// sender as the answer. It follows the path of those messages. Needs Feature::PublishOrder.
+struct Receipt {
+    ShardId shard;
+    uint64_t token = 0;  // the sender's own
+    // From a loop to the topic's owner, which asks the topic's destinations in turn. Empty in those
+    // requests, which the shard's worker answers, and in all answers.
+    std::string topic{};
+};
+
+// One step of a planned leadership transfer, from the shard's leader to the loops or the workers of
+// every node. See nodes/transfer_drain.h. Needs Feature::PublishOrder.
+struct TransferNotice {
+    enum class Step : uint8_t {
+        PausePublishes,  // loops send the owner nothing more
+        PauseLive,       // workers keep QoS 0 for the shard's sessions and shared groups
+        Confirm,         // loops have received what the leader has delivered
+        Resume,          // to all: the transfer was given up. Not acknowledged
+    };
+    ShardId shard;
+    Term term;
+    uint64_t round = 0;
+    Step step = Step::Resume;
+
+    [[nodiscard]] bool for_loops() const { return step != Step::PauseLive; }
+    [[nodiscard]] bool for_workers() const {
+        return step == Step::PauseLive || step == Step::Resume;
+    }
+};
+
+// One thread's answer to a TransferNotice. It follows everything that the thread has sent before.
+struct TransferAck {
+    ShardId shard;
+    uint64_t round = 0;
+    uint16_t threads = 0;  // how many threads of its node answer this round
+};
+
+// Asks a client's shard when its outbox has published the client's wills, or its retained QoS 2
+// messages. The loop repeats the query until a report says done. Needs Feature::PublishOrder.
+struct OutboxQuery {
+    ShardId shard;
+    ConnectionRef connection;
+    uint64_t publisher = 0;
+    bool wills = false;
+};
+struct OutboxReport {
+    ConnectionRef connection;
+    bool wills = false;
+    bool done = false;
+    std::vector<uint64_t> topics{};  // hash64 of the unfinished wills' topics; empty: unknown
+};
+
 // Everything one thread has for a loop at the end of its turn. The loop reads it in the order of
 // the members: messages come before the answers that make senders go on, and what was read of a
 // retained register before what was written to it later.
@@ -418,6 +470,9 @@ struct LoopParcel {
     std::vector<StreamAnswer> stream_answers;
     std::vector<BacklogNotice> backlogs;
     std::vector<uint64_t> shown;  // tokens of LoopPort::loop_route
+    std::vector<Receipt> receipts;
+    std::vector<OutboxReport> outbox_reports;
+    std::vector<TransferNotice> transfer_notices;  // within the node only
 
     // Bytes of messages in it: what Exchange::unread counts.
     [[nodiscard]] uint64_t message_bytes() const;
@@ -427,6 +482,10 @@ struct LoopParcel {
 struct WorkerParcel {
     // Flags of `owned`.
     static constexpr uint8_t kSkipLoops = 1;  // the loops of this node have it already
+    // On a single node only; see sequencer.h.
+    static constexpr uint8_t kInOrder = 2;  // for the sequencer, whichever worker owns the topic
+    static constexpr uint8_t kWrite = 4;    // from a sequencer: Owner::write
+    static constexpr uint8_t kRelease = 8;  // from a sequencer: Owner::release
 
     PortRef from;
     CommandParcel commands;
@@ -445,6 +504,10 @@ struct WorkerParcel {
     std::vector<StreamParcel> streams;
     std::vector<NodeCopy> copies;
     std::vector<NodeCopyAnswer> copy_answers;  // to this worker
+    std::vector<Receipt> receipts;             // requests; `taken` answers those of workers
+    std::vector<OutboxQuery> outbox_queries;
+    std::vector<TransferNotice> transfer_notices;
+    std::vector<TransferAck> transfer_acks;
     // The rest stays within the node.
     std::vector<NodeRouteOp> node_routes;
     std::vector<PassingPage> pages;

@@ -142,6 +142,10 @@ void WorkerRouter::on_replayed(uint64_t id, const Answer& answer) {
     }
     replays_.erase(found);
     for (const ReplayUnderWay::Live& live : behind) {
+        if (live.message.empty()) {
+            nodes_->relay().probe(to, live.token);
+            continue;
+        }
         behind_replays_ -= live.message.size();
         const auto message = mqtt::decode_message(live.message.text());
         ASSERT(message.has_value(), "a message kept by this process is well formed");

@@ -35,7 +35,10 @@ WorkerRouter::WorkerRouter(const Context& context)
     if (context.others != nullptr && context.metrics != nullptr) {
         owner_.watch(*context.log, context.metrics->make_shard());
     }
-    if (context.others == nullptr) return;
+    if (context.others == nullptr) {
+        sequencer_.emplace(owner_, outbound_, context.layout);
+        return;
+    }
     nodes_.emplace(WorkerNodes::Context{*this, outbound_, owner_, *context.others, context.layout});
 }
 
@@ -52,6 +55,7 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
         if (GroupRunnerBase* runner = leading(group)) runner->propose(command);
     });
     parcel.owned.for_each([&](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
+        if (sequencer_ && sequencer_->receive(parcel.from, ticket, flags, message)) return;
         const bool here = context_.others == nullptr ||
                           leading_shard(shard_of_topic(message.topic, context_.layout)) != nullptr;
         if (!here) return;
@@ -61,7 +65,8 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
         const LiveTicket live = read_live_ticket(ticket);
         ShardRunner* runner = leading_shard(live.to);
         const ShardId topics = shard_of_topic(message.topic, context_.layout);
-        if (runner == nullptr || (nodes_ && !nodes_->hear({topics, live.owner}))) return;
+        if (runner == nullptr || (nodes_ && !nodes_->hear({topics, live.owner})))
+            return count_lost(1);
         runner->publish_live(message);
     });
     for (const HandOver& entry : parcel.hand_overs)
@@ -78,8 +83,13 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
     const auto hand_to = [this](ShardId shard, const auto& work) {
         if (ShardRunner* runner = leading_shard(shard)) work(*runner);
     };
-    for (const GroupPublish& publish : parcel.groups)
-        hand_to(publish.group.shard, [&](ShardRunner& to) { to.publish_group(publish); });
+    for (const GroupPublish& publish : parcel.groups) {
+        ShardRunner* runner = leading_shard(publish.group.shard);
+        if (runner != nullptr) runner->publish_group(publish);
+        if (runner == nullptr && publish.ticket == 0 && !publish.to_outbox) count_lost(1);
+    }
+    for (const OutboxQuery& query : parcel.outbox_queries)
+        hand_to(query.shard, [&](ShardRunner& to) { to.query_outbox(query); });
     for (const Want& want : parcel.wants)
         hand_to(want.shard, [&](ShardRunner& to) { to.want(want); });
     for (const SharedAck& ack : parcel.shared_acks)
@@ -94,6 +104,7 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
         hand_to(done.source, [&](ShardRunner& to) { to.hand_over_done(done); });
     if (nodes_) nodes_->receive(parcel);
     for (const TakenBatch::Taken& taken : parcel.taken.taken) {
+        if (sequencer_ && sequencer_->on_taken(taken)) continue;
         if (!nodes_ || !nodes_->taken(parcel.from, taken)) owner_.on_taken(taken);
     }
     for (const GroupAnswer& answer : parcel.answers)
@@ -134,8 +145,11 @@ bool WorkerRouter::end_turn() {
     hand_over_held();
     read_retained_held();
     if (nodes_) nodes_->end_turn();
+    if (sequencer_) sequencer_->end_turn(oldest_replay());
     confirm_answers();
     outbound_.flush();
+    if (nodes_ ? nodes_->after_flush() : sequencer_->after_flush(oldest_replay()))
+        outbound_.flush();
     reader_.unpin();
     // The heartbeats of a round leave in a turn of the groups, too.
     return std::exchange(round_begun_, false) || proposed;
@@ -369,7 +383,9 @@ void WorkerRouter::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& 
 }
 
 bool WorkerRouter::to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) {
-    if (const auto replay = replay_to(shard); replay != replays_.end()) {
+    // The sequencer's retained messages have waited for older pages already.
+    const bool sequenced = sequencer_ && sequencer_->distributing();
+    if (const auto replay = replay_to(shard); replay != replays_.end() && !sequenced) {
         return wait_for(replay->second, token, message);
     }
     send_live(shard, owner_term(message.topic), message);
@@ -381,13 +397,36 @@ Term WorkerRouter::owner_term(std::string_view topic) const {
 }
 
 void WorkerRouter::send_live(ShardId shard, Term owner, const mqtt::MessageView& message) {
+    if (nodes_) return nodes_->relay().to_sessions(shard, owner, message);
     const GroupId group = group_of(shard);
     if (!outbound_.admit(group, message.payload.size())) return;
     outbound_.leader(group).live.add(live_ticket({shard, owner}), 0, message);
 }
 
+bool WorkerRouter::probe(ShardId shard, uint64_t token) {
+    if (const auto replay = replay_to(shard); replay != replays_.end()) {
+        replay->second.behind.push_back({token, {}, {}});
+    } else {
+        nodes_->relay().probe(shard, token);
+    }
+    return true;
+}
+
+bool WorkerRouter::probe(Incarnation node, ShardId of, uint64_t token) {
+    return nodes_->probe(node, of, token);
+}
+
+void WorkerRouter::receipt(PortRef loop, const Receipt& given) {
+    nodes_->relay().receipt(loop, given);
+}
+
+bool WorkerRouter::holds_qos0(ShardId shard) const {
+    return behind_replays_ > 0 || nodes_->holds_qos0(shard);
+}
+
 void WorkerRouter::answer(PortRef asker, const TakenBatch::Taken& taken) {
     if (asker == WorkerNodes::kStreams) return nodes_->distributed(taken);
+    if (sequencer_ && sequencer_->defer(asker, taken, next_replay_)) return;
     outbound_.taken(asker).push_back(taken);
 }
 

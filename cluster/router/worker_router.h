@@ -24,6 +24,7 @@
 #include "cluster/router/nodes/hand_over_order.h"
 #include "cluster/router/nodes/worker_nodes.h"
 #include "cluster/router/owner.h"
+#include "cluster/router/sequencer.h"
 #include "cluster/shard/command.h"
 #include "proto/base/ids.h"
 
@@ -163,6 +164,8 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     [[nodiscard]] const Owner& owner() const { return owner_; }
     // Where the topic leads from this node, for administration.
     [[nodiscard]] Destinations destinations(std::string_view topic);
+    // Whether QoS 0 of the shard's topics waits on this worker. Requires: nodes().
+    [[nodiscard]] bool holds_qos0(ShardId shard) const;
     // Null on a single node.
     [[nodiscard]] WorkerNodes* nodes() { return nodes_ ? &*nodes_ : nullptr; }
     // Whether a connection of that start can be sent anything: it is this one, or another that is
@@ -195,6 +198,10 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     bool owns(ShardId of) override;
     bool first_time(const OutboxSource& source) override;
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override;
+    bool probe(ShardId shard, uint64_t token) override;
+    bool probe(Incarnation node, ShardId of, uint64_t token) override;
+    void receipt(PortRef loop, const Receipt& given) override;
+    void count_lost(uint64_t messages) override { context_.exchange.count_lost(messages); }
     void answer(PortRef asker, const TakenBatch::Taken& taken) override;
     void answer(const HandOverDone& done) override;
 
@@ -210,9 +217,9 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     // until it is there: needing no commit it would overtake an older value of its topic (G4).
     struct ReplayUnderWay {
         struct Live {
-            uint64_t token = 0;  // of the owner; 0: nobody waits
-            SharedBytes message;
-            Term owner;  // when it was matched
+            uint64_t token = 0;   // of the owner; 0: nobody waits
+            SharedBytes message;  // empty: a probe, see OwnerHost::probe
+            Term owner;           // when it was matched
         };
         PortRef from;
         RetainedCursor at;  // where it begins
@@ -234,6 +241,9 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     void make_room(RetainedQuery query);
     void replay(const RetainedQuery& query, RetainedPage&& page);
     void on_replayed(uint64_t id, const Answer& answer);
+    [[nodiscard]] uint64_t oldest_replay() const {
+        return replays_.empty() ? next_replay_ : replays_.begin()->first;
+    }
     // The newest that has messages for sessions of the shard.
     [[nodiscard]] Replays::iterator replay_to(ShardId shard);
     [[nodiscard]] bool wait_for(ReplayUnderWay& replay, uint64_t token,
@@ -253,6 +263,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     Owner owner_;
     Directory::Tables::Reader reader_;
     std::optional<WorkerNodes> nodes_;
+    std::optional<Sequencer> sequencer_;  // of a single node
     HandOverOrder hand_over_order_;
     std::vector<HandOver> held_;  // bounded by the windows of the outboxes
     std::map<GroupId, GroupRunnerBase*> runners_;

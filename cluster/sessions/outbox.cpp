@@ -3,6 +3,8 @@
 #include "cluster/mutants.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/message.h"
+#include "proto/mqtt/publisher.h"
 #include "storage/state_store.h"
 
 namespace quorate::cluster {
@@ -26,6 +28,11 @@ void write_entry(RecordWriter& out, const OutboxTarget& target, OutboxNumber num
 
 }  // namespace
 
+AwaitKey await_key(uint64_t publisher, bool will) {
+    const uint64_t client = publisher & ((uint64_t{1} << mqtt::kPublisherClientBits) - 1);
+    return AwaitKey(client << 2U | (will ? 1U : 2U));
+}
+
 std::string Outbox::key_of(Family family, const OutboxTarget& target, OutboxNumber number) {
     StateKey key(family);
     key.u8(static_cast<uint8_t>(target.kind)).u32(target.shard.value()).u64(target.node.value());
@@ -42,9 +49,11 @@ void Outbox::account(const OutboxEntry& entry, bool added) {
     if (added) {
         ++entries_;
         bytes_ += entry.bytes;
+        if (entry.awaited != AwaitKey()) awaited_.emplace(entry.awaited, entry.body);
     } else {
         --entries_;
         bytes_ -= entry.bytes;
+        if (entry.awaited != AwaitKey()) awaited_.erase({entry.awaited, entry.body});
     }
 }
 
@@ -189,7 +198,32 @@ Status Outbox::load(const storage::StateStore& store, MessageStore& bodies) {
                              result = load_entry(key, value, bodies);
                              return result.ok();
                          });
+    if (scanned.ok() && result.ok()) index_loaded(store, bodies);
     return scanned.ok() ? result : scanned;
+}
+
+// A body that cannot be read is reported when its entry is handed over.
+void Outbox::index_loaded(const storage::StateStore& store, const MessageStore& bodies) {
+    std::string scratch;
+    for (auto& [name, target] : targets_) {
+        if (name.kind != OutboxTargetKind::Topic) continue;
+        for (auto& [number, entry] : target.entries) {
+            const auto flat = bodies.read(entry.body, store, scratch);
+            const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
+            if (!message || (message->author.empty() && !message->retain)) continue;
+            entry.awaited = await_key(message->publisher, !message->author.empty());
+            awaited_.emplace(entry.awaited, entry.body);
+        }
+    }
+}
+
+std::vector<BodyId> Outbox::awaited(AwaitKey key, std::size_t max) const {
+    std::vector<BodyId> found;
+    for (auto at = awaited_.lower_bound({key, BodyId()});
+         at != awaited_.end() && at->first == key && found.size() < max; ++at) {
+        found.push_back(at->second);
+    }
+    return found;
 }
 
 uint64_t Outbox::digest() const {

@@ -17,8 +17,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/sessions/message_store.h"
@@ -30,6 +32,11 @@
 
 namespace quorate::cluster {
 
+// Names the entries that a client's later packets wait for: its wills, or its retained messages.
+using AwaitKey = Id<struct AwaitKeyTag, uint64_t>;  // 0 is none
+// `publisher`: see mqtt::publisher_of. The user's part does not count.
+[[nodiscard]] AwaitKey await_key(uint64_t publisher, bool will);
+
 struct OutboxEntry {
     BodyId body;
     uint32_t bytes = 0;
@@ -37,6 +44,7 @@ struct OutboxEntry {
     uint8_t qos = 0;     // of the message; what returns to a group when a node goes depends on it
     std::string group;   // of Group targets, and of Session and Node
     Destination member;  // of Session and Node
+    AwaitKey awaited{};  // not stored: load() derives it from the body
 };
 
 class Outbox {
@@ -73,6 +81,10 @@ class Outbox {
     [[nodiscard]] std::vector<OutboxTarget> targets() const;
     [[nodiscard]] std::vector<Incarnation> nodes() const;
 
+    // The bodies of unfinished entries with that key, at most `max`.
+    [[nodiscard]] std::vector<BodyId> awaited(AwaitKey key, std::size_t max) const;
+    [[nodiscard]] bool any_awaited() const { return !awaited_.empty(); }
+
     [[nodiscard]] uint64_t size() const { return entries_; }
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
     [[nodiscard]] Generation generation() const { return generation_; }
@@ -97,12 +109,14 @@ class Outbox {
                                          OutboxNumber number) const;
     void mark_dirty(const OutboxTarget& name, Target& target);
     void account(const OutboxEntry& entry, bool added);
+    void index_loaded(const storage::StateStore& store, const MessageStore& bodies);
 
     ShardId source_;
     Limits limits_;
     Generation generation_{1};
     std::map<OutboxTarget, Target> targets_;
     std::vector<OutboxTarget> dirty_;
+    std::set<std::pair<AwaitKey, BodyId>> awaited_;
     uint64_t entries_ = 0;
     uint64_t bytes_ = 0;
 };

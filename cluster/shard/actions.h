@@ -58,6 +58,8 @@ struct AttachResult {
     bool session_present = false;
     bool durable = false;
     bool replaced_will = false;  // one that waited for its delay was cancelled
+    // Added by the leader, with Feature::PublishOrder: the outbox holds a will of this client.
+    bool will_unfinished = false;
     ConnectionRef connection;
     SessionId session;
     Epoch epoch;

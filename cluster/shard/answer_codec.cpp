@@ -10,6 +10,9 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
+// Bits of one byte of AttachResult. Feature level 3 knows only the first.
+constexpr uint8_t kReplacedWill = 1;
+constexpr uint8_t kWillUnfinished = 2;
 
 // Writing.
 
@@ -34,7 +37,8 @@ struct Writer {
         write_code(out, r.code);
         write_flag(out, r.session_present);
         write_flag(out, r.durable);
-        write_flag(out, r.replaced_will);
+        out.u8(static_cast<uint8_t>((r.replaced_will ? kReplacedWill : 0) |
+                                    (r.will_unfinished ? kWillUnfinished : 0)));
         write_connection(out, r.connection);
         out.id(r.session);
         out.id(r.epoch);
@@ -141,7 +145,10 @@ AttachResult read(RecordReader& in) {
     r.code = read_code(in);
     r.session_present = read_flag(in);
     r.durable = read_flag(in);
-    r.replaced_will = read_flag(in);
+    const uint8_t wills = in.u8();
+    if (wills > (kReplacedWill | kWillUnfinished)) in.fail();
+    r.replaced_will = (wills & kReplacedWill) != 0;
+    r.will_unfinished = (wills & kWillUnfinished) != 0;
     r.connection = read_connection(in);
     r.session = in.id<SessionId>();
     r.epoch = in.id<Epoch>();

@@ -284,6 +284,7 @@ void ShardState::Impl::publish_will(Session& session) {
     entry.bytes = will.bytes;
     entry.expires_at = expiry_of(will.expiry_s);
     entry.qos = will.qos;
+    entry.awaited = await_key(session.publisher, true);
     put_outbox({OutboxTargetKind::Topic, will.target, Incarnation()}, std::move(entry));
 }
 

@@ -53,6 +53,7 @@ void ShardState::Impl::on(const OutboxPut& body) {
     entry.bytes = static_cast<uint32_t>(body.message.size());
     entry.expires_at = expiry_of(view->message_expiry_s);
     entry.qos = static_cast<uint8_t>(view->qos);
+    if (view->retain) entry.awaited = await_key(session->publisher, false);
     const ShardId shard = shard_of_topic(view->topic, identity_.layout);
     put_outbox({OutboxTargetKind::Topic, shard, Incarnation()}, std::move(entry));
     answer(AnswerCode::Applied, result);

@@ -5,6 +5,7 @@
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 #include "storage/state_store.h"
 
 namespace quorate::cluster {
@@ -346,6 +347,31 @@ std::vector<WantedRoute> ShardState::wanted_routes(RouteSerial after, uint32_t m
 
 std::vector<OutboxTarget> ShardState::outbox_targets() const {
     return impl_->outbox_.targets();
+}
+
+bool ShardState::outbox_holds(uint64_t publisher, bool will) const {
+    return !impl_->outbox_.awaited(await_key(publisher, will), 1).empty();
+}
+
+bool ShardState::will_unfinished(SessionId session) const {
+    const Session* found = impl_->outbox_.any_awaited() ? impl_->sessions_.find(session) : nullptr;
+    return found != nullptr && outbox_holds(found->publisher, true);
+}
+
+std::vector<uint64_t> ShardState::unfinished_will_topics(uint64_t publisher) const {
+    constexpr std::size_t kWillsMax = 256;
+    const auto bodies = impl_->outbox_.awaited(await_key(publisher, true), kWillsMax + 1);
+    if (bodies.size() > kWillsMax) return {};
+    std::vector<uint64_t> topics;
+    std::string scratch;
+    for (const BodyId body : bodies) {
+        const auto flat = impl_->bodies_.read(body, *impl_->store_, scratch);
+        const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
+        if (!message) return {};
+        const uint64_t topic = hash64(message->topic);
+        if (topics.empty() || topics.back() != topic) topics.push_back(topic);
+    }
+    return topics;
 }
 
 Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after, uint32_t max,

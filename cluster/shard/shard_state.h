@@ -265,6 +265,12 @@ class ShardState {
     // Route changes not yet made with serials above `after`, in order.
     [[nodiscard]] std::vector<WantedRoute> wanted_routes(RouteSerial after, uint32_t max) const;
     [[nodiscard]] std::vector<OutboxTarget> outbox_targets() const;
+    // Whether the outbox holds a will of that client, or a retained QoS 2 message of it.
+    [[nodiscard]] bool outbox_holds(uint64_t publisher, bool will) const;
+    // Whether it holds a will of the client that has this session now.
+    [[nodiscard]] bool will_unfinished(SessionId session) const;
+    // hash64 of the topics of those wills. Empty when there are too many or one cannot be read.
+    [[nodiscard]] std::vector<uint64_t> unfinished_will_topics(uint64_t publisher) const;
     // Whether the client behind a command may be told that there is no room. What frees, what was
     // accepted before and what a client needs to come back for what it is owed is never refused.
     [[nodiscard]] bool may_refuse(const Command& command) const;

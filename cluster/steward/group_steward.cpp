@@ -135,7 +135,9 @@ void GroupSteward::carry_out(const TransferLeadership& step) {
     if (now < transfer_due_) return;
     const bool unfit = fitness_ >= Fitness::Unfit;
     transfer_due_ = now + (unfit ? options_.unfit_again : options_.transfer_again);
-    if (!group_->transfer(step.to)) return;
+    // An unfit leader cannot pass messages on, so a drain would only delay its successor.
+    const bool at_once = fitness_ == Fitness::Unfit;
+    if (!(at_once ? group_->transfer(step.to) : group_->plan_transfer(step.to))) return;
     log_.info("handing over leadership", {{"group", id_.value()},
                                           {"term", group_->term().value()},
                                           {"to_node", node_of(step.to).value()},

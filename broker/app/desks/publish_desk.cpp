@@ -4,6 +4,7 @@
 #include <bit>
 #include <chrono>
 #include <optional>
+#include <utility>
 
 #include "broker/app/client.h"
 #include "broker/app/front_end.h"
@@ -31,7 +32,8 @@ PublishDesk::PublishDesk(FrontEnd& front_end, cluster::LoopPort& port, LocalSubs
 PublishVerdict PublishDesk::publish(Client& from, const InboundPublish& publish) {
     if (among_others_) return in_stream(&from, publish);
     const std::string_view topic = publish.message.topic;
-    if (publish.message.retain || (!held_.empty() && held_.contains(std::string(topic)))) {
+    if (publish.message.retain || from.order_.in_turn > 0 ||
+        (!held_.empty() && held_.contains(std::string(topic)))) {
         return by_owner(&from, publish);
     }
     return route(from, publish, plan_for(topic));
@@ -63,7 +65,9 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
         // Success would be a promise to subscribers that were not looked for.
         if (answered) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
     }
-    const bool to_owner = answered && plan.commits;
+    // Sent straight to a shard, it would overtake the connection's messages at the sequencer.
+    const bool follows = from.order_.under_way > 0 && !plan.remote.shards.empty();
+    const bool to_owner = answered && (plan.commits || follows);
     const bool to_others = plan.remote.loops != 0 || plan.remote.replicated();
     if (answered && plan.remote.loops != 0 && !port_.loops_ready(plan.remote.loops)) {
         return {PublishVerdict::Kind::Busy, {}};
@@ -73,10 +77,12 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
     uint32_t awaited = 0;
     // What can be refused comes first: a refused publish has gone nowhere.
     if (to_owner) {
-        if (!port_.publish_to_owner(ticket, message, true)) {
+        const WorkerId via = front_end_.order().sequencer_for(from, message.topic);
+        if (!port_.publish_in_order(via, ticket, message, true)) {
             close(ticket);
             return {PublishVerdict::Kind::Busy, {}};
         }
+        count_in_order(*find(ticket), from, {}, message.topic);
         ++awaited;
     } else {
         bool first = true;
@@ -124,11 +130,17 @@ PublishVerdict PublishDesk::route(Client& from, const InboundPublish& publish,
 PublishVerdict PublishDesk::by_owner(Client* from, const InboundPublish& publish) {
     const bool answered = publish.message.qos != mqtt::QoS::AtMostOnce;
     const cluster::Ticket ticket = open(answered ? from : nullptr, publish);
-    if (!port_.publish_to_owner(ticket, publish.message, false)) {
+    const mqtt::MessageView& message = publish.message;
+    const bool sent = from == nullptr ? port_.publish_to_owner(ticket, message, false)
+                                      : port_.publish_in_order(
+                                            front_end_.order().sequencer_for(*from, message.topic),
+                                            ticket, message, false);
+    if (!sent) {
         close(ticket);
         return {PublishVerdict::Kind::Busy, {}};
     }
     Waiting& waiting = *find(ticket);
+    if (from != nullptr) count_in_order(waiting, *from, {true, message.retain}, message.topic);
     waiting.awaited = 1;
     waiting.held = true;
     waiting.topic = publish.message.topic;
@@ -138,14 +150,38 @@ PublishVerdict PublishDesk::by_owner(Client* from, const InboundPublish& publish
 
 PublishVerdict PublishDesk::in_stream(Client* from, const InboundPublish& publish) {
     const bool answered = publish.message.qos != mqtt::QoS::AtMostOnce;
-    const cluster::Ticket ticket = answered ? open(from, publish) : 0;
+    const std::string_view topic = publish.message.topic;
+    OrderMarks marks;
+    if (from != nullptr) marks = {front_end_.order().ordered(topic), publish.message.retain};
+    const bool awaited = answered || marks.retained;
+    const cluster::Ticket ticket = awaited ? open(answered ? from : nullptr, publish) : 0;
     if (!port_.publish_to_owner(ticket, publish.message, false)) {
-        if (answered) close(ticket);
+        if (awaited) close(ticket);
+        if (from != nullptr && port_.transferring(topic)) OrderDesk::note_wait(*from);
         return {PublishVerdict::Kind::Busy, {}};
     }
-    if (!answered) return {PublishVerdict::Kind::Done, {}};
-    find(ticket)->awaited = 1;
-    return {PublishVerdict::Kind::Pending, {}};
+    if (awaited) find(ticket)->awaited = 1;
+    if (marks.in_turn || marks.retained) [[unlikely]] {
+        if (awaited) count_in_order(*find(ticket), *from, marks, topic);
+        if (!answered) front_end_.order().await_receipt(*from, marks, topic);
+    }
+    return {answered ? PublishVerdict::Kind::Pending : PublishVerdict::Kind::Done, {}};
+}
+
+void PublishDesk::count_in_order(Waiting& waiting, Client& from, OrderMarks marks,
+                                 std::string_view topic) {
+    waiting.order_client = from.slot();
+    waiting.order_generation = from.generation();
+    waiting.marks = marks;
+    front_end_.order().sent(from, marks, topic);
+}
+
+void PublishDesk::settle_order(Waiting& waiting) {
+    if (waiting.order_generation == 0) return;
+    const uint32_t generation = std::exchange(waiting.order_generation, 0);
+    Client* client = front_end_.client(waiting.order_client);
+    if (client != nullptr && client->generation() == generation)
+        front_end_.order().settled(*client, waiting.marks);
 }
 
 void PublishDesk::publish_own(const mqtt::MessageView& message) {
@@ -239,6 +275,7 @@ void PublishDesk::arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::Reas
     waiting->receivers += receivers;
     if (code != mqtt::ReasonCode::Success) waiting->code = code;
     if (--waiting->awaited > 0) return;
+    settle_order(*waiting);
     answer(*waiting);
     close(ticket);
 }

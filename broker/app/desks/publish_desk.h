@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "broker/app/desks/connection_order.h"
 #include "broker/app/desks/local_subscriptions.h"
 #include "broker/app/desks/route_cache.h"
 #include "broker/mqtt/channel.h"
@@ -59,6 +60,10 @@ class PublishDesk {
         bool in_use = false;
         bool held = false;  // its topic is held until it is taken
         LoopTime since{0};
+        // The connection whose order counts this publish, also at QoS 0. Generation 0: none.
+        uint32_t order_client = 0;
+        uint32_t order_generation = 0;
+        OrderMarks marks;
         std::string topic;  // when held
     };
 
@@ -84,6 +89,8 @@ class PublishDesk {
     void close(cluster::Ticket ticket);
     void arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::ReasonCode code);
     void answer(Waiting& waiting);
+    void count_in_order(Waiting& waiting, Client& from, OrderMarks marks, std::string_view topic);
+    void settle_order(Waiting& waiting);
 
     FrontEnd& front_end_;
     cluster::LoopPort& port_;

@@ -134,6 +134,7 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
         front_end_.after_event(client);
         return;
     }
+    if (client.attached_ && result->will_unfinished) front_end_.order().await_will(client);
     client.channel().on_attached(front_end_.now(), outcome);
     front_end_.attached(client, outcome.reason);
     if (client.durable_ && client.attached_) {
@@ -170,8 +171,8 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
-                          front_end_.now() + kLeavingMax};
-    const bool waits = port_.awaits_gone(leaving.publisher);
+                          front_end_.now() + kLeavingMax, client.order_.under_way > 0};
+    const bool waits = leaving.under_way || port_.awaits_gone(leaving.publisher);
     if (waits && leaving_.try_emplace({client.shard_, client.session_}, leaving).second) return;
     send_or_defer(client.shard_, leaving.token, body);
 }
@@ -180,13 +181,23 @@ bool SessionDesk::leaving(const Client& client) const {
     return client.detaching_ && leaving_.contains({client.shard_, client.session_});
 }
 
+void SessionDesk::nothing_under_way(const Client& client) {
+    const auto found = leaving_.find({client.shard_, client.session_});
+    if (found == leaving_.end() || found->second.body.epoch != client.epoch_) return;
+    found->second.under_way = false;
+    if (port_.awaits_gone(found->second.publisher)) return;
+    send_or_defer(client.shard_, found->second.token, found->second.body);
+    leaving_.erase(found);
+}
+
 void SessionDesk::tick(LoopTime now) {
     staged_.insert(staged_.end(), unhurried_.begin(), unhurried_.end());
     unhurried_.clear();
     send_staged(true);
     std::erase_if(leaving_, [&](const auto& entry) {
         const Leaving& leaving = entry.second;
-        if (now < leaving.until && port_.awaits_gone(leaving.publisher)) return false;
+        const bool waits = leaving.under_way || port_.awaits_gone(leaving.publisher);
+        if (now < leaving.until && waits) return false;
         send_or_defer(entry.first.first, leaving.token, leaving.body);
         return true;
     });
@@ -222,11 +233,14 @@ PublishVerdict SessionDesk::publish_qos2(Client& client, const InboundPublish& p
     body.epoch = client.epoch_;
     body.packet_id = publish.packet_id;
     body.message = flat;
-    const uint64_t token = begin(client, Putting{publish.ticket, publish.packet_id});
+    const bool retained = publish.message.retain;
+    const uint64_t token =
+        begin(client, Putting{publish.ticket, publish.packet_id, false, retained});
     // Not before a release of its packet identifier.
     if (!deferred_.contains(client.shard_) && port_.command(client.shard_, token, body)) {
         operations_[token].since = client.waits_since(front_end_.now());
         ++puts_;
+        if (retained) front_end_.order().sent(client, {.retained = true}, publish.message.topic);
         return {PublishVerdict::Kind::Pending, {}};
     }
     operations_.erase(token);
@@ -287,6 +301,7 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         return true;
     }
     if (const auto* putting = std::get_if<Putting>(&operation.kind)) {
+        if (putting->retained) front_end_.order().retained_in_outbox(*client);
         if (putting->told) return true;
         const auto* result = std::get_if<cluster::OutboxPutResult>(&answer.result);
         const auto code = result != nullptr ? result->code : mqtt::ReasonCode::QuotaExceeded;
@@ -329,6 +344,7 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
         if (client->attached_ && client->epoch_ == let_go.epoch) {
             const bool first = client->channel().state() == Channel::State::Connected;
             if (first && front_end_.takeover_too_fast(*client)) return;  // the shard asks again
+            if (first && front_end_.order().delays_takeover(*client)) return;
             client->channel().let_go(front_end_.now(), mqtt::ReasonCode::SessionTakenOver);
             front_end_.after_event(*client);
             return;

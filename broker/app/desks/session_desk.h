@@ -47,6 +47,9 @@ class SessionDesk {
     // Its Detached has not left yet: a stop has to wait for it, or the will would be published.
     [[nodiscard]] bool leaving(const Client& client) const;
 
+    // The last publish of a connection that has ended is answered: its Detached may leave.
+    void nothing_under_way(const Client& client);
+
     // Answers to this desk's commands; false when the token is another desk's.
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_deliveries(const cluster::DeliveryBatch& batch);
@@ -57,7 +60,7 @@ class SessionDesk {
 
     // Sends what this turn has gathered: one Ack and one Want per client.
     void end_turn();
-    // Ten times a second, among other nodes: sends the PUBACKs that could wait, and Detached for
+    // Ten times a second: sends the PUBACKs that could wait, and Detached for
     // connections whose last publishes are answered now, or were waited for long enough.
     void tick(LoopTime now);
     // Attaches without an answer for longer than `limit` are refused (G10) and given up; a session
@@ -78,6 +81,7 @@ class SessionDesk {
         uint32_t channel_ticket = 0;
         PacketId packet_id;
         bool told = false;  // that it is refused: nobody waits any more
+        bool retained = false;
     };
     struct Releasing {
         PacketId packet_id;
@@ -106,6 +110,7 @@ class SessionDesk {
         cluster::Detached body;
         uint64_t publisher = 0;
         LoopTime until{0};
+        bool under_way = false;  // see ConnectionOrder
     };
     static constexpr LoopTime kLeavingMax{2000};
 

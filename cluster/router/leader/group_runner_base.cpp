@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -69,6 +70,7 @@ bool GroupRunnerBase::end_turn() {
     proposed_ = false;
     turn();
     if (leading()) work();
+    if (transfer_) continue_transfer();
     if (!damage_.empty()) {
         const std::string why = std::exchange(damage_, {});
         if (group_ != nullptr) group_->state_damaged(why);
@@ -89,12 +91,37 @@ void GroupRunnerBase::on_leader(Term term) {
 
 void GroupRunnerBase::on_follower(Term term) {
     led_ = false;
+    transfer_.reset();
     term_ = term;
     if (WorkerNodes* nodes = router_.nodes()) {
         nodes->follow(group_id_);
         refused_.clear();
     }
     end_leading();
+}
+
+bool GroupRunnerBase::prepare_transfer(ReplicaId to) {
+    const auto shard = shard_of_group(group_id_);
+    if (!shard || !leading() || router_.nodes() == nullptr || !router_.has(Feature::PublishOrder))
+        return false;
+    if (!transfer_ || transfer_->begun) router_.nodes()->drain().begin(*shard, term_);
+    transfer_ = PlannedTransfer{*shard, to};
+    return true;
+}
+
+void GroupRunnerBase::continue_transfer() {
+    if (group_ == nullptr) return transfer_.reset();
+    TransferDrain& drain = router_.nodes()->drain();
+    if (!transfer_->begun) {
+        if (!drain.advance(transfer_->shard, !router_.holds_qos0(transfer_->shard))) return;
+        transfer_->begun = true;
+        group_->transfer(transfer_->to).ignore_because("a refusal is handled as a failure below");
+        proposed_ = true;
+    }
+    const bool stays = group_->term() == term_ && group_->leader() == group_->self();
+    if (group_->transferring() || !stays) return;
+    drain.cancel(transfer_->shard);
+    transfer_.reset();
 }
 
 void GroupRunnerBase::tables_shown(Term term) {

@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,8 @@ class GroupRunnerBase : public StateMachine {
 
     void on_leader(Term term) final;
     void on_follower(Term term) final;
+    // A shard among other nodes drains its QoS 0 first; see TransferDrain.
+    bool prepare_transfer(ReplicaId to) final;
     // From here on it may act for the outside: the node's incarnation is known, and the tables of
     // all groups are shown. An outbox driven earlier would match its messages against nothing.
     void start_serving();
@@ -112,6 +115,14 @@ class GroupRunnerBase : public StateMachine {
     // In the place of a command, under its number.
     [[nodiscard]] bool propose_refusal(const CommandHeader& header);
 
+    void continue_transfer();
+
+    struct PlannedTransfer {
+        ShardId shard;
+        ReplicaId to;
+        bool begun = false;  // the drain is over
+    };
+    std::optional<PlannedTransfer> transfer_;
     bool led_ = false;
     bool started_ = false;
     Term term_;

@@ -161,6 +161,7 @@ void ShardRunner::applied(LogIndex) {
         if (actions_.outbox_ready) {
             outbox_dirty_ = true;
             shared_.outbox_moved();
+            outbox_watch_.outbox_moved(*state_);
         }
         for (const std::string& group : actions_.group_messages)
             shared_.touch(group);
@@ -282,6 +283,10 @@ void ShardRunner::send_answers() {
         } else if (own && answer.token != 0) {
             shared_.on_pick(answer.token, answer.code);
         }
+        if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
+            attach->will_unfinished =
+                state_->will_unfinished(attach->session) && router_.has(Feature::PublishOrder);
+        }
         const auto waiting = waiting_.find(at);
         if (waiting != waiting_.end()) {
             routes_.wait({group_id(), std::move(answer)}, waiting->second);
@@ -358,6 +363,7 @@ void ShardRunner::end_leading() {
     for (const std::string& command : gate_.take_all()) {
         if (router_.nodes() == nullptr) propose_now(command);
     }
+    outbox_watch_.clear();
     shared_.end();
     handed_over_.clear();
     done_.clear();

@@ -23,6 +23,7 @@
 #include "cluster/router/leader/group_runner_base.h"
 #include "cluster/router/leader/kept_qos0.h"
 #include "cluster/router/leader/let_go_driver.h"
+#include "cluster/router/leader/outbox_watch.h"
 #include "cluster/router/leader/route_driver.h"
 #include "cluster/router/leader/session_feed.h"
 #include "cluster/router/leader/shared_leader.h"
@@ -55,6 +56,7 @@ class ShardRunner final : public GroupRunnerBase {
     void publish_group(const GroupPublish& publish);
     void shared_ack(const SharedAck& ack);
     void presence(const SharedPresence& presence);
+    void query_outbox(const OutboxQuery& query) { outbox_watch_.query(query, *state_); }
     // Adds a page of at most `room` messages; false when this shard has more (see `page.next`).
     // Corrupt: nobody knows what it has.
     [[nodiscard]] Result<bool> retained(const RetainedQuery& query, uint32_t room,
@@ -152,6 +154,7 @@ class ShardRunner final : public GroupRunnerBase {
     RouteDriver routes_;
     SessionFeed feed_;
     LetGoDriver let_gos_;
+    OutboxWatch outbox_watch_{router_};
     SharedLeader shared_;
     KeptQos0 kept_qos0_;
     QueueSupervisor supervisor_;

@@ -92,7 +92,7 @@ Status NodeLook::hand_over(GroupId id, NodeId to) const {
         if (group.id() != id || !group.leading()) return;
         const raft::Configuration now = group.configuration();
         for (const ReplicaId voter : now.voters) {
-            if (node_of(voter) == to) status = group.transfer(voter);
+            if (node_of(voter) == to) status = group.plan_transfer(voter);
         }
     });
     return status;

@@ -80,7 +80,11 @@ void CopyDesk::tell(const std::vector<CopySender::Done>& done, const NodeCopyAns
 
 void CopyDesk::arrived(const PortRef& from, Incarnation owner, const Copy& copy) {
     if (copy.number == 0) {
-        if (fence_.up(owner) && fence_.hear(copy.fence)) host_.pass_to_loops(copy.message.text());
+        if (fence_.up(owner) && fence_.hear(copy.fence)) {
+            host_.pass_to_loops(copy.message.text());
+        } else {
+            host_.count_lost(messages_in(copy.message.text()));
+        }
         return;
     }
     const auto message = mqtt::decode_message(copy.message.text());

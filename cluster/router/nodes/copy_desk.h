@@ -37,6 +37,8 @@ class CopyDeskHost {
     [[nodiscard]] virtual uint32_t to_loops(uint64_t ticket, const mqtt::MessageView& message) = 0;
     // The same with a run of QoS 0, which none answers.
     virtual void pass_to_loops(std::string_view run) = 0;
+    // QoS 0 messages of a former owner, which are dropped.
+    virtual void count_lost(uint64_t /*messages*/) {}
     // A copy is done; the ticket is its token. Stale: by a node that has heard a later owner.
     virtual void copied(const TakenBatch::Taken& taken, bool stale, const SourceFence& of) = 0;
 };

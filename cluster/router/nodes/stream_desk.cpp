@@ -20,7 +20,7 @@ void StreamDesk::follow(ShardId shard) {
     const auto found = shards_.find(shard);
     if (found == shards_.end()) return;
     for (const Held& held : found->second.held)
-        dropped_ += messages_in(held.run.text());
+        drop(held.run);
     shards_.erase(found);
     std::erase_if(open_, [shard](const auto& entry) { return entry.second.answer.shard == shard; });
 }
@@ -30,7 +30,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
     const auto found = shards_.find(parcel.shard);
     if (found == shards_.end()) {
         for (const StreamItem& item : parcel.items) {
-            if (item.number == 0) dropped_ += messages_in(item.message.text());
+            if (item.number == 0) drop(item.message);
         }
         // Not led here, or not yet: the loop looks for the owner again.
         if (parcel.begin) return refuse(from, parcel.shard, parcel.begin->attempt);
@@ -54,10 +54,29 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
                 refused = item.attempt;
                 break;
             case Acceptance::Ignore:
-                if (item.number == 0) dropped_ += messages_in(item.message.text());
+                if (item.number == 0) drop(item.message);
                 break;
         }
     }
+}
+
+void StreamDesk::arrived(const PortRef& from, const Receipt& request) {
+    if (holds_qos0(request.shard)) {
+        shards_.at(request.shard).held.back().receipts.emplace_back(from, request);
+    } else {
+        host_.request_receipt(from, request);
+    }
+}
+
+bool StreamDesk::holds_qos0(ShardId shard) const {
+    const auto found = shards_.find(shard);
+    return found != shards_.end() && !found->second.held.empty();
+}
+
+void StreamDesk::drop(const SharedBytes& run) {
+    const std::size_t messages = messages_in(run.text());
+    dropped_ += messages;
+    host_.count_lost(messages);
 }
 
 void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, Shard& shard,
@@ -92,7 +111,7 @@ void StreamDesk::take_qos0(Shard& shard, const SharedBytes& run) {
     const bool full = shard.held.size() >= kQos0RunsMax ||
                       (!shard.held.empty() && shard.held_bytes >= kQos0BytesMax);
     if (full) {
-        dropped_ += messages_in(run.text());
+        drop(run);
         return;
     }
     shard.held_bytes += run.size();
@@ -103,6 +122,8 @@ void StreamDesk::send_held(Shard& shard, uint64_t round) {
     for (; !shard.held.empty() && shard.held.front().round <= round; shard.held.pop_front()) {
         shard.held_bytes -= shard.held.front().run.size();
         host_.pass_on(shard.held.front().run.text());
+        for (const auto& [loop, request] : shard.held.front().receipts)
+            host_.request_receipt(loop, request);
     }
 }
 

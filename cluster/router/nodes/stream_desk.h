@@ -49,6 +49,10 @@ class StreamDeskHost {
     virtual void distribute(const StreamPublish& publish) = 0;
     // A run of QoS 0, which nobody answers.
     virtual void pass_on(std::string_view run) = 0;
+    // As Owner::request_receipt.
+    virtual void request_receipt(const PortRef& /*loop*/, const Receipt& /*request*/) {}
+    // QoS 0 messages that are dropped; they count in StreamDesk::dropped too.
+    virtual void count_lost(uint64_t /*messages*/) {}
     virtual void answer(const PortRef& loop, const StreamAnswer& answer) = 0;
     virtual void answer(const HandOverDone& done) = 0;
     // As distribute().
@@ -74,6 +78,9 @@ class StreamDesk {
     // `may_act`: both leases were valid after the items were read and the table was loaded.
     void arrived(const PortRef& from, const StreamName& name, const StreamParcel& parcel,
                  bool may_act);
+    // Passed on behind the QoS 0 that waits for the leader's lease.
+    void arrived(const PortRef& from, const Receipt& request);
+    [[nodiscard]] bool holds_qos0(ShardId shard) const;
     // False: not led here, or no room now.
     [[nodiscard]] bool arrived(const HandOver& item);
     void done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code, uint16_t hold_ms = 0);
@@ -99,7 +106,8 @@ class StreamDesk {
     using Time = std::chrono::nanoseconds;
     struct Held {
         SharedBytes run;
-        uint64_t round = 0;  // the first that begins after it came
+        uint64_t round = 0;                                   // the first that begins after it came
+        std::vector<std::pair<PortRef, Receipt>> receipts{};  // requests that came behind it
     };
     struct Shard {
         StreamAcceptor acceptor;
@@ -116,6 +124,7 @@ class StreamDesk {
         StreamAnswer answer;
         std::optional<HandOverDone> hand_over;  // an outbox, instead of a loop
     };
+    void drop(const SharedBytes& run);
     void take_qos0(Shard& shard, const SharedBytes& run);
     // What came before that round began.
     void send_held(Shard& shard, uint64_t round);

@@ -13,6 +13,8 @@ WorkerNodes::WorkerNodes(const Context& context)
     : context_(context),
       streams_(*this),
       copies_(*this, context.layout.shards),
+      relay_(context.outbound, context.owner, context.others, context.layout),
+      drain_(context.outbound, context.others),
       places_(kFirstShardGroup + context.layout.shards) {}
 
 void WorkerNodes::lead(GroupId group, Term term) {
@@ -32,6 +34,7 @@ void WorkerNodes::follow(GroupId group) {
     context_.others.leaders.resigned(group, context_.others.self);
     if (const auto shard = shard_of_group(group)) {
         streams_.follow(*shard);
+        drain_.forget(*shard);
         context_.owner.follow(*shard);
     }
 }
@@ -62,6 +65,17 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
         copies_.arrived(parcel.from, parcel.from.node, each.copy);
     for (const NodeCopyAnswer& answer : parcel.copy_answers)
         copies_.answered(answer);
+    for (const Receipt& request : parcel.receipts) {
+        if (request.topic.empty()) {
+            relay_.on_probe(parcel.from, request);
+        } else {
+            streams_.arrived(parcel.from, request);
+        }
+    }
+    for (const TransferNotice& notice : parcel.transfer_notices)
+        relay_.on_notice(parcel.from, notice);
+    for (const TransferAck& ack : parcel.transfer_acks)
+        drain_.on_ack(parcel.from, ack);
     const auto now = context_.others.clock.now();
     for (const NodeRouteOp& op : parcel.node_routes)
         routes_.ask(op, now);
@@ -72,6 +86,7 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
         if (from.local()) copies_.taken(taken);
         return true;
     }
+    if (relay_.on_taken(taken)) return true;
     if ((taken.ticket & kGroupTicketBit) == 0) return !from.local();
     const auto found = groups_.find(taken.ticket);
     if (found == groups_.end()) return true;
@@ -166,16 +181,12 @@ void WorkerNodes::copied(const TakenBatch::Taken& taken, bool stale, const Sourc
 }
 
 void WorkerNodes::to_group(const GroupPublish& publish) {
-    const GroupPublish* sent = &publish;
-    if (publish.ticket != 0) {
-        sent = &keep(publish);
-        Unanswered& sum = of_groups_[publish.group.shard];
-        ++sum.publishes;
-        sum.bytes += publish.message.size();
-    } else if (!context_.outbound.admit(group_of(publish.group.shard), publish.message.size())) {
-        return;
-    }
-    context_.outbound.leader(group_of(publish.group.shard)).groups.push_back(*sent);
+    if (publish.ticket == 0) return relay_.to_group(publish);
+    const GroupPublish& sent = keep(publish);
+    Unanswered& sum = of_groups_[publish.group.shard];
+    ++sum.publishes;
+    sum.bytes += publish.message.size();
+    context_.outbound.leader(group_of(publish.group.shard)).groups.push_back(sent);
 }
 
 // Until it is answered, under a ticket of this worker.
@@ -217,6 +228,22 @@ bool WorkerNodes::to_node(Incarnation node, uint64_t token, const SharedBytes& f
     if (source != nullptr) copy.source = *source;
     copies_.send(node, token, std::move(copy));
     return true;
+}
+
+bool WorkerNodes::probe(Incarnation node, ShardId of, uint64_t token) {
+    if (node_of(node) == node_of(incarnation_) || down(node)) return false;
+    relay_.probe(node, of, token);
+    return true;
+}
+
+bool WorkerNodes::holds_qos0(ShardId shard) const {
+    return streams_.holds_qos0(shard) || relay_.holds_topics_of(shard) ||
+           context_.owner.waiting_qos0(shard) > 0;
+}
+
+bool WorkerNodes::after_flush() {
+    const bool relayed = relay_.after_flush();
+    return drain_.after_flush() || relayed;
 }
 
 void WorkerNodes::look() {
@@ -263,6 +290,7 @@ void WorkerNodes::end_turn() {
     look();
     streams_.end_turn();
     copies_.end_turn();
+    relay_.end_turn();
     const auto now = context_.others.clock.now();
     routes_.sweep(now);
     for (const NodeRoutes::Change& change : routes_.take_changes()) {

@@ -16,8 +16,10 @@
 
 #include "cluster/router/exchange.h"
 #include "cluster/router/nodes/copy_desk.h"
+#include "cluster/router/nodes/live_relay.h"
 #include "cluster/router/nodes/node_routes.h"
 #include "cluster/router/nodes/stream_desk.h"
+#include "cluster/router/nodes/transfer_drain.h"
 #include "cluster/router/owner.h"
 #include "cluster/router/remote/announcements.h"
 #include "cluster/router/traffic.h"
@@ -108,11 +110,18 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     // Before anything else in a turn that something came in, and at its end.
     void look();
     void end_turn();
+    // After the turn's parcels were posted. True when it has added to the parcels.
+    [[nodiscard]] bool after_flush();
 
-    // See CopyDesk::refused, StreamDesk::dropped, pass_to_leader.
-    [[nodiscard]] uint64_t refused() const {
-        return copies_.refused() + streams_.dropped() + not_passed_;
-    }
+    [[nodiscard]] LiveRelay& relay() { return relay_; }
+    [[nodiscard]] TransferDrain& drain() { return drain_; }
+    // Whether QoS 0 of the shard's topics waits anywhere on this worker.
+    [[nodiscard]] bool holds_qos0(ShardId shard) const;
+    // False when the node needs no probe: it is this one, or down.
+    [[nodiscard]] bool probe(Incarnation node, ShardId of, uint64_t token);
+
+    // See CopyDesk::refused, pass_to_leader.
+    [[nodiscard]] uint64_t refused() const { return copies_.refused() + not_passed_; }
 
   private:
     static constexpr uint64_t kGroupTicketBit = uint64_t{1} << 62U;
@@ -125,6 +134,12 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
 
     void distribute(const StreamPublish& publish) override;
     void pass_on(std::string_view run) override;
+    void request_receipt(const PortRef& loop, const Receipt& request) override {
+        context_.owner.request_receipt(loop, request);
+    }
+    void count_lost(uint64_t messages) override {
+        context_.outbound.exchange().count_lost(messages);
+    }
     void answer(const PortRef& loop, const StreamAnswer& answer) override;
     void answer(const HandOverDone& done) override;
     void hand_over(const HandOver& item, uint64_t token) override;
@@ -145,6 +160,8 @@ class WorkerNodes final : private StreamDeskHost, private CopyDeskHost {
     Incarnation incarnation_;
     StreamDesk streams_;
     CopyDesk copies_;
+    LiveRelay relay_;
+    TransferDrain drain_;
     NodeRoutes routes_;
     std::map<GroupId, Term> led_;
     uint64_t leader_changes_ = 0;         // as of the last look,

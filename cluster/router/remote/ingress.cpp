@@ -129,7 +129,25 @@ void Ingress::to_leaders(const PortRef& from, const WorkerParcel& parcel) {
         // For an earlier start: its sessions are gone, and NodeDown will say so.
         if (each.to == self_) hand_on(each.copy.fence.source, &WorkerParcel::copies, each);
     }
+    post_with_markers(from, parcel);
+}
+
+// Receipts, queries and notices stand behind the messages of their parcel.
+void Ingress::post_with_markers(const PortRef& from, const WorkerParcel& parcel) {
+    for (const Receipt& receipt : parcel.receipts) {
+        if (WorkerParcel* to = part(receipt.shard)) to->receipts.push_back(receipt);
+    }
+    for (const OutboxQuery& query : parcel.outbox_queries) {
+        if (query.connection.incarnation != from.node) continue;
+        if (WorkerParcel* to = part(query.shard)) to->outbox_queries.push_back(query);
+    }
+    for (const TransferAck& ack : parcel.transfer_acks) {
+        if (WorkerParcel* to = part(ack.shard)) to->transfer_acks.push_back(ack);
+    }
     post_parts();
+    for (const TransferNotice& notice : parcel.transfer_notices) {
+        if (notice.shard.value() < layout_.shards) exchange_.broadcast(from, notice);
+    }
 }
 
 void Ingress::post_parts() {

@@ -37,6 +37,7 @@ class Ingress {
     void to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerParcel> parcel);
     void to_loop(const PortRef& from, PortId port, std::unique_ptr<LoopParcel> parcel);
     void pass_pages(LoopId loop, std::vector<RetainedPage>& pages);
+    void post_with_markers(const PortRef& from, const WorkerParcel& parcel);
     void post_parts();
     [[nodiscard]] bool known(const OutboxSource& source) const;
     [[nodiscard]] std::optional<PortRef> asker_of(const PortRef& named, const PortRef& from) const;

@@ -97,6 +97,14 @@ std::size_t bytes_of(const NodeCopy& each) {
     return sizeof(each) + each.copy.message.size() + listed(each.copy.source);
 }
 
+std::size_t bytes_of(const Receipt& receipt) {
+    return sizeof(receipt) + receipt.topic.size();
+}
+
+std::size_t bytes_of(const OutboxReport& report) {
+    return sizeof(report) + report.topics.size() * sizeof(uint64_t);
+}
+
 }  // namespace
 
 template <typename Parcel>

@@ -29,6 +29,10 @@ void for_each_section(WorkerParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.streams);
     visit(parcel.copies);
     visit(parcel.copy_answers);
+    visit(parcel.receipts);
+    visit(parcel.outbox_queries);
+    visit(parcel.transfer_notices);
+    visit(parcel.transfer_acks);
 }
 template <typename Parcel, typename Visit>
 void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
@@ -41,6 +45,8 @@ void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.answers);
     visit(parcel.stream_answers);
     visit(parcel.backlogs);
+    visit(parcel.receipts);
+    visit(parcel.outbox_reports);
 }
 
 }  // namespace quorate::cluster

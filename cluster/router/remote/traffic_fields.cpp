@@ -455,4 +455,70 @@ void read_field(RecordReader& in, NodeCopyAnswer& answer) {
     answer.rejected = read_flag(in);
 }
 
+void write_field(RecordWriter& out, const Receipt& receipt) {
+    out.id(receipt.shard);
+    out.u64(receipt.token);
+    out.text(receipt.topic);
+}
+void read_field(RecordReader& in, Receipt& receipt) {
+    receipt.shard = in.id<ShardId>();
+    receipt.token = in.u64();
+    receipt.topic = in.text();
+    if (receipt.topic.size() > UINT16_MAX) in.fail();
+}
+
+void write_field(RecordWriter& out, const TransferNotice& notice) {
+    out.id(notice.shard);
+    out.id(notice.term);
+    out.u64(notice.round);
+    out.u8(static_cast<uint8_t>(notice.step));
+}
+void read_field(RecordReader& in, TransferNotice& notice) {
+    notice.shard = in.id<ShardId>();
+    notice.term = in.id<Term>();
+    notice.round = in.u64();
+    notice.step = read_enum(in, TransferNotice::Step::Resume);
+}
+
+void write_field(RecordWriter& out, const TransferAck& ack) {
+    out.id(ack.shard);
+    out.u64(ack.round);
+    out.u16(ack.threads);
+}
+void read_field(RecordReader& in, TransferAck& ack) {
+    ack.shard = in.id<ShardId>();
+    ack.round = in.u64();
+    ack.threads = in.u16();
+}
+
+void write_field(RecordWriter& out, const OutboxQuery& query) {
+    out.id(query.shard);
+    write_connection(out, query.connection);
+    out.u64(query.publisher);
+    write_flag(out, query.wills);
+}
+void read_field(RecordReader& in, OutboxQuery& query) {
+    query.shard = in.id<ShardId>();
+    query.connection = read_connection(in);
+    query.publisher = in.u64();
+    query.wills = read_flag(in);
+}
+
+void write_field(RecordWriter& out, const OutboxReport& report) {
+    write_connection(out, report.connection);
+    write_flag(out, report.wills);
+    write_flag(out, report.done);
+    out.u32(static_cast<uint32_t>(report.topics.size()));
+    for (const uint64_t topic : report.topics)
+        out.u64(topic);
+}
+void read_field(RecordReader& in, OutboxReport& report) {
+    report.connection = read_connection(in);
+    report.wills = read_flag(in);
+    report.done = read_flag(in);
+    const uint32_t count = read_count(in, sizeof(uint64_t));
+    for (uint32_t i = 0; i < count; ++i)
+        report.topics.push_back(in.u64());
+}
+
 }  // namespace quorate::cluster

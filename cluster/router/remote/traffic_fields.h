@@ -29,6 +29,11 @@ void write_field(RecordWriter& out, const StreamParcel& stream);
 void write_field(RecordWriter& out, const StreamAnswer& answer);
 void write_field(RecordWriter& out, const NodeCopy& copy);
 void write_field(RecordWriter& out, const NodeCopyAnswer& answer);
+void write_field(RecordWriter& out, const Receipt& receipt);
+void write_field(RecordWriter& out, const TransferNotice& notice);
+void write_field(RecordWriter& out, const TransferAck& ack);
+void write_field(RecordWriter& out, const OutboxQuery& query);
+void write_field(RecordWriter& out, const OutboxReport& report);
 
 void read_field(RecordReader& in, CommandParcel& batch);
 void read_field(RecordReader& in, PublishBatch& batch);
@@ -51,5 +56,10 @@ void read_field(RecordReader& in, StreamParcel& stream);
 void read_field(RecordReader& in, StreamAnswer& answer);
 void read_field(RecordReader& in, NodeCopy& copy);
 void read_field(RecordReader& in, NodeCopyAnswer& answer);
+void read_field(RecordReader& in, Receipt& receipt);
+void read_field(RecordReader& in, TransferNotice& notice);
+void read_field(RecordReader& in, TransferAck& ack);
+void read_field(RecordReader& in, OutboxQuery& query);
+void read_field(RecordReader& in, OutboxReport& report);
 
 }  // namespace quorate::cluster

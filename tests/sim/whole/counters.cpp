@@ -60,6 +60,7 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "nodes decommissioned",
     "nodes replaced",
     "copies removed",
+    "shards transferred under QoS 0",
     "copies found asleep",
 };
 

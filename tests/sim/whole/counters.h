@@ -64,6 +64,7 @@ enum class Count : uint8_t {
     Decommissioned,
     Replaced,
     CopiesRemoved,
+    TransferredUnderQos0,
     GroupsAsleep,
 };
 constexpr uint32_t kCounts = static_cast<uint32_t>(Count::GroupsAsleep) + 1;

@@ -58,6 +58,9 @@ void draw_features(Plan& plan) {
         plan.members = one_of(members, {Members::Durable, Members::InMemory, Members::Both});
     // It is dear, so it is rare, and not left to chance.
     plan.wrap = plan.seed % 200 == 20;
+    plan.ordered = named_random(plan.seed, "ordered").chance(1, 3);
+    plan.order_story =
+        !plan.expiry && !plan.wrap && named_random(plan.seed, "order story").chance(1, 2);
 }
 
 void draw_changes(Plan& plan) {
@@ -82,6 +85,9 @@ void draw_changes(Plan& plan) {
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
     plan.expiry = plan.wrap = false;
+    plan.ordered = plan.mistake == Mistake::Unordered;
+    plan.order_story =
+        plan.mistake >= Mistake::UnorderedQos0 && plan.mistake <= Mistake::TransferUndrained;
     plan.rules = plan.mistake >= Mistake::QueueUnchecked;
     const bool shared = plan.mistake == Mistake::SharedTwice || plan.mistake == Mistake::SharedLost;
     plan.members = shared ? Members::Durable : Members::None;
@@ -104,6 +110,10 @@ const char* to_string(Mistake mistake) {
         "success without a quorum",
         "QoS 2 delivered twice to a group",
         "a message of a group lost",
+        "ordered topics whose messages do not wait for each other",
+        "ordered topics whose QoS 0 waits for no receipt",
+        "a connection that does not wait for its client's earlier will",
+        "a leadership transfer without a drain",
         "a queue replayed without asking the rules",
         "a retained message read without asking the rules",
         "a live message delivered without asking the rules",

@@ -30,6 +30,10 @@ enum class Mistake : uint8_t {
     Pretended,          // success for what reached nobody
     SharedTwice,        // a message of QoS 2 comes to a group twice
     SharedLost,         // acknowledged, and given to no member
+    Unordered,          // acknowledged messages of ordered topics do not wait for each other
+    UnorderedQos0,      // the same of QoS 0
+    WillNotAwaited,     // a connection is not linked to the will of its client's earlier one
+    TransferUndrained,  // leadership is transferred with QoS 0 on its way
     // From here on of access rules. They are not asked
     QueueUnchecked,     // for what was queued (18),
     RetainedUnchecked,  // for what is retained (18),
@@ -84,6 +88,8 @@ struct Plan {
     bool expiry = false;            // see checkers/expiry.h: takes half a minute
     bool wrap = false;              // see checkers/wrap.h: takes 65,535 messages
     bool rules = false;             // see checkers/access.h
+    bool ordered = false;           // the clients' topics are in mqtt.ordered_topics
+    bool order_story = false;       // see checkers/order.h
     Members members = Members::None;
 
     // Faults; 0: none of that kind.

@@ -15,6 +15,7 @@
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
 #include "tests/sim/whole/checkers/ledger.h"
+#include "tests/sim/whole/checkers/order.h"
 #include "tests/sim/whole/checkers/wrap.h"
 #include "tests/sim/whole/clients/lines.h"
 #include "tests/sim/whole/clients/sim_client.h"
@@ -218,7 +219,12 @@ void Simulation::play_epilogues() {
         if (leader != nullptr) leader->crash(kTick_us, false);
         return leader != nullptr;
     };
-    const Epilogue world{stage_, lines_, ledger_, until, disturb};
+    const auto transfer = [this](ShardId shard) {
+        Site* leader = leader_of(cluster::group_of(shard));
+        return leader != nullptr && leader->process()->transfer(cluster::group_of(shard));
+    };
+    const Epilogue world{stage_, lines_, ledger_, until, disturb, transfer};
+    if (stage_.plan.order_story && !stage_.broken()) check_order(world);
     if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
     if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);
 }

@@ -11,7 +11,7 @@ using namespace quorate;
 using namespace quorate::sim::whole;
 
 TEST_CASE("a whole cluster keeps its promises through its faults",
-          "[M1][M2][M3][M4][M5][M6][M7][M8][M9][M10][M11]") {
+          "[M1][M2][M3][M4][M5][M6][M7][M8][M9][M10][M11][M12][M13]") {
     Campaign campaign;
     campaign.seeds = test::rounds(30);
     campaign.seconds = 20;
@@ -44,11 +44,30 @@ TEST_CASE("each known mistake of a server is noticed by the checker that is ther
           "[mutants]") {
     constexpr uint64_t kSeedsMax = 30;
     // In the order of Mistake.
-    constexpr std::array<const char*, kMistakes> kCheckers = {
-        "",           "M2:",          "M1:",           "M3:",         "M5:",
-        "M6:",        "M4:",          "M1:",           "M7:",         "M6:",
-        "M10:",       "M2:",          "M1:",           "M9: a queue", "M9: a retained",
-        "M9: a live", "M9: a member", "M9: a publish", "M9: a will",  "M9:"};
+    constexpr std::array<const char*, kMistakes> kCheckers = {"",
+                                                              "M2:",
+                                                              "M1:",
+                                                              "M3:",
+                                                              "M5:",
+                                                              "M6:",
+                                                              "M4:",
+                                                              "M1:",
+                                                              "M7:",
+                                                              "M6:",
+                                                              "M10:",
+                                                              "M2:",
+                                                              "M1:",
+                                                              "M12: acknowledged",
+                                                              "M12: QoS 0",
+                                                              "M12: a will",
+                                                              "M13:",
+                                                              "M9: a queue",
+                                                              "M9: a retained",
+                                                              "M9: a live",
+                                                              "M9: a member",
+                                                              "M9: a publish",
+                                                              "M9: a will",
+                                                              "M9:"};
     for (uint32_t i = 1; i < kMistakes; ++i) {
         const auto mistake = static_cast<Mistake>(i);
         std::string violation;

@@ -56,6 +56,8 @@ class FakePort final : public cluster::LoopPort {
     std::set<ShardId> shards_with_retained;
     std::vector<uint64_t> gone;          // publishers
     std::vector<uint64_t> routes_asked;  // tokens of loop_route
+    std::vector<uint64_t> receipts;      // tokens
+    std::vector<cluster::OutboxQuery> outbox_queries;
     int matches = 0;
     std::vector<uint64_t> given_up;  // tokens
     std::function<void()> works;     // at each match, publish and taken()
@@ -76,6 +78,13 @@ class FakePort final : public cluster::LoopPort {
     void give_up(std::vector<uint64_t> tokens) override { given_up = std::move(tokens); }
     bool publish_to_owner(cluster::Ticket ticket, const mqtt::MessageView& message,
                           bool skip_loops) override;
+    bool request_receipt(std::string_view, uint64_t token) override {
+        receipts.push_back(token);
+        return true;
+    }
+    void query_outbox(const cluster::OutboxQuery& query) override {
+        outbox_queries.push_back(query);
+    }
     bool owner_distributes() const override { return clustered; }
     bool may_accept() override { return !away; }
     void publisher_gone(uint64_t publisher) override { gone.push_back(publisher); }

@@ -193,8 +193,7 @@ TEST_CASE("PUBACKs leave in the order of the PUBLISH packets", "[MQTT-4.6.0-2]")
     CHECK(writer->receive(3) == Lines{"PUBACK 5 0x00", "PUBACK 6 0x00", "PUBACK 7 0x10"});
 }
 
-TEST_CASE("What follows a retained message of its topic goes the same way until that is taken",
-          "[R-2]") {
+TEST_CASE("What follows a retained message goes the same way until that is taken", "[R-2]") {
     FrontEndRig rig;
     const auto reader = rig.memory_client("r");
     const auto writer = rig.memory_client("w");
@@ -202,15 +201,17 @@ TEST_CASE("What follows a retained message of its topic goes the same way until 
     writer->send("PUBLISH a kept retain");
     writer->send("PUBLISH a later");
     writer->send("PUBLISH b other");
-    REQUIRE(rig.until([&] { return rig.port->publishes.size() == 2; }));
+    REQUIRE(rig.until([&] { return rig.port->publishes.size() == 3; }));
+    CHECK(rig.port->publishes.at(2).to == "owner");
     CHECK(rig.port->publishes.at(0).to == "owner");
     CHECK(rig.port->publishes.at(1).to == "owner");
     CHECK(reader->receive_nothing_more().empty());
     rig.taken(rig.port->publishes.at(0).ticket, 1);
     rig.taken(rig.port->publishes.at(1).ticket, 1);
+    rig.taken(rig.port->publishes.at(2).ticket, 0);
     writer->send("PUBLISH a direct");
     CHECK(reader->receive(1) == Lines{"PUBLISH a direct qos=0"});
-    CHECK(rig.port->publishes.size() == 2);
+    CHECK(rig.port->publishes.size() == 3);
 }
 
 TEST_CASE("A publish nobody answers in time is refused, and a late answer does no harm", "[R-2]") {

@@ -122,6 +122,10 @@ WorkerParcel worker_parcel() {
     copy.copy.message = run_of({"m", "n"}, mqtt::QoS::AtMostOnce);
     out.copies.push_back(copy);
     out.copy_answers.push_back({{ShardId(3), Term(6)}, copy.to, 8, CopyVerdict::Fenced, 2});
+    out.receipts.push_back({ShardId(3), 9, "t"});
+    out.outbox_queries.push_back({ShardId(3), kConnection, 8, true});
+    out.transfer_notices.push_back({ShardId(3), Term(6), 2, TransferNotice::Step::Confirm});
+    out.transfer_acks.push_back({ShardId(3), 2, 4});
     return out;
 }
 
@@ -153,6 +157,8 @@ LoopParcel loop_parcel() {
     out.taken.taken.push_back({1, 0, mqtt::ReasonCode::Success});
     out.answers.push_back(answer());
     out.stream_answers.push_back({ShardId(1), 2, true, 3, 4, mqtt::ReasonCode::QuotaExceeded});
+    out.receipts.push_back({ShardId(3), 9});
+    out.outbox_reports.push_back({kConnection, true, false, {5, 6}});
     return out;
 }
 
@@ -181,6 +187,10 @@ TEST_CASE("A parcel for a worker is read as it was written", "[remote]") {
     CHECK(parcel.copies.at(0).copy.source->number == source().number);
     CHECK_FALSE(parcel.copies.at(1).copy.source);
     CHECK(parcel.copy_answers.at(0).verdict == CopyVerdict::Fenced);
+    CHECK(parcel.receipts.at(0).topic == "t");
+    CHECK(parcel.outbox_queries.at(0).publisher == 8);
+    CHECK(parcel.transfer_notices.at(0).step == TransferNotice::Step::Confirm);
+    CHECK(parcel.transfer_acks.at(0).threads == 4);
     std::string again;
     encode_parcel(again, parcel);
     CHECK(again == bytes);
@@ -217,6 +227,8 @@ TEST_CASE("A parcel for a loop is read as it was written", "[remote]") {
     CHECK(parcel.let_go.at(0).let_go.epoch == Epoch(3));
     CHECK(parcel.stream_answers.at(0).refused);
     CHECK(parcel.stream_answers.at(0).receivers == 4);
+    CHECK(parcel.receipts.at(0).token == 9);
+    CHECK(parcel.outbox_reports.at(0).topics == std::vector<uint64_t>{5, 6});
     parcel.deliveries.for_each([](const DeliveryView& delivery) {
         CHECK(delivery.number == MessageNumber(3));
         CHECK(delivery.message.topic == "d");

@@ -19,6 +19,8 @@ struct Epilogue {
     std::function<bool(const std::function<bool()>&)> until;
     // Ends the process that leads the shard, for a moment. False: nobody leads it.
     std::function<bool(ShardId)> disturb;
+    // Begins a planned transfer of the shard's leadership. False: none has begun.
+    std::function<bool(ShardId)> transfer;
 };
 
 }  // namespace quorate::sim::whole

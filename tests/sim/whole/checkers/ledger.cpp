@@ -21,6 +21,8 @@ MessageNo Ledger::publish(uint32_t client, uint32_t node, std::string_view topic
     message.topic = topic;
     message.qos = qos;
     message.sent = stage_.now();
+    message.by_outbox =
+        qos == mqtt::QoS::ExactlyOnce && client < sessions_.size() && sessions_[client].durable;
     messages_.push_back(std::move(message));
     return messages_.size();
 }
@@ -205,6 +207,9 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     const bool lossy = qos == mqtt::QoS::AtMostOnce && message.qos != mqtt::QoS::AtMostOnce;
     if (times == 1 && steady && !lossy && !message.will && !message.given_up)
         check_order(client, session, number, message);
+    const bool ordered = stage_.plan.ordered && (topic.starts_with("t/") || is_retained(topic));
+    if (ordered && times == 1 && steady && qos == message.qos && !message.by_outbox)
+        order_.delivered({client, message.client, message.connection, qos, number});
 }
 
 void Ledger::read_shared(uint32_t client, MessageNo number) {
@@ -330,7 +335,20 @@ std::string Ledger::owed() const {
     return unread();
 }
 
+void Ledger::judge_order() {
+    const auto sent_once = [this](MessageNo number) {
+        const Message& message = messages_[number - 1];
+        return message.acknowledged != 0 && message.sent_again == 0 && !message.given_up;
+    };
+    for (const OrderCheck::Overtaken& each : order_.overtaken()) {
+        if (!sent_once(each.message) || !sent_once(each.by)) continue;
+        stage_.violate(fmt::format("M12: acknowledged messages: client {} gets {} after {}",
+                                   each.subscriber, text_of(each.message), text_of(each.by)));
+    }
+}
+
 void Ledger::judge() {
+    judge_order();
     if (const std::string what = owed(); !what.empty()) stage_.violate("owed: " + what);
 }
 

@@ -32,6 +32,7 @@
 #include <vector>
 
 #include "proto/mqtt/types.h"
+#include "tests/sim/whole/checkers/order.h"
 #include "tests/sim/whole/stage.h"
 
 namespace quorate::sim::whole {
@@ -102,6 +103,7 @@ class Ledger {
         Micros sent_again = 0;    // the last time; 0: never
         Micros acknowledged = 0;  // 0: not
         bool will = false;
+        bool by_outbox = false;  // QoS 2 of a durable session
         bool given_up = false;
         bool forbidden = false;            // it must not come
         bool came = false;                 // to anybody
@@ -138,6 +140,7 @@ class Ledger {
     [[nodiscard]] MessageNo missing(const Session& session) const;
     [[nodiscard]] std::string text_of(MessageNo number) const;
     void forbidden_came(MessageNo number);
+    void judge_order();
 
     Stage& stage_;
     std::vector<Message> messages_;             // the first is number 1
@@ -145,6 +148,7 @@ class Ledger {
     std::map<uint32_t, uint32_t> connections_;  // made so far, by client
     // Of retained topics: the newest that was acknowledged or came to anybody.
     std::map<std::string, MessageNo> known_;
+    OrderCheck order_;
 };
 
 }  // namespace quorate::sim::whole

@@ -77,12 +77,13 @@ void Guest::flush() {
     if (!output_.empty()) lines_.send(line_, std::exchange(output_, {}));
 }
 
-void Guest::subscribe(const std::string& filter) {
+void Guest::subscribe(const std::string& filter, mqtt::RetainHandling handling) {
     Request& request = add_request();
     mqtt::Subscribe packet;
     packet.packet_id = request.id;
     mqtt::SubscriptionRequest wish;
     wish.filter = filter;
+    wish.retain_handling = handling;
     wish.qos = mqtt::QoS::AtLeastOnce;
     packet.requests.push_back(wish);
     (void)mqtt::append_subscribe(request.bytes, kVersion, packet);
@@ -102,6 +103,15 @@ void Guest::retain(const std::string& topic, const std::string& payload) {
     mqtt::PublishFields fields = fields_of(topic, payload, request.id);
     fields.retain = true;
     (void)mqtt::append_publish(request.bytes, kVersion, fields);
+    flush();
+}
+
+void Guest::publish_qos0(const std::string& topic, const std::string& payload, bool retained) {
+    mqtt::PublishFields fields;
+    fields.topic = topic;
+    fields.payload = payload;
+    fields.retain = retained;
+    (void)mqtt::append_publish(output_, kVersion, fields);
     flush();
 }
 

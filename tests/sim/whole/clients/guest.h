@@ -42,9 +42,12 @@ class Guest final : private LineEnd {
 
     // What it does until idle() says that it is done. connect() requires that it is away.
     void connect(uint32_t node, uint32_t session_expiry_s, std::optional<Will> will = {});
-    void subscribe(const std::string& filter);
+    void subscribe(const std::string& filter,
+                   mqtt::RetainHandling handling = mqtt::RetainHandling::Send);
     void publish(const std::string& topic, const std::string& payload, uint32_t expiry_s);
     void retain(const std::string& topic, const std::string& payload);
+    // Sent at once and never again. Requires: connected.
+    void publish_qos0(const std::string& topic, const std::string& payload, bool retained);
     void leave();
     [[nodiscard]] bool idle() const;
     // Away at once, without DISCONNECT; what was not answered is forgotten.

@@ -161,6 +161,10 @@ void SimClient::hear(const Heard& message) {
         case Mistake::WillThoughResumed:
         case Mistake::Pretended:
         case Mistake::QueueUnchecked:
+        case Mistake::Unordered:
+        case Mistake::UnorderedQos0:
+        case Mistake::WillNotAwaited:
+        case Mistake::TransferUndrained:
         case Mistake::RetainedUnchecked:
         case Mistake::LiveUnchecked:
         case Mistake::SharedUnchecked:

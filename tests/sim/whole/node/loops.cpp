@@ -12,6 +12,9 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     : place_(place), random_(random) {
     broker::FrontEndOptions options;
     options.anonymous_at = {true};
+    const Plan& plan = place_.stage.plan;
+    if (plan.ordered && plan.mistake != Mistake::Unordered) options.ordered_topics = {"t/#", "r/#"};
+    if (plan.mistake != Mistake::UnorderedQos0) options.ordered_topics.emplace_back("$order/#");
     for (uint32_t i = 0; i < place_.stage.plan.loops; ++i) {
         loops_.push_back(std::make_unique<One>(LoopId(static_cast<uint16_t>(i)), place_.clock));
         One& one = *loops_.back();

@@ -331,6 +331,18 @@ bool Process::valid() const {
     return meta_lease_.valid(now) && wildcards_lease_.valid(now);
 }
 
+bool Process::transfer(GroupId id) {
+    cluster::Group& led = *group(id);
+    const bool undrained = world_.stage.plan.mistake == Mistake::TransferUndrained;
+    for (const ReplicaId voter : led.configuration().voters) {
+        if (voter == led.self()) continue;
+        const bool begun = (undrained ? led.transfer(voter) : led.plan_transfer(voter)).ok();
+        workers_[id.value() % workers_.size()]->worker().post_reserved([] {});
+        return begun;
+    }
+    return false;
+}
+
 bool Process::leads(GroupId id) {
     const cluster::Group* here = group(id);
     return here != nullptr && here->leading();

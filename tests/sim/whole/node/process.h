@@ -98,6 +98,8 @@ class Process final : public LinkEnds,
     [[nodiscard]] Loops* loops() { return loops_.get(); }
     // For who looks from outside.
     [[nodiscard]] bool leads(GroupId group);
+    // Begins a planned transfer to any other voter. Requires: leads(id).
+    [[nodiscard]] bool transfer(GroupId id);
     [[nodiscard]] cluster::Group* group(GroupId id) { return worker_of(id).group(id); }
     [[nodiscard]] bool leases_valid() const { return valid(); }
     [[nodiscard]] cluster::MetaView meta() const { return meta_.view(); }
