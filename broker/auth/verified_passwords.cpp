@@ -17,7 +17,8 @@ VerifiedPasswords::VerifiedPasswords() {
 
 std::string VerifiedPasswords::digest(const PasswordHash& hash, std::string_view password) const {
     if (key_.empty()) return {};
-    const std::string keyed = key_ + std::to_string(hash.mark());
+    // A renewed hash keeps its mark, and may refuse what the outdated one accepted.
+    const std::string keyed = key_ + (hash.outdated() ? "o" : "n") + std::to_string(hash.mark());
     std::array<unsigned char, EVP_MAX_MD_SIZE> out{};
     unsigned length = 0;
     const auto* const done = HMAC(EVP_sha256(), keyed.data(), static_cast<int>(keyed.size()),
