@@ -167,6 +167,7 @@ std::size_t FrontEnd::on_bytes(Connection& connection, ByteView bytes) {
         hold_unauthenticated(client, bytes.size() - consumed + client.channel().handshake_bytes());
     }
     if (!client.busy_) client.held_ = false;
+    if (consumed == bytes.size()) client.order_.has_waited = false;
     client.weigh_input(bytes);
     after_event(client);
     return consumed;

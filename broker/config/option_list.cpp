@@ -433,8 +433,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Memory for the index of those queues, 40 bytes a message; enforced in the same way. 0: "
            "an eighth of limits.memory_high_water."),
     OPTION(limits.queue_memory_bytes, 0, kTib * 1024, Restart,
-           "Memory for the queues of sessions that end with their connection, and for bursts of "
-           "QoS 0. Above it the clients with the largest queues are disconnected (0x97). 0: an "
+           "Memory for the queues of sessions that end with their connection; bursts of QoS 0 get "
+           "what they leave. Above it the clients with the largest queues are disconnected (0x97). "
+           "0: an "
            "eighth of limits.memory_high_water."),
     OPTION(limits.http_header, 512, 64 * kKib, Restart,
            "Length of the head of an HTTP request, WebSocket upgrades included."),

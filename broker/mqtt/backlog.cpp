@@ -110,14 +110,17 @@ uint16_t Channel::pace(LoopTime now) {
     const bool is_long =
         pending_->size() > std::min<uint64_t>(window_size_, limits.messages_max / 4) ||
         pending_->bytes() > std::min(context_.limits.max_output_bytes, limits.bytes_max / 4);
+    if (!is_long && flow_) flow_->pacer = {};
     if (!is_long) return 0;
     QueuePacer& pacer = own_flow().pacer;
     const bool above = pacer.above_threshold();
+    const bool paced = pacer.pacing();
     pacer.observe(now, {{pending_->size(), pending_->bytes()},
                         {limits.messages_max, limits.bytes_max},
                         flow_->acknowledged,
                         context_.queue_pressure});
-    if (pacer.above_threshold() && !above) host_.on_backlog(limit_behind(pacer.cause()));
+    if ((pacer.above_threshold() && !above) || (pacer.pacing() && !paced))
+        host_.on_backlog(limit_behind(pacer.cause()));
     return pacer.hold_ms(context_.limits.max_pace_delay);
 }
 

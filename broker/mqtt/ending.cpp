@@ -121,6 +121,9 @@ void Channel::fail(CloseKind kind, ReasonCode reason, const char* text) {
             refuse_connect(cause, text, {});
             return;
         case State::Connected:
+            // No answer may follow a refusal that version 3 could not be told.
+            if (kind != CloseKind::PublishRefused && kind != CloseKind::NotAuthorized)
+                send_held_answers();
             send_disconnect(reason, text, {});
             end(cause, DetachHow::Lost);
             return;

@@ -137,7 +137,8 @@ struct InboundPublish {
         0;  // QoS 1 and 2: name of this PUBLISH in on_published(); unique while pending
 };
 
-struct PublishVerdict {
+// Four bytes, so that it is returned in a register without passing through the stack.
+struct alignas(4) PublishVerdict {
     enum class Kind : uint8_t {
         Done,     // settled now; `reason` answers a QoS 1 or 2 PUBLISH
         Pending,  // QoS 1 and 2 only: on_published(ticket, reason) follows

@@ -66,6 +66,7 @@ class Cluster::Impl {
     Status start();
     void stop();
     void report(WorkerId worker);
+    void log_unread_drops();
     [[nodiscard]] MetaView meta_view() const;
     [[nodiscard]] Result<MetaCode> change(const MetaCommandBody& command,
                                           std::chrono::seconds limit = kChangeLimit);
@@ -93,6 +94,8 @@ class Cluster::Impl {
     std::atomic<int64_t> sessions{0};                // over all shards
     std::unique_ptr<UserTally> users;                // null: nobody asks
 
+    uint64_t unread_drops_logged = 0;  // both: the first worker's
+    std::chrono::nanoseconds unread_drops_quiet_until{0};
     mutable std::mutex mutex;
     std::vector<WorkerCounts> reports;  // by worker; guarded by mutex
 };
@@ -220,7 +223,7 @@ void Cluster::Impl::hook_turns() {
     for (uint16_t w = 0; w < exchange->workers(); ++w) {
         Worker& worker = host->worker(WorkerId(w));
         worker.on_turn_end([this, w, router = routers[w].get(), &worker] {
-            if (budgets->exceeded() && router->incarnation() != Incarnation()) {
+            if (enforcers[w]->has_work() && router->incarnation() != Incarnation()) {
                 enforcers[w]->enforce(
                     std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now()));
             }
@@ -324,7 +327,18 @@ std::string Cluster::Impl::unsound_groups() {
     return text;
 }
 
+// These messages are dropped before they are matched, so no client can be named.
+void Cluster::Impl::log_unread_drops() {
+    const std::chrono::nanoseconds now = SystemClock().now();
+    const uint64_t dropped = exchange->dropped();
+    if (dropped == unread_drops_logged || now < unread_drops_quiet_until) return;
+    unread_drops_quiet_until = now + LimitLog::kEpisode;
+    log.warn("QoS 0 messages dropped: a thread or a link of the broker is overloaded",
+             {{"count", dropped - std::exchange(unread_drops_logged, dropped)}});
+}
+
 void Cluster::Impl::report(WorkerId worker) {
+    if (worker == WorkerId(0)) log_unread_drops();
     WorkerCounts made;
     made.healthy = true;
     made.cut_off = routers[worker.value()]->owner().cut_off();

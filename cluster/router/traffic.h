@@ -237,6 +237,7 @@ struct SharedPresence {
     bool connected = false;
     // How many more messages of shared groups its queue takes; with Feature::FlowControl.
     std::optional<uint32_t> room{};
+    Term term{};  // with `room`: of the member's shard. What an earlier leader says is ignored
     // Its room begins at this and grows with each acknowledgement, up to its Receive Maximum.
     static constexpr uint32_t kFirstRoom = 32;
 };

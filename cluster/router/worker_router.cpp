@@ -372,6 +372,7 @@ void WorkerRouter::to_group(const GroupRoute& group, Ticket ticket, const Shared
     GroupPublish publish{local_port(outbound_.self()), group, ticket, flat, std::nullopt};
     if (source != nullptr) publish.source = *source;
     if (nodes_) return nodes_->to_group(publish);
+    if (ticket == 0 && !outbound_.admit(group_of(group.shard), flat.size())) return;
     outbound_.leader(group_of(group.shard)).groups.push_back(std::move(publish));
 }
 

@@ -106,7 +106,7 @@ void write_flow(RecordWriter& out, const DurableState& durable) {
     if (flow.limits) flow.limits->write(out);
     if ((flags & kHasDropped) != 0) {
         out.u64(flow.dropped);
-        out.u64(flow.dropped_at_attach);
+        out.u64(flow.confirmed);
         out.u64(flow.reported);
     }
     if ((flags & kOffline) != 0) out.id(flow.offline_since);
@@ -122,13 +122,13 @@ bool read_flow(RecordReader& in, DurableState& durable) {
     if ((flags & kOwnLimits) != 0) flow.limits = QueueLimits::read(in);
     if ((flags & kHasDropped) != 0) {
         flow.dropped = in.u64();
-        flow.dropped_at_attach = in.u64();
+        flow.confirmed = in.u64();
         flow.reported = in.u64();
     }
     if ((flags & kOffline) != 0) flow.offline_since = in.id<ClusterTime>();
     if ((flags & kCapped) != 0) flow.cap = in.u32();
     flow.evicted = (flags & kEvicted) != 0;
-    return flow.reported <= flow.dropped_at_attach && flow.dropped_at_attach <= flow.dropped;
+    return flow.confirmed <= flow.dropped && flow.reported <= flow.dropped - flow.confirmed;
 }
 
 }  // namespace

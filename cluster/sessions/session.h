@@ -22,6 +22,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/sessions/message_store.h"
@@ -84,12 +85,14 @@ struct Subscription {
 struct SessionFlow {
     std::optional<QueueLimits> limits;  // by a rule; none: the shard's
     uint64_t dropped = 0;               // by limits and budgets, since the session began
-    uint64_t dropped_at_attach = 0;     // what that was when the last connection began,
-    uint64_t reported = 0;              // and how many of them that connection was told of
-    ClusterTime offline_since;          // 0: attached, or not known
+    uint64_t confirmed = 0;     // of those, the ones that a client is known to have heard of
+    uint64_t reported = 0;      // and the ones in the last CONNACK, which may not have arrived
+    ClusterTime offline_since;  // 0: attached, or not known
     uint32_t cap = 0;      // a `reject` queue above a node's budget takes no more messages; 0: none
     bool evicted = false;  // until the next connection
-    bool operator==(const SessionFlow&) const = default;
+
+    // The client has sent something that shows that it has read its CONNACK.
+    void confirm_report() { confirmed += std::exchange(reported, 0); }
 };
 
 // What only a durable session has.
@@ -98,6 +101,7 @@ struct DurableState {
 
     SessionQueue queue;
     SessionFlow flow;
+    uint64_t counted_span = 0;  // see SessionTable::queue_slots()
     uint64_t acknowledged = 0;  // on this connection. Memory only: apply() decides nothing by it
     std::map<std::string, Subscription, std::less<>> subscriptions;  // by whole filter
     std::map<std::string, PendingReplay, std::less<>> replays;       // of some of these

@@ -79,6 +79,11 @@ void SessionTable::count(const Session& session, int difference) {
     users_->changed(UserCounts::Of::Sessions, hash64(session.identity), difference);
 }
 
+void SessionTable::count_slots(DurableState& durable) {
+    queue_slots_ +=
+        durable.queue.span() - std::exchange(durable.counted_span, durable.queue.span());
+}
+
 void SessionTable::erase(Session& session, storage::StateBatch& batch) {
     if (session.attached()) detach(session);
     count(session, -1);
@@ -87,6 +92,7 @@ void SessionTable::erase(Session& session, storage::StateBatch& batch) {
         const SessionId id = session.id;
         const SessionId after = id.next();
         --durable_;
+        queue_slots_ -= session.durable->counted_span;
         batch.remove(session_key(Family::Cursor, id).view());
         batch.remove(session_key(Family::Received, id).view());
         if (session.durable->queue.next() > first_number_) {
@@ -173,6 +179,7 @@ void SessionTable::write(Session& session, storage::StateBatch& batch) {
                        [&](RecordWriter& out) { write_session(out, session); });
     }
     if ((dirty & kCursor) != 0 && session.durable) {
+        count_slots(*session.durable);
         free_queue(session, !session.attached(), batch);
         batch.put_with(session_key(Family::Cursor, session.id).view(),
                        [&](RecordWriter& out) { write_cursor(out, session); });
@@ -349,6 +356,7 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         SessionQueue& queue = session->durable->queue;
         if (!queue.finish_restore())
             return corrupt_record("session", session_key(Family::Cursor, session->id).view());
+        count_slots(*session->durable);
         if (session->attached()) queue.attach(session->attachment->receive_maximum);
     }
     return {};

@@ -80,6 +80,9 @@ class SessionTable {
     [[nodiscard]] uint64_t size() const { return by_id_.size(); }
     [[nodiscard]] uint64_t attached() const { return attached_; }
     [[nodiscard]] uint64_t durable() const { return durable_; }
+    // Index entries of all queues as of the last end_entry(), settled ones between open ones
+    // included.
+    [[nodiscard]] uint64_t queue_slots() const { return queue_slots_; }
     [[nodiscard]] SessionId next_id() const { return next_id_; }
     [[nodiscard]] uint64_t digest() const;
 
@@ -95,6 +98,7 @@ class SessionTable {
   private:
     void write(Session& session, storage::StateBatch& batch);
     void count(const Session& session, int difference);
+    void count_slots(DurableState& durable);
     [[nodiscard]] bool load_session(SessionId id, std::string_view value, MessageStore& bodies);
     [[nodiscard]] static bool load_entry(Session& session, uint64_t number, std::string_view value,
                                          MessageStore& bodies);
@@ -113,6 +117,7 @@ class SessionTable {
     std::vector<SessionId> dirty_;
     uint64_t attached_ = 0;
     uint64_t durable_ = 0;
+    uint64_t queue_slots_ = 0;
 };
 
 }  // namespace quorate::cluster

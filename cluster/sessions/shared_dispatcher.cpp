@@ -141,6 +141,17 @@ void SharedDispatcher::set_room(const Destination& member, uint32_t room, uint64
     found->room = room;
 }
 
+bool SharedDispatcher::hears(const Destination& member, Term term) {
+    Member* found = find(member);
+    if (found == nullptr || term < found->term) return false;
+    found->term = term;
+    return true;
+}
+
+bool SharedDispatcher::any_takes() const {
+    return std::ranges::any_of(members_, [this](const Member& each) { return takes(each, {}); });
+}
+
 bool SharedDispatcher::any_connected() const {
     return std::ranges::any_of(members_, &Member::connected);
 }

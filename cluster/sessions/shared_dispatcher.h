@@ -48,7 +48,11 @@ class SharedDispatcher {
     void bound_durable_members() { bounded_ = true; }
     [[nodiscard]] bool bounded() const { return bounded_; }
     void set_room(const Destination& member, uint32_t room, uint64_t now_ms);
+    // False when a later leader of the member's shard has spoken.
+    [[nodiscard]] bool hears(const Destination& member, Term term);
     [[nodiscard]] bool any_connected() const;
+    // Whether pick() could find a member for a message of QoS 1.
+    [[nodiscard]] bool any_takes() const;
     // The last pick() found nobody because it waits for its preferred member, at most kPatience_ms.
     [[nodiscard]] bool waits_for_preferred() const { return waits_; }
     static constexpr uint64_t kPatience_ms = 2'000;
@@ -71,6 +75,7 @@ class SharedDispatcher {
         uint32_t room = 1;        // as its shard last said; the first message makes it say
         uint32_t in_transit = 0;  // picked, and not yet in its queue
         uint64_t progress_at_ms = 0;
+        Term term{};
     };
     // How well a member can take a message, best first.
     enum class Rank : uint8_t { Connected, Keeps, Loses };

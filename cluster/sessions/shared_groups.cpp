@@ -127,7 +127,6 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
     ++group.next;
     group.bytes += message.bytes;
     ++messages_;
-    bytes_ += message.bytes;
     group.messages.emplace_hint(group.messages.end(), number, message);
     mark(group);
     batch.put_with(message_key(group.id, number).view(),
@@ -142,7 +141,6 @@ std::optional<GroupMessage> SharedGroups::take(SharedGroup& group, MessageNumber
     const GroupMessage message = found->second;
     group.bytes -= message.bytes;
     --messages_;
-    bytes_ -= message.bytes;
     group.messages.erase(found);
     batch.remove(message_key(group.id, number).view());
     return message;
@@ -238,7 +236,6 @@ Status SharedGroups::load_message(std::string_view key, std::string_view value,
     }
     group->bytes += message.bytes;
     ++messages_;
-    bytes_ += message.bytes;
     group->messages.emplace(number, message);
     return {};
 }

@@ -78,7 +78,6 @@ class SharedGroups {
     }
     // In the queues of all groups.
     [[nodiscard]] uint64_t messages() const { return messages_; }
-    [[nodiscard]] uint64_t bytes() const { return bytes_; }
     [[nodiscard]] uint64_t next_id() const { return next_id_; }
     void set_next_id(uint64_t id) { next_id_ = id; }
     [[nodiscard]] uint64_t digest() const;
@@ -95,7 +94,6 @@ class SharedGroups {
     std::vector<std::string> dirty_;
     uint64_t next_id_ = 1;
     uint64_t messages_ = 0;
-    uint64_t bytes_ = 0;
 };
 
 }  // namespace quorate::cluster

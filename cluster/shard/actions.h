@@ -69,7 +69,7 @@ struct AttachResult {
     std::vector<HeldSubscription> subscriptions;  // all, or the first kHeldBytesMax of them
     // To go on with: all, or the first kHeldBytesMax of them; see ReplayResult::then.
     std::vector<OwedReplay> replays;
-    uint64_t dropped = 0;  // messages that limits dropped since the last connection began
+    uint64_t dropped = 0;  // messages that limits dropped and that the client has not heard of
 };
 
 struct RequestedSubscription {

@@ -307,7 +307,7 @@ struct Evict {
 struct CapQueue {
     SessionId session;       // whose policy is Reject,
     std::string_view group;  // or, if not empty, this shared group
-    uint32_t messages = 1;
+    uint32_t messages = 0;   // 0 lifts the cap
     QueueBudget budget = QueueBudget::Disk;
 };
 

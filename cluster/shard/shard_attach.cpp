@@ -177,6 +177,7 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     if (new_expiry_s && session.durable) session.expiry_s = *new_expiry_s;
     const bool cancelled = session.attachment->earlier_will && how != DetachHow::Refused;
     sessions_.detach(session);
+    if (session.durable && how == DetachHow::Normal) session.durable->flow.confirm_report();
     if (session.durable) detach_queue(session, highest_written);
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
     const auto waiting = std::move(session.waiting);
@@ -412,7 +413,7 @@ void ShardState::Impl::run_timer(const Timer& timer) {
             drop_waiting(session, mqtt::ReasonCode::ServerUnavailable);
             return;
         case TimerKind::QueuePurge:
-            purge_queue(session, kPurgeStep);
+            purge_queue(session, options_.flow_control ? TrimQueue::kStep : kPurgeStep);
             return;
         case TimerKind::GroupPurge:
             return;

@@ -69,6 +69,7 @@ QueueStatus ShardState::Impl::status_of(const Session& session) const {
     status.limits = limits_of(session);
     status.messages = durable.queue.messages();
     status.bytes = durable.queue.bytes();
+    status.slots = durable.queue.span();
     status.acknowledged = durable.acknowledged;
     status.shared = durable.queue.shared();
     status.first_unacked = durable.queue.first_unacked();
@@ -217,7 +218,7 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
         flow.evicted = false;
         flow.cap = 0;
         flow.offline_since = ClusterTime();
-        flow.reported = flow.dropped - std::exchange(flow.dropped_at_attach, flow.dropped);
+        flow.reported = flow.dropped - flow.confirmed;
         durable.queue.count_messages();
     }
     durable.acknowledged = 0;
@@ -304,8 +305,9 @@ void ShardState::Impl::on(const CapQueue& body) {
         cap = &session->durable->flow.cap;
         name = session->client_id;
     }
-    if (cap == nullptr || body.messages == 0) return answer(AnswerCode::NotFound);
+    if (cap == nullptr) return answer(AnswerCode::NotFound);
     *cap = *cap == 0 ? body.messages : std::min(*cap, body.messages);
+    if (*cap == 0) return answer(AnswerCode::Applied);
     actions_->limited.push_back(
         {LimitAction::Kind::Capped, limit_of(body.budget), body.session, std::move(name), 1});
     answer(AnswerCode::Applied);
@@ -358,16 +360,14 @@ ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
 
 QueueUsage ShardState::usage() const {
     const Impl& impl = *impl_;
-    const uint64_t group_index =
-        impl.groups_.messages() * (QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes);
     QueueUsage used;
     used.disk = impl.inline_bytes_ + impl.bodies_.bytes();
-    used.index = impl.queued_messages_ * QueueUsage::kIndexBytes +
+    used.index = impl.sessions_.queue_slots() * QueueUsage::kIndexBytes +
                  impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
                  impl.groups_.messages() * QueueUsage::kGroupIndexBytes;
     // Sessions that share a body each count all of it.
-    used.connected_disk = std::min(used.disk, impl.connected_bytes_ + impl.groups_.bytes());
-    used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes + group_index;
+    used.connected_disk = std::min(used.disk, impl.connected_bytes_);
+    used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;
     used.cache = impl.tail_.bytes() + impl.bodies_.cache_bytes();
     return used;
 }

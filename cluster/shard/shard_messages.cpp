@@ -313,6 +313,8 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
             break;
     }
     settle(session, item.number);
+    if (item.kind == AckKind::Puback || item.kind == AckKind::Pubcomp)
+        session.durable->flow.confirm_report();
     ++session.durable->acknowledged;
     ++actions_->acknowledged;
     return true;
@@ -320,7 +322,8 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
 
 void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     SessionQueue& queue = session.durable->queue;
-    for (const MessageNumber number : queue.expired(now_, max)) {
+    const std::vector<MessageNumber> due = queue.expired(now_, max);
+    for (const MessageNumber number : due) {
         settle(session, number);
         ++counters_.expired;
     }
@@ -329,7 +332,13 @@ void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     if (session.attached() && queue.messages() > 0) actions_->new_messages.push_back(session.id);
     timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, session.id.value());
     sessions_.mark(session, SessionTable::kCursor);
-    arm_purge(session, queue.next_expiry());
+    if (options_.flow_control && due.size() == max && queue.messages() > 0) {
+        // More may be due. In a long queue they would use the node's budgets for hours.
+        timers_.set(session.purge_at, ClusterTime(now_.value() + 1), TimerKind::QueuePurge,
+                    session.id.value());
+    } else {
+        arm_purge(session, queue.next_expiry());
+    }
     trim_evicted(session, TrimQueue::kStep);
 }
 

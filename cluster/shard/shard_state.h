@@ -117,7 +117,7 @@ struct QueueUsage {
 
     uint64_t disk = 0;
     uint64_t index = 0;
-    uint64_t connected_disk = 0;  // the part of connected sessions and of shared groups
+    uint64_t connected_disk = 0;  // the part of connected sessions
     uint64_t connected_index = 0;
     uint64_t cache = 0;  // messages that are kept in memory as well
     bool operator==(const QueueUsage&) const = default;
@@ -131,6 +131,7 @@ struct QueueStatus {
     QueueLimits limits;
     uint64_t messages = 0;
     uint64_t bytes = 0;
+    uint64_t slots = 0;         // of the index: messages, and settled entries between them
     uint64_t acknowledged = 0;  // on this connection, as far as this replica has seen
     uint32_t shared = 0;        // of the messages, those from shared groups
     uint16_t receive_maximum = 0;

@@ -108,6 +108,7 @@ void MemoryQueues::report_usage() {
 
 void MemoryQueues::tick() {
     const ChannelContext& context = front_end_.channel_context();
+    pressed_ticks_ = context.queue_pressure ? pressed_ticks_ + 1 : 0;
     // Without pressure it looks only for the metric.
     if (!context.queue_pressure && ++ticks_ % kTicksPerLook != 0) return;
     std::atomic<uint64_t>& published = node_.largest[front_end_.port().loop().value()];
@@ -117,8 +118,7 @@ void MemoryQueues::tick() {
     for (uint32_t slot = 0; any && slot < front_end_.slots(); ++slot) {
         Client* client = front_end_.client(slot);
         if (client == nullptr || client->channel().queued_bytes() == 0) continue;
-        const SubscriberFlow* flow = client->channel().flow();
-        if (flow != nullptr && flow->pacer.pacing()) ++pacing;
+        if (client->channel().pace(front_end_.now()) != 0) ++pacing;
         if (context.queue_pressure) queues.emplace_back(client->channel().queued_bytes(), slot);
     }
     metrics_.set<Metric::PacingQueues>(pacing);
@@ -132,8 +132,10 @@ void MemoryQueues::tick() {
         if (&each != &published) elsewhere = std::max(elsewhere, each.load(kAnyOrder));
     }
     std::ranges::sort(queues);
+    // By the third tick under pressure the other loops have said how large their queues are.
+    const bool informed = pressed_ticks_ > 2;
     // Queues of about the same size count as equal, or many of them would go one a tick.
-    while (!queues.empty() && queues.back().first >= elsewhere - elsewhere / 4 &&
+    while (informed && !queues.empty() && queues.back().first >= elsewhere - elsewhere / 4 &&
            node_.queued.load(kAnyOrder) > context.limits.queue_memory_bytes) {
         if (Client* client = front_end_.client(queues.back().second))
             client->channel().evict(DropCause::Budget);

@@ -61,6 +61,7 @@ class MemoryQueues {
     QueueMemory& node_;
     MetricsShard& metrics_;
     uint32_t ticks_ = 0;
+    uint32_t pressed_ticks_ = 0;  // in a row
     uint64_t reported_queued_ = 0;
     uint64_t reported_bursts_ = 0;
     std::vector<Evicted> evicted_;  // to be disconnected at the end of the turn

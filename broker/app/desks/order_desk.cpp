@@ -52,7 +52,12 @@ bool OrderDesk::may_publish(Client& client, const mqtt::MessageView& message) {
         return false;
     }
     if (order.awaits_will && !will_allows(client, message.topic)) return wait(client);
-    if (order.in_turn == 0 || !among_others_) return true;
+    if (order.in_turn == 0) return true;
+    // One wait returns a busy connection to the direct path once its retained messages are through.
+    if (!among_others_) {
+        return message.retain || order.retained > 0 ||
+               front_end_.publishes().holds(message.topic) || wait(client);
+    }
     const bool by_outbox = client.durable_ && message.qos == mqtt::QoS::ExactlyOnce;
     if (by_outbox || !ordered(message.topic)) return true;
     // Messages of one topic keep their order without waiting (G5).
@@ -166,6 +171,10 @@ bool OrderDesk::delays_takeover(Client& client) {
     if (!client.order_.has_waited || !client.channel().has_packets_left()) return false;
     takeovers_.try_emplace({client.slot(), client.generation()}, front_end_.now() + kTakeoverWait);
     return true;
+}
+
+bool OrderDesk::takeover_pending(const Client& client) const {
+    return takeovers_.contains({client.slot(), client.generation()});
 }
 
 bool OrderDesk::watch_will(Client& client, OutboxWait& state) {

@@ -67,6 +67,7 @@ class OrderDesk {
     // Another connection wants the session. True: this one has packets that wait for their turn,
     // and the desk lets it go when they are taken, or after kTakeoverWait.
     [[nodiscard]] bool delays_takeover(Client& client);
+    [[nodiscard]] bool takeover_pending(const Client& client) const;
 
     void end_turn() { ++turn_; }
     // Ten times a second.

@@ -32,10 +32,8 @@ PublishDesk::PublishDesk(FrontEnd& front_end, cluster::LoopPort& port, LocalSubs
 PublishVerdict PublishDesk::publish(Client& from, const InboundPublish& publish) {
     if (among_others_) return in_stream(&from, publish);
     const std::string_view topic = publish.message.topic;
-    if (publish.message.retain || from.order_.in_turn > 0 ||
-        (!held_.empty() && held_.contains(std::string(topic)))) {
+    if (publish.message.retain || from.order_.in_turn > 0 || holds(topic))
         return by_owner(&from, publish);
-    }
     return route(from, publish, plan_for(topic));
 }
 
@@ -142,9 +140,12 @@ PublishVerdict PublishDesk::by_owner(Client* from, const InboundPublish& publish
     Waiting& waiting = *find(ticket);
     if (from != nullptr) count_in_order(waiting, *from, {true, message.retain}, message.topic);
     waiting.awaited = 1;
-    waiting.held = true;
-    waiting.topic = publish.message.topic;
-    ++held_[waiting.topic];
+    // Other messages of a connection keep their place by its own count.
+    if (message.retain || from == nullptr) {
+        waiting.held = true;
+        waiting.topic = message.topic;
+        ++held_[waiting.topic];
+    }
     return {answered ? PublishVerdict::Kind::Pending : PublishVerdict::Kind::Done, {}};
 }
 
@@ -275,6 +276,15 @@ void PublishDesk::arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::Reas
     waiting->receivers += receivers;
     if (code != mqtt::ReasonCode::Success) waiting->code = code;
     if (--waiting->awaited > 0) return;
+    // The shard that refused may be on another node, and its answer does not say why.
+    if (waiting->code == mqtt::ReasonCode::QuotaExceeded && !waiting->marks.retained) [[unlikely]] {
+        const Client* client = front_end_.client(waiting->client);
+        if (client != nullptr && client->generation() == waiting->client_generation) {
+            front_end_.log_limit({"publish refused: a disk or a subscriber's queue is full",
+                                  client->client_id(),
+                                  "storage.disk_high_water or mqtt.queue_full"});
+        }
+    }
     settle_order(*waiting);
     answer(*waiting);
     close(ticket);

@@ -32,6 +32,10 @@ class PublishDesk {
 
     // A client's PUBLISH that passed every check.
     [[nodiscard]] PublishVerdict publish(Client& from, const InboundPublish& publish);
+    // On a single node: a retained message of the topic is under way from this loop.
+    [[nodiscard]] bool holds(std::string_view topic) const {
+        return !held_.empty() && held_.contains(std::string(topic));
+    }
     // A message of the broker itself ($SYS): QoS 0, unanswered; dropped without credit.
     void publish_own(const mqtt::MessageView& message);
     // Its connection is over, and with it what it waited for.

@@ -44,8 +44,10 @@ void PublishPacer::backlogged(Client& client, LoopTime valid) {
     const LoopTime now = front_end_.now();
     PaceAccount& account = client.pace_account();
     account.exempt_until(now + valid);
+    if (account.held_until() <= now) return;
+    account.end_holds(now);
     // Not from here: the channel may be in the middle of an event.
-    if (account.held_until() > now) held_.push({now, client.slot(), client.generation(), 0, true});
+    held_.push({now, client.slot(), client.generation(), 0, true});
 }
 
 void PublishPacer::release() {

@@ -32,6 +32,7 @@ class PaceAccount {
     // What it is held for when a subscriber asks for `hold`.
     [[nodiscard]] LoopTime charge(LoopTime now, LoopTime hold);
     void exempt_until(LoopTime until) { exempt_until_ = until; }
+    void end_holds(LoopTime now) { held_until_ = now; }
 
     [[nodiscard]] uint64_t held_answers() const { return held_answers_; }
     [[nodiscard]] LoopTime held_until() const { return held_until_; }

@@ -68,6 +68,13 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         }
         const MessageNumber expected = client->channel().next_number();
         if (view.number < expected) return;  // it came before, by an earlier Want
+        // The shard counts fewer messages in flight, since it gave some back to a shared group. The
+        // Want that follows the next acknowledgement asks again.
+        if (client->channel().credit() == 0) {
+            client->want_again_ = true;
+            client->gap_asked_ = false;
+            return;
+        }
         if (view.from > expected) {
             if (!client->gap_asked_) want_again(*client);
             return;

@@ -8,6 +8,7 @@
 #include "broker/app/access/will_rights.h"
 #include "broker/app/client.h"
 #include "broker/app/front_end.h"
+#include "broker/app/limit_events.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::broker {
@@ -305,6 +306,10 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         if (putting->told) return true;
         const auto* result = std::get_if<cluster::OutboxPutResult>(&answer.result);
         const auto code = result != nullptr ? result->code : mqtt::ReasonCode::QuotaExceeded;
+        if (result != nullptr && code == mqtt::ReasonCode::QuotaExceeded) {
+            log_limit_on(front_end_, *client, "publish refused: the shard's QoS 2 outbox is full",
+                         "mqtt.max_outbox_messages");
+        }
         front_end_.note_ack(mqtt::QoS::ExactlyOnce, operation.since);
         front_end_.end_span(*client, putting->channel_ticket, code);
         const bool held =
@@ -343,6 +348,7 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
         }
         if (client->attached_ && client->epoch_ == let_go.epoch) {
             const bool first = client->channel().state() == Channel::State::Connected;
+            if (first && front_end_.order().takeover_pending(*client)) return;
             if (first && front_end_.takeover_too_fast(*client)) return;  // the shard asks again
             if (first && front_end_.order().delays_takeover(*client)) return;
             client->channel().let_go(front_end_.now(), mqtt::ReasonCode::SessionTakenOver);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "cluster/router/flow/queue_supervisor.h"
 #include "cluster/router/leader/shard_runner.h"
@@ -13,6 +14,9 @@ namespace {
 constexpr std::chrono::milliseconds kRoundEvery{250};
 constexpr uint64_t kRoundCommandsMax = 1024;  // to one shard
 constexpr uint64_t kTrimStepsMax = 64;        // of one queue in a round
+// Caps are lifted when this part of both budgets has been free for so long.
+constexpr uint64_t kRoomParts = 10;
+constexpr std::chrono::milliseconds kLiftAfter{3'000};
 // What an offline queue keeps while other queues are larger.
 constexpr uint64_t kFloorMessages = 10'000;
 constexpr uint64_t kFloorBytes = uint64_t{64} << 20U;
@@ -24,33 +28,44 @@ uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole) {
                                  static_cast<double>(whole));
 }
 
+uint64_t floor_of(uint64_t cost, uint64_t messages, uint64_t bytes) {
+    return std::min(share_of(cost, kFloorMessages, messages), share_of(cost, kFloorBytes, bytes));
+}
+
 }  // namespace
 
 void BudgetEnforcer::for_each_queue(const ShardState& state, QueueBudget budget,
                                     const std::function<void(const Queue&)>& visit) {
     const bool disk = budget == QueueBudget::Disk;
     state.for_each_queue([&](const QueueStatus& status) {
-        const uint64_t cost = disk ? status.bytes : status.messages * QueueUsage::kIndexBytes;
-        uint64_t floor = cost;
-        if ((!status.connection || status.evicted) && status.limits.policy != QueuePolicy::Reject) {
-            floor = std::min(share_of(cost, kFloorMessages, status.messages),
-                             share_of(cost, kFloorBytes, status.bytes));
-        }
+        const uint64_t cost = disk ? status.bytes : status.slots * QueueUsage::kIndexBytes;
+        const bool offline = !status.connection || status.evicted;
+        const bool first = offline && status.limits.policy != QueuePolicy::Reject;
+        const uint64_t floor = first ? floor_of(cost, status.messages, status.bytes) : cost;
         visit({{cost, floor}, status.messages, &status, {}, 0});
     });
     for (const std::string& name : state.groups()) {
         const ShardState::GroupQueue group = state.group_queue(name);
         const uint64_t entry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
         const uint64_t cost = disk ? group.bytes : group.messages * entry;
-        if (cost != 0) visit({{cost, cost}, group.messages, nullptr, name, group.cap});
+        // Only its leader knows whether a member is connected, so it ranks as an offline queue.
+        if (cost != 0)
+            visit({{cost, floor_of(cost, group.messages, group.bytes)},
+                   group.messages,
+                   nullptr,
+                   name,
+                   group.cap});
     }
 }
 
 void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
-    const auto budget = budgets_.exceeded();
-    if (!budget || now < next_round_) return;
+    if (now < next_round_) return;
     now_ = now;
+    const auto budget = budgets_.exceeded();
+    if (!budget) return lift_caps();
     next_round_ = now + kRoundEvery;
+    relaxed_since_.reset();
+    may_have_caps_ = true;
 
     QueueCensus census;
     for (const ShardRunner* shard : shards_) {
@@ -68,6 +83,28 @@ void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
             const uint64_t allowed = plan->allowed(queue.cost);
             if (allowed >= queue.cost.cost || sent >= kRoundCommandsMax) return;
             sent += cut(*shard, queue, share_of(queue.messages, allowed, queue.cost.cost), *budget);
+        });
+    }
+}
+
+// Once for each time that the budgets have recovered. If another node is still above its own, that
+// node caps the queue again.
+void BudgetEnforcer::lift_caps() {
+    const QueueBudgetLimits& limits = budgets_.limits();
+    const bool room = budgets_.used(QueueBudget::Disk) <= limits.disk - limits.disk / kRoomParts &&
+                      budgets_.used(QueueBudget::Index) <= limits.index - limits.index / kRoomParts;
+    if (!room) return relaxed_since_.reset();
+    if (!relaxed_since_) relaxed_since_ = now_;
+    if (now_ - *relaxed_since_ < kLiftAfter || !std::exchange(may_have_caps_, false)) return;
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded()) continue;
+        for_each_queue(shard->state(), QueueBudget::Index, [&](const Queue& queue) {
+            if (queue.session != nullptr ? !queue.session->capped : queue.group_cap == 0) return;
+            const SessionId session =
+                queue.session != nullptr ? queue.session->session : SessionId();
+            router_.submit(shard->group_id(), LaneClass::Control,
+                           lane_token(LaneUser::Unwatched, 0), std::nullopt,
+                           CapQueue{session, queue.group, 0});
         });
     }
 }

@@ -29,7 +29,11 @@ class BudgetEnforcer {
 
     // The runner outlives this object's use.
     void add_shard(const ShardRunner& shard) { shards_.push_back(&shard); }
-    // Before WorkerRouter::end_turn(). Needed only while QueueBudgets::exceeded().
+    // False: enforce() would do nothing. Cheap.
+    [[nodiscard]] bool has_work() const {
+        return may_have_caps_ || budgets_.exceeded().has_value();
+    }
+    // Before WorkerRouter::end_turn().
     void enforce(std::chrono::milliseconds now);
 
   private:
@@ -43,6 +47,7 @@ class BudgetEnforcer {
 
     static void for_each_queue(const ShardState& state, QueueBudget budget,
                                const std::function<void(const Queue&)>& visit);
+    void lift_caps();
     // Answers how many commands it has sent.
     uint64_t cut(const ShardRunner& shard, const Queue& queue, uint64_t keep, QueueBudget budget);
 
@@ -52,6 +57,8 @@ class BudgetEnforcer {
     std::vector<const ShardRunner*> shards_;
     std::chrono::milliseconds now_{0};
     std::chrono::milliseconds next_round_{0};
+    std::optional<std::chrono::milliseconds> relaxed_since_;  // the budgets have room again
+    bool may_have_caps_ = true;  // also from before this start, whose budgets may be larger
 };
 
 }  // namespace quorate::cluster

@@ -120,6 +120,11 @@ uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample 
     if (found == groups_.end()) found = groups_.emplace(group, Watch{}).first;
     Watch& watch = found->second;
     sample.budget_pressure = budget_pressure();
+    if (const QueueBudgets* budgets = router_.budgets()) {
+        constexpr uint64_t kEntry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
+        sample.limit.messages = std::min(sample.limit.messages, budgets->limits().index / kEntry);
+        sample.limit.bytes = std::min(sample.limit.bytes, budgets->limits().disk);
+    }
     watch.pacer.observe(now_, sample);
     watch.observed_at = now_;
     const bool held_before = std::exchange(watch.hold_ms, watch.pacer.hold_ms(delay_max_)) != 0;

@@ -6,6 +6,23 @@
 #include "cluster/sessions/queue.h"
 
 namespace quorate::cluster {
+namespace {
+
+DeliveryView delivery_of(const QueueEntryView& entry) {
+    DeliveryView delivery;
+    delivery.number = entry.number;
+    if (entry.packet_id != packet_id_of(entry.number)) delivery.packet_id = entry.packet_id;
+    delivery.dup = entry.dup;
+    delivery.pubrec_known = entry.pubrec_known;
+    delivery.retain = entry.message.retain;
+    delivery.qos = entry.message.qos;
+    delivery.message = entry.message;
+    delivery.message.message_expiry_s = entry.remaining_expiry_s;
+    delivery.subscription_ids = entry.subscription_ids;
+    return delivery;
+}
+
+}  // namespace
 
 void SessionFeed::want(const Want& want) {
     Feed& feed = feeds_[want.session];
@@ -46,6 +63,10 @@ void SessionFeed::windows_moved() {
     }
 }
 
+void SessionFeed::await_window(SessionId session, Feed& feed) {
+    if (!std::exchange(feed.at_window, true)) at_window_.push_back(session);
+}
+
 Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
                          std::vector<Expired>& expired) {
     Status result;
@@ -76,6 +97,10 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     // credit.
     feed.next = std::max(feed.next, session->first_unacked);
     const uint64_t window_end = session->window_end.value() + 1;
+    if (session->counts_messages && feed.next.value() >= window_end) {
+        if (feed.next < session->next) await_window(id, feed);
+        return {};
+    }
     DeliveryBatch& batch = router_.outbound().at(*session->connection).deliveries;
     uint32_t read = 0;
     bool more = false;
@@ -87,24 +112,24 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
                 held = true;
                 return false;
             }
+            // Nothing is sent past expired entries until they are settled: the next leader would
+            // not see them, and they would keep their places in the window.
+            if (session->counts_messages && (entry.expired || held)) {
+                held = true;
+                if (entry.expired && entry.number > feed.expired_to) {
+                    expired.push_back({id, feed.epoch, entry.number});
+                    feed.expired_to = entry.number;
+                }
+                return entry.expired;
+            }
             if (entry.expired) {
                 expired.push_back({id, feed.epoch, entry.number});
             } else {
-                DeliveryView delivery;
+                DeliveryView delivery = delivery_of(entry);
                 delivery.connection = *session->connection;
                 delivery.session = id;
                 delivery.epoch = feed.epoch;
-                delivery.number = entry.number;
                 delivery.from = std::exchange(feed.told, entry.number.next());
-                if (entry.packet_id != packet_id_of(entry.number))
-                    delivery.packet_id = entry.packet_id;
-                delivery.dup = entry.dup;
-                delivery.pubrec_known = entry.pubrec_known;
-                delivery.retain = entry.message.retain;
-                delivery.qos = entry.message.qos;
-                delivery.message = entry.message;
-                delivery.message.message_expiry_s = entry.remaining_expiry_s;
-                delivery.subscription_ids = entry.subscription_ids;
                 feed.sent += delivery_bytes(delivery);
                 --feed.credit;
                 batch.add(delivery);
@@ -119,10 +144,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     const bool more_queued = !session->counts_messages || feed.next < session->next;
     const bool waits =
         (feed.next.value() >= window_end && more_queued) || (held && feed.credit > 0);
-    if (waits && !feed.at_window) {
-        feed.at_window = true;
-        at_window_.push_back(id);
-    }
+    if (waits) await_window(id, feed);
     // A full page, by count or by bytes, may have more behind it.
     const bool open = feed.credit > 0 && feed.next.value() < window_end && feed.sent < feed.allowed;
     if ((more || read > 0) && feed.next < session->next && open) touch(id);

@@ -58,11 +58,13 @@ class SessionFeed {
         uint64_t allowed = 0;  // `sent` may pass it by one message
         bool touched = false;
         bool at_window = false;
+        MessageNumber expired_to{};  // up to here expired entries were handed to the caller
     };
     // Entries of one session in one turn: others get their turn before more of it is read.
     static constexpr uint32_t kPageEntries = 256;
     static constexpr uint64_t kPageBytes = 1U << 20;
 
+    void await_window(SessionId session, Feed& feed);
     [[nodiscard]] Status send_one(const ShardState& state, SessionId id, Feed& feed,
                                   ClusterTime leader_now, std::vector<Expired>& expired);
 

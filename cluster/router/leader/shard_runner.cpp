@@ -511,7 +511,7 @@ void ShardRunner::tell_presence(SessionId id) {
     if (!queue) return;
     const bool connected = queue->connection && !queue->evicted;
     std::optional<uint32_t> room;
-    if (connected && router_.has(Feature::FlowControl)) {
+    if (router_.has(Feature::FlowControl)) {
         const uint64_t allowed = std::min<uint64_t>(
             queue->receive_maximum, SharedPresence::kFirstRoom + queue->acknowledged);
         room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
@@ -521,8 +521,8 @@ void ShardRunner::tell_presence(SessionId id) {
         const ShardId at = shard_of_group(group, router_.layout());
         router_.outbound()
             .leader(group_of(at))
-            .presence.push_back(
-                {at, std::string(group), Destination::to_session(shard_, id), connected, room});
+            .presence.push_back({at, std::string(group), Destination::to_session(shard_, id),
+                                 connected, room, term()});
     }
 }
 

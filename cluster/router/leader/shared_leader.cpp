@@ -79,6 +79,7 @@ void SharedLeader::presence(const SharedPresence& presence, const ShardState& st
     const auto found = groups_.find(presence.group);
     if (found == groups_.end()) return;
     if (!found->second->loaded) load(*found->second, state);
+    if (presence.room && !found->second->dispatcher.hears(presence.member, presence.term)) return;
     found->second->dispatcher.set_connected(presence.member, presence.connected);
     if (presence.room) {
         found->second->dispatcher.set_room(presence.member, *presence.room, clock_().value());
@@ -538,6 +539,7 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
 Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime leader_now) {
     group.more = false;
     if (group.outbox_full || group.dispatcher.members() == 0) return {};
+    if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
     uint32_t read = 0;
     const Status status = state.read_group(
         group.name, group.picked.next(), kPickPage, leader_now,

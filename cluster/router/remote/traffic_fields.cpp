@@ -194,7 +194,9 @@ void write_field(RecordWriter& out, const SharedPresence& presence) {
     out.text(presence.group);
     presence.member.write(out);
     out.u8(static_cast<uint8_t>((presence.connected ? 1U : 0U) | (presence.room ? 2U : 0U)));
-    if (presence.room) out.u32(*presence.room);
+    if (!presence.room) return;
+    out.u32(*presence.room);
+    out.id(presence.term);
 }
 void read_field(RecordReader& in, SharedPresence& presence) {
     presence.shard = in.id<ShardId>();
@@ -203,7 +205,9 @@ void read_field(RecordReader& in, SharedPresence& presence) {
     const uint8_t flags = in.u8();
     if (flags > 3) in.fail();
     presence.connected = (flags & 1U) != 0;
-    if ((flags & 2U) != 0) presence.room = in.u32();
+    if ((flags & 2U) == 0) return;
+    presence.room = in.u32();
+    presence.term = in.id<Term>();
 }
 
 void write_field(RecordWriter& out, const BacklogNotice& notice) {

@@ -214,6 +214,24 @@ TEST_CASE("What follows a retained message goes the same way until that is taken
     CHECK(rig.port->publishes.size() == 3);
 }
 
+TEST_CASE("A busy connection returns to the direct path after its retained message", "[R-2]") {
+    FrontEndRig rig;
+    const auto reader = rig.memory_client("r");
+    const auto writer = rig.memory_client("w");
+    rig.subscribe(*reader, "b:1");
+    writer->send("PUBLISH a kept retain");
+    writer->send("PUBLISH b first");
+    REQUIRE(rig.until([&] { return rig.port->publishes.size() == 2; }));
+    rig.taken(rig.port->publishes.at(0).ticket, 0);
+    writer->send("PUBLISH b second");
+    writer->send("PINGREQ");  // passes a packet that waits
+    REQUIRE(writer->receive(1) == Lines{"PINGRESP"});
+    CHECK(reader->receive_nothing_more().empty());
+    rig.taken(rig.port->publishes.at(1).ticket, 1);
+    CHECK(reader->receive(1) == Lines{"PUBLISH b second qos=0"});
+    CHECK(rig.port->publishes.size() == 2);
+}
+
 TEST_CASE("A publish nobody answers in time is refused, and a late answer does no harm", "[R-2]") {
     FrontEndOptions options = FrontEndRig::anonymous();
     options.publish_timeout = LoopTime(10'000);

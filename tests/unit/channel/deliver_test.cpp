@@ -160,19 +160,23 @@ TEST_CASE("A resumed session repeats what it must: PUBLISH with DUP 1, or PUBREL
     CHECK(contains(bench.log(), "acknowledge 70001 pubcomp\nacknowledge 70000 puback"));
 }
 
-TEST_CASE("What a durable session sends keeps within the window of numbers") {
+TEST_CASE("The window of a durable session counts messages, whatever their numbers") {
     Bench bench;
-    connect_durable(bench, 100, "rm=10");
+    connect_durable(bench, 100, "rm=3");
     CHECK(bench.channel->next_number() == MessageNumber(100));
-    CHECK(bench.channel->credit() == 10);
+    CHECK(bench.channel->credit() == 3);
     bench.command("deliver 100 a x");
     bench.command("deliver 105 a x");
-    CHECK(bench.channel->credit() == 4);
-    bench.command("deliver 110 a x");
+    CHECK(bench.channel->credit() == 1);  // 101 to 104 were passed over and take no slot
+    bench.command("deliver 103 a x");
     CHECK(contains(bench.log(), "out_of_window"));
-    bench.send("PUBACK 101");
-    CHECK(bench.log() == "acknowledge 100 puback\nwindow_open");
-    CHECK(bench.channel->credit() == 9);  // 101 to 104 were passed over
+    bench.command("deliver 110 a x");
+    CHECK(bench.log() == "<- PUBLISH a x qos=1 id=111");
+    bench.command("deliver 111 a x");
+    CHECK(contains(bench.log(), "out_of_window"));
+    bench.send("PUBACK 106");  // not the oldest
+    CHECK(bench.log() == "acknowledge 105 puback\nwindow_open");
+    CHECK(bench.channel->credit() == 1);
     bench.command("deliver 114 a x");
     bench.command("deliver 115 a x");
     CHECK(contains(bench.log(), "out_of_window"));

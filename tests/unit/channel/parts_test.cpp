@@ -41,7 +41,7 @@ TEST_CASE("ReceivedIds is a set") {
     }
 }
 
-TEST_CASE("OutgoingWindow is a window of numbers, and identifiers name one number of it") {
+TEST_CASE("OutgoingWindow counts messages, and an identifier names one of them") {
     std::mt19937 random(2);
     for (const uint16_t limit : std::array<uint16_t, 5>{1, 2, 7, 100, 65535}) {
         OutgoingWindow window;
@@ -52,7 +52,7 @@ TEST_CASE("OutgoingWindow is a window of numbers, and identifiers name one numbe
         for (int i = 0; i < 20000; ++i) {
             if (random() % 2 == 0) {
                 const uint64_t number = next + (random() % 4 == 0 ? random() % 5 : 0);
-                const bool fits = model.empty() || number - model.begin()->first < limit;
+                const bool fits = model.size() < limit;
                 const Slot slot = random() % 8 == 0 ? Slot::Settled : Slot::AwaitPubrec;
                 const uint64_t ticket = random() % 3;
                 REQUIRE(window.admits(number) == fits);
@@ -74,13 +74,65 @@ TEST_CASE("OutgoingWindow is a window of numbers, and identifiers name one numbe
             }
             REQUIRE(window.in_flight() == model.size());
             REQUIRE(window.next() == next);
-            if (!model.empty()) {
-                REQUIRE(window.first() <= model.begin()->first);
-                REQUIRE(window.open() == (next - window.first() < limit));
-            }
+            REQUIRE(window.open() == (model.size() < limit));
         }
         CHECK(!window.find(PacketId(0)));
     }
+}
+
+TEST_CASE("A message that is never acknowledged takes one slot and keeps its identifier", "[R-6]") {
+    OutgoingWindow window;
+    window.reset(1, 4);
+    std::map<PacketId, uint64_t> stuck;
+    for (int i = 0; i < 200'000; ++i) {
+        REQUIRE(window.open());
+        const uint64_t number = window.next_free();
+        const PacketId id = OutgoingWindow::packet_id(number);
+        REQUIRE(!stuck.contains(id));
+        REQUIRE(window.take(number, Slot::AwaitPuback, number));
+        REQUIRE(window.find(id) == number);
+        if (i < 2 || i == 70'000) {
+            stuck[id] = number;
+        } else {
+            window.settle(number);
+        }
+    }
+    CHECK(window.credit() == 1);
+    CHECK(window.heap_bytes() < 100'000);
+    CHECK(window.numbers_in_flight().size() == 3);
+    for (const auto& [id, number] : stuck) {
+        REQUIRE(window.find(id) == number);
+        CHECK(window.ticket(number) == number);
+        window.settle(number);
+    }
+    CHECK(window.in_flight() == 0);
+}
+
+TEST_CASE("OutgoingWindow takes the identifiers that a shard has given", "[R-6]") {
+    OutgoingWindow window;
+    window.reset(5, 8);
+    REQUIRE(window.take(5, Slot::AwaitPubrec, 0));
+    REQUIRE(window.take(65'539, Slot::AwaitPuback, 0));
+    REQUIRE(window.take(65'540, Slot::AwaitPuback, 0, PacketId(7)));
+    REQUIRE(window.take(65'541, Slot::AwaitPuback, 0, PacketId(8)));
+    CHECK(window.find(PacketId(6)) == 5U);
+    CHECK(window.find(PacketId(5)) == 65'539U);
+    CHECK(window.find(PacketId(7)) == 65'540U);
+    CHECK(window.id_of(65'541) == PacketId(8));
+    window.advance(5, Slot::AwaitPubcomp);
+    CHECK(window.slot(5) == Slot::AwaitPubcomp);
+}
+
+TEST_CASE("A held answer keeps back those behind it until it is released", "[G11]") {
+    AnswerQueue queue;
+    const uint32_t first = queue.push(PacketId(1), false);
+    const uint32_t second = queue.push(PacketId(2), false);
+    REQUIRE(queue.answer(first, mqtt::ReasonCode::Success, true));
+    REQUIRE(queue.answer(second, mqtt::ReasonCode::Success));
+    CHECK(!queue.take_ready());
+    queue.release(first);
+    CHECK(queue.take_ready()->packet_id == PacketId(1));
+    CHECK(queue.take_ready()->packet_id == PacketId(2));
 }
 
 TEST_CASE("AnswerQueue gives answers in the order of the questions") {

@@ -51,6 +51,7 @@ struct Node final : cluster::MessageSink, cluster::StateFlusher, storage::LogSin
     }
     void send(GroupId /*group*/, raft::Message message) override { out.push_back(message); }
     void submit(storage::LogRequest request) override { waiting.push_back(std::move(request)); }
+    using cluster::MessageSink::flush;
     void flush(std::function<void()> done) override {
         flushes.push_back(std::move(done));
         if (!flushes_later) REQUIRE(flush_one());

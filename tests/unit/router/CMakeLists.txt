@@ -1,5 +1,5 @@
 quorate_test(router_test
-    SOURCES directory_cost_test.cpp directory_test.cpp disk_full_test.cpp kept_qos0_test.cpp lane_client_test.cpp leaders_test.cpp
+    SOURCES directory_cost_test.cpp directory_test.cpp disk_full_test.cpp flow_test.cpp kept_qos0_test.cpp lane_client_test.cpp leaders_test.cpp
             let_go_driver_test.cpp may_act_test.cpp shard_leader_test.cpp node_loop_port_test.cpp owner_test.cpp parcel_codec_test.cpp series_test.cpp remote_test.cpp route_driver_test.cpp
             session_feed_test.cpp shared_flights_test.cpp shared_leader_test.cpp shared_nodes_test.cpp shared_remote_test.cpp traffic_test.cpp
             sequencer_test.cpp transfer_drain_test.cpp

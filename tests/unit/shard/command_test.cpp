@@ -64,7 +64,10 @@ std::vector<CommandBody> examples() {
                    {"one", "two"},
                    Replay::Position{ShardId(4), "t"}},
             PurgeQueue{SessionId(1), MessageNumber(7)},
-            SetLimits{{1, 2, QueuePolicy::Reject, true, 3, 4, 5, true}}};
+            SetLimits{{1, 2, QueuePolicy::Reject, true, 3, 4, 5, true}},
+            TrimQueue{SessionId(1), Epoch(2), MessageNumber(3), QueueBudget::Index},
+            Evict{SessionId(1), Epoch(2), QueueBudget::Index},
+            CapQueue{SessionId(1), "", 7, QueueBudget::Index}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

@@ -1,0 +1,95 @@
+#include <string>
+#include <vector>
+
+#include "cluster/router/flow/publish_gate.h"
+#include "cluster/router/flow/queue_budgets.h"
+#include "cluster/router/flow/trim_plan.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::cluster {
+namespace {
+
+using GateTime = std::chrono::milliseconds;
+
+// How many commands pass now; they have to come in the order of their numbers.
+uint64_t pass_gate(PublishGate& gate, int64_t now_ms, uint64_t& next_number) {
+    uint64_t passed = 0;
+    for (; const auto command = gate.next(GateTime(now_ms)); ++passed)
+        REQUIRE(*command == std::to_string(next_number++));
+    return passed;
+}
+
+TEST_CASE("While a subscriber waits, publishes pass as fast as it acknowledges", "[G11]") {
+    PublishGate gate;
+    CHECK(gate.open());
+    gate.subscriber_waits(GateTime(0), 1024);
+    uint64_t next_number = 0;
+    for (uint64_t i = 0; i < 20'000; ++i)
+        next_number += gate.admit(std::to_string(i)) ? 1U : 0U;
+    CHECK(next_number == 1024);
+    CHECK(pass_gate(gate, 10, next_number) == 0);
+    gate.acknowledged(1024);
+    CHECK(pass_gate(gate, 20, next_number) == 960);
+    gate.acknowledged(1024);
+    CHECK(pass_gate(gate, 50, next_number) == 960);
+
+    SECTION("a minimum passes in each period without acknowledgements") {
+        CHECK(pass_gate(gate, 100, next_number) == 1024);
+    }
+    SECTION("all passes when no subscriber has waited for a while") {
+        (void)pass_gate(gate, 250, next_number);
+        CHECK(next_number == 20'000);
+        CHECK(gate.open());
+    }
+}
+
+TEST_CASE("Offline queues are cut first, the largest first, down to their floor", "[G11]") {
+    const std::vector<QueueCost> queues{
+        {1'000'000, 100'000}, {600'000, 100'000}, {50'000, 50'000}, {800'000, 800'000}};
+    QueueCensus census;
+    for (const QueueCost& queue : queues)
+        census.add(queue);
+    CHECK(census.total() == 2'450'000);
+    const auto kept = [&](uint64_t excess) {
+        std::vector<uint64_t> allowed;
+        uint64_t freed = 0;
+        for (const QueueCost& queue : queues) {
+            allowed.push_back(census.plan(excess).allowed(queue));
+            freed += queue.cost - allowed.back();
+        }
+        CHECK(freed >= excess);
+        CHECK(freed <= excess + 100'000);
+        return allowed;
+    };
+    CHECK(kept(0)[0] == 1'000'000);
+    CHECK(kept(300'000)[1] == 600'000);
+    const std::vector<uint64_t> both = kept(1'000'000);
+    CHECK(both[0] == both[1]);
+    CHECK(both[3] == 800'000);
+    const std::vector<uint64_t> all = kept(1'700'000);
+    CHECK(all[0] == 100'000);
+    CHECK(all[2] == 50'000);
+    CHECK(all[3] <= 500'000);
+}
+
+TEST_CASE("No worker trims before all have said how large their queues are", "[G11]") {
+    QueueBudgets budgets({1'000'000, UINT64_MAX}, 2);
+    budgets.change({}, {1'200'000, 0, 600'000, 0, 0});
+    CHECK(budgets.exceeded() == QueueBudget::Disk);
+    CHECK(budgets.pressure() == QueueBudget::Disk);
+    const QueueCost small{200'000, 0};
+    const QueueCost large{1'000'000, 0};
+    QueueCensus first;
+    QueueCensus second;
+    first.add(small);
+    second.add(large);
+    CHECK(!budgets.plan(0, QueueBudget::Disk, first, GateTime(0)));
+    const TrimPlan plan =
+        budgets.plan(1, QueueBudget::Disk, second, GateTime(100)).value_or(TrimPlan{});
+    CHECK(plan.allowed(small) == small.cost);
+    CHECK(plan.allowed(large) <= 750'000);
+    CHECK(!budgets.plan(1, QueueBudget::Disk, second, GateTime(5000)));
+}
+
+}  // namespace
+}  // namespace quorate::cluster
