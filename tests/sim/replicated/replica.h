@@ -73,6 +73,7 @@ class Replica final : private cluster::MessageSink, private cluster::StateFlushe
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override;
     void send_beats(NodeId to, const cluster::Beats& beats) override;
+    using cluster::MessageSink::flush;
     void flush(std::function<void()> done) override;
     void flushed();
     void note_snapshot(const raft::Message& message);

@@ -45,6 +45,8 @@ constexpr std::array<std::string_view, kCounts> kNames = {
     "denied: retained messages",
     "denied: publishes",
     "denied: wills",
+    "subscribers evicted",
+    "queues trimmed by a budget",
     "links begun",
     "links broken",
     "items refused by a full link",

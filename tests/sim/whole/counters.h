@@ -49,6 +49,8 @@ enum class Count : uint8_t {
     DeniedRetained,
     DeniedPublish,
     DeniedWill,
+    Evicted,
+    Trimmed,
     LinksBegun,
     LinksBroken,
     LinkFull,

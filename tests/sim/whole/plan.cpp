@@ -56,6 +56,8 @@ void draw_features(Plan& plan) {
     Random members = named_random(plan.seed, "members");
     if (members.chance(1, 2))
         plan.members = one_of(members, {Members::Durable, Members::InMemory, Members::Both});
+    plan.flow_control = plan.seed % 5 != 4;
+    plan.flow = plan.flow_control && plan.seed % 3 == 0;
     // It is dear, so it is rare, and not left to chance.
     plan.wrap = plan.seed % 200 == 20;
     plan.ordered = named_random(plan.seed, "ordered").chance(1, 3);
@@ -84,7 +86,7 @@ void draw_changes(Plan& plan) {
 
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
-    plan.expiry = plan.wrap = false;
+    plan.expiry = plan.wrap = plan.flow = false;
     plan.ordered = plan.mistake == Mistake::Unordered;
     plan.order_story =
         plan.mistake >= Mistake::UnorderedQos0 && plan.mistake <= Mistake::TransferUndrained;

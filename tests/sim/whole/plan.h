@@ -49,6 +49,9 @@ constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::RulesAnsweredEarly
 // Which clients are members of the shared group.
 enum class Members : uint8_t { None, Durable, InMemory, Both };
 
+// What a server would do wrong about G11, made by its settings: checkers/flow.h must notice it.
+enum class FlowMistake : uint8_t { None, DropsWhileConnected, NeverPaces };
+
 // What an operator does to the cluster.
 enum class Change : uint8_t { Join, Drain, Decommission, Replace };
 
@@ -88,8 +91,11 @@ struct Plan {
     bool expiry = false;            // see checkers/expiry.h: takes half a minute
     bool wrap = false;              // see checkers/wrap.h: takes 65,535 messages
     bool rules = false;             // see checkers/access.h
-    bool ordered = false;           // the clients' topics are in mqtt.ordered_topics
-    bool order_story = false;       // see checkers/order.h
+    bool flow_control = true;       // false: shards as below feature level 4
+    bool flow = false;              // see checkers/flow.h
+    FlowMistake flow_mistake = FlowMistake::None;
+    bool ordered = false;      // the clients' topics are in mqtt.ordered_topics
+    bool order_story = false;  // see checkers/order.h
     Members members = Members::None;
 
     // Faults; 0: none of that kind.

@@ -14,6 +14,7 @@
 #include "tests/sim/whole/checkers/access.h"
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
+#include "tests/sim/whole/checkers/flow.h"
 #include "tests/sim/whole/checkers/ledger.h"
 #include "tests/sim/whole/checkers/order.h"
 #include "tests/sim/whole/checkers/wrap.h"
@@ -223,7 +224,12 @@ void Simulation::play_epilogues() {
         Site* leader = leader_of(cluster::group_of(shard));
         return leader != nullptr && leader->process()->transfer(cluster::group_of(shard));
     };
-    const Epilogue world{stage_, lines_, ledger_, until, disturb, transfer};
+    const auto leading = [this](ShardId shard) { return leader_of(cluster::group_of(shard)); };
+    const Epilogue world{stage_, lines_, ledger_, until, disturb, transfer, leading};
+    if (stage_.plan.flow && !stage_.broken()) {
+        check_flow(world);
+        if (!stage_.broken()) conserve();
+    }
     if (stage_.plan.order_story && !stage_.broken()) check_order(world);
     if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
     if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);

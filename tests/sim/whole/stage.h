@@ -98,6 +98,7 @@ class Stage {
 
     const Plan plan;
     Counts counts;
+    bool budgets_enforced = false;  // the nodes' queue budgets are too small for the other clients
 
   private:
     static constexpr uint32_t kWorld = kNodesMax;

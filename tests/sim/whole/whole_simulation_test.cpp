@@ -33,6 +33,21 @@ TEST_CASE("a whole cluster keeps its promises through its faults",
     }
 }
 
+TEST_CASE("the checker of G11 notices a server that drops in silence, or never paces",
+          "[G11][mutants]") {
+    const auto violation_with = [](FlowMistake mistake) {
+        Plan plan;
+        plan.seconds = 2;
+        plan.flow = true;
+        plan.flow_mistake = mistake;
+        return simulate(plan).violation;
+    };
+    CHECK(violation_with(FlowMistake::None).empty());
+    CHECK(violation_with(FlowMistake::DropsWhileConnected).starts_with("G11: a hung subscriber"));
+    CHECK(violation_with(FlowMistake::NeverPaces)
+              .starts_with("G11: a subscriber that makes progress"));
+}
+
 TEST_CASE("a run of a whole cluster is the same each time") {
     for (const uint64_t seed : {2U, 7U}) {
         const Plan plan = draw_plan(seed, 10);

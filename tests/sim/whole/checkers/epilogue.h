@@ -21,6 +21,8 @@ struct Epilogue {
     std::function<bool(ShardId)> disturb;
     // Begins a planned transfer of the shard's leadership. False: none has begun.
     std::function<bool(ShardId)> transfer;
+    // Identifies the node that leads the shard. Null: nobody leads it.
+    std::function<const void*(ShardId)> leader;
 };
 
 }  // namespace quorate::sim::whole

@@ -106,6 +106,15 @@ void Guest::retain(const std::string& topic, const std::string& payload) {
     flush();
 }
 
+void Guest::acknowledge(PacketId id) {
+    if (!connected_) return;
+    mqtt::Ack ack;
+    ack.type = mqtt::PacketType::Puback;
+    ack.packet_id = id;
+    (void)mqtt::append_ack(output_, kVersion, ack);
+    flush();
+}
+
 void Guest::publish_qos0(const std::string& topic, const std::string& payload, bool retained) {
     mqtt::PublishFields fields;
     fields.topic = topic;
@@ -174,6 +183,11 @@ void Guest::take(const mqtt::Frame& frame) {
             if (!mqtt::decode_connack(kVersion, frame, limits_, connack).ok()) return;
             if (mqtt::is_failure(connack.reason)) return;  // the server ends the connection
             connected_ = true;
+            ++connections_;
+            for (const mqtt::Property& property : connack.properties) {
+                if (property.id == mqtt::PropertyId::UserProperty)
+                    told_dropped_ += std::stoull(std::string(property.value));
+            }
             session_present_ = connack.session_present;
             return note(fmt::format("is told CONNACK by node {}, session present {}", node_ + 1,
                                     session_present_));
@@ -211,7 +225,7 @@ void Guest::on_publish(const mqtt::Frame& frame) {
     mqtt::PublishView packet;
     std::string scratch;
     if (!mqtt::decode_publish(kVersion, frame, limits_, scratch, packet).ok()) return;
-    heard_.push_back({std::string(packet.payload), packet.packet_id, stage_.now()});
+    heard_.push_back({std::string(packet.payload), packet.packet_id, stage_.now(), connections_});
     if (stage_.tracing()) {
         note(fmt::format("<- {} id {}{}", packet.payload, packet.packet_id.value(),
                          packet.dup ? ", again" : ""));

@@ -27,6 +27,7 @@ class Guest final : private LineEnd {
         std::string payload;
         PacketId id;
         Micros at = 0;
+        uint32_t connection = 0;  // see connections()
     };
     struct Will {
         std::string topic;
@@ -55,6 +56,12 @@ class Guest final : private LineEnd {
     // Whether it answers what comes from now on.
     void set_acknowledging(bool acknowledging) { acknowledging_ = acknowledging; }
 
+    // Answers one that it has heard on this connection.
+    void acknowledge(PacketId id);
+
+    // CONNACKs with success so far, and the sum of the dropped messages that they told of.
+    [[nodiscard]] uint32_t connections() const { return connections_; }
+    [[nodiscard]] uint64_t told_dropped() const { return told_dropped_; }
     // As of the last CONNACK.
     [[nodiscard]] bool session_present() const { return session_present_; }
     [[nodiscard]] const std::vector<Heard>& heard() const { return heard_; }
@@ -94,6 +101,8 @@ class Guest final : private LineEnd {
     std::deque<Request> requests_;  // to be answered; sent again on each connection
     std::size_t sent_ = 0;          // the first of them, on this connection
     uint32_t asked_ = 0;
+    uint32_t connections_ = 0;
+    uint64_t told_dropped_ = 0;
     uint32_t granted_ = 0;
     uint32_t denied_ = 0;
     std::string input_;

@@ -186,6 +186,24 @@ std::chrono::nanoseconds EventLoop::last_turn() const noexcept {
     return impl_->now;
 }
 
+// No loop hosts another here. Without these, code that is linked but never run would pull in the
+// real loop as well.
+void EventLoop::set_host(EventLoop& /*host*/) {
+    ASSERT(false, "a simulated loop has no host");
+}
+int EventLoop::poll_descriptor() const {
+    return -1;
+}
+std::chrono::nanoseconds EventLoop::run_for_host() {
+    return {};
+}
+std::optional<std::chrono::milliseconds> EventLoop::until_timer() const {
+    return std::nullopt;
+}
+bool EventLoop::stopping() const {
+    return false;
+}
+
 // No listener is made here, and nothing else has timers.
 // style-exempt(one_definition): in place of that of broker/net.
 struct Timer::Impl {};

@@ -4,6 +4,7 @@
 
 #include "broker/net/connection_set.h"
 #include "broker/net/stages/transport_stack.h"
+#include "tests/sim/whole/checkers/flow.h"
 #include "tests/sim/whole/edge/driven_loop.h"
 
 namespace quorate::sim::whole {
@@ -12,6 +13,7 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     : place_(place), random_(random) {
     broker::FrontEndOptions options;
     options.anonymous_at = {true};
+    options.queue_rules = flow_rules(place_.stage.plan);
     const Plan& plan = place_.stage.plan;
     if (plan.ordered && plan.mistake != Mistake::Unordered) options.ordered_topics = {"t/#", "r/#"};
     if (plan.mistake != Mistake::UnorderedQos0) options.ordered_topics.emplace_back("$order/#");

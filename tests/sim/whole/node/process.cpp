@@ -114,9 +114,15 @@ void Process::make_threads() {
         context.sessions = &sessions_;
         context.wills = &rights_.will_judge();
         context.others = &others_;
+        if (world_.stage.plan.flow) context.budgets = &budgets_;
         routers_.push_back(std::make_unique<cluster::WorkerRouter>(context));
+        enforcers_.push_back(std::make_unique<cluster::BudgetEnforcer>(*routers_.back(), budgets_,
+                                                                       log_.as("shard")));
         cluster::Worker& worker = workers_[w]->worker();
-        worker.on_turn_end([router = routers_.back().get(), &worker] {
+        worker.on_turn_end([this, w, router = routers_.back().get(), &worker] {
+            if (world_.stage.budgets_enforced && router->incarnation() != Incarnation())
+                enforcers_[w]->enforce(
+                    std::chrono::duration_cast<std::chrono::milliseconds>(world_.clock.now()));
             if (router->end_turn()) worker.post_reserved([] {});
         });
     }
@@ -140,13 +146,18 @@ void Process::make_machines() {
     router_of(kWildcardsGroup).add_runner(kWildcardsGroup, *wildcards_);
     steward(kMetaGroup, &meta_lease_);
     steward(kWildcardsGroup, &wildcards_lease_);
+    cluster::ShardOptions options;
+    options.flow_control = world_.stage.plan.flow_control;
+    if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
+    if (world_.stage.plan.flow_mistake == FlowMistake::NeverPaces) options.pace_delay_max = {};
     for (uint32_t s = 0; s < layout_.shards; ++s) {
         const GroupId group = cluster::group_of(ShardId(s));
         shards_.push_back(std::make_unique<cluster::ShardRunner>(
-            ShardId(s), cluster::ShardOptions{}, cluster::SharedLeaderOptions{}, router_of(group),
+            ShardId(s), options, cluster::SharedLeaderOptions{}, router_of(group),
             log_.as("shard")));
         shards_.back()->set_worker(&worker_of(group));
         router_of(group).add_runner(group, *shards_.back());
+        enforcers_[router_of(group).id().value()]->add_shard(*shards_.back());
         steward(group, nullptr);
     }
 }

@@ -29,6 +29,7 @@
 #include "cluster/node/meta_runner.h"
 #include "cluster/router/directory.h"
 #include "cluster/router/exchange.h"
+#include "cluster/router/flow/budget_enforcer.h"
 #include "cluster/router/leader/shard_runner.h"
 #include "cluster/router/leader/wildcards_runner.h"
 #include "cluster/router/node_loop_port.h"
@@ -164,6 +165,10 @@ class Process final : public LinkEnds,
     cluster::TableLease meta_lease_;
     cluster::TableLease wildcards_lease_;
     cluster::OtherNodes others_;
+    // Nodes differ in their budgets. The first one has room for 1,000 queued messages.
+    cluster::QueueBudgets budgets_{
+        {UINT64_MAX, cluster::QueueUsage::kIndexBytes * (1000 + 100 * world_.node)},
+        world_.stage.plan.workers};
     std::vector<std::unique_ptr<WorkerThread>> workers_;
     cluster::Exchange exchange_;
     bool directory_due_ = false;
@@ -172,6 +177,7 @@ class Process final : public LinkEnds,
     std::atomic<int64_t> sessions_{0};
     std::vector<std::atomic<uint64_t>> retained_in_;
     std::vector<std::unique_ptr<cluster::WorkerRouter>> routers_;
+    std::vector<std::unique_ptr<cluster::BudgetEnforcer>> enforcers_;
     Questions questions_;
     std::unique_ptr<cluster::WildcardsRunner> wildcards_;
     std::vector<std::unique_ptr<cluster::ShardRunner>> shards_;
