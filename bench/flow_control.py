@@ -4,7 +4,7 @@
 Loads, all at QoS 1 and with default options:
   fanin    1,000 publishers with 1 and with 20 messages in flight, one durable subscriber
   upload   30,000 messages at full speed to a subscriber that takes 5,000 a second
-  hang     the latency of 100 pairs, alone and while a subscriber of # hangs
+  hang     the latency of 100 pairs, alone and while a durable subscriber of # reads or hangs
   offline  100,000 and 1,000,000 messages for an offline session, then SIGKILL; the memory limit
            is that of the chart's default pod
 
@@ -103,6 +103,7 @@ def targets(load: str, variants: dict[str, Figures]) -> Iterator[tuple[str, floa
                ratio("delivered_per_s", "20 in flight", "1 in flight"), ">=", 0.8)
     elif load == "hang":
         yield "p99, hung over usual", ratio("p99_ms", "hung", "usual"), "<=", 2
+        yield "p99, hung over reading", ratio("p99_ms", "hung", "reading"), "<=", 2
     elif load == "offline":
         yield "peak RSS of a node in MiB", variants["large"]["peak_mib"], "<=", POD_MIB
         for name, what in (("seconds", "time"), ("growth_mib", "memory growth")):

@@ -121,14 +121,26 @@ def slow_reader(nodes: Nodes, size: Size) -> dict[str, Figures]:
 
 def hung_reader(nodes: Nodes, size: Size) -> dict[str, Figures]:
     """100 pairs at 10,000 messages a second, alone and beside a durable subscriber of `#` that
-    reads nothing."""
+    reads everything, or nothing. Either subscriber turns every publish into a commit."""
     load = f"pairs --clients {size.of(100)} --rate {size.of(10_000)} --warmup 0.5"
     usual = run_bench(nodes, size, load)
+    with Connection(nodes.mqtt[0], "reading", durable=True) as reader:
+        reader.subscribe("#")
+        reader.disconnect()
+    with subprocess.Popen(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(nodes.mqtt[0]), "-V", "5", "-c", "-i",
+             "reading", "-q", "1", "-t", "#", "-D", "connect", "receive-maximum", "1000"],
+            stdout=subprocess.DEVNULL) as process:
+        try:
+            reading = run_bench(nodes, size, load)
+        finally:
+            process.kill()
+    end_session(nodes, "reading")
     with Connection(nodes.mqtt[0], "hung", durable=True) as hung:
         hung.subscribe("#")
         beside = run_bench(nodes, size, load)
     end_session(nodes, "hung")
-    return {"usual": usual, "hung": beside}
+    return {"usual": usual, "reading": reading, "hung": beside}
 
 
 def offline(nodes: Nodes, count: int) -> Figures:

@@ -33,11 +33,11 @@ class FlowControlBench(unittest.TestCase):
         figures, targets = map(rows, done.stdout.split("\n\n"))
         self.assertEqual([row["load"] for row in figures], [
             "fanin, 1 in flight", "fanin, 20 in flight", "upload, durable", "upload, clean",
-            "hang, usual", "hang, hung", "offline, small", "offline, large"])
+            "hang, usual", "hang, reading", "hang, hung", "offline, small", "offline, large"])
         self.assertEqual([(row["acknowledged"], row["delivered"], row["lost"]) for row in figures
                           if row["load"].startswith(("upload", "offline"))],
                          [(count, count, "0") for count in ("60", "60", "200", "2,000")])
-        self.assertEqual(len(targets), 9)
+        self.assertEqual(len(targets), 10)
         self.assertEqual(done.returncode, int(any(row["result"] == "FAIL" for row in targets)))
 
     def test_a_baseline_is_shown_and_not_judged(self) -> None:
