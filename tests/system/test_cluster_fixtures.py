@@ -42,5 +42,9 @@ class ThreeNodes(fixture_case.FixtureCase):
         self.assertEqual(wait_until(compared, "all replicas are compared", 60), {"same"})
 
 
+class ThreeNodesOfLevel4(ThreeNodes):
+    release = "level4"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -48,5 +48,13 @@ class Backup(fixture_case.FixtureCase):
         cls.nodes = [node.start()]
 
 
+class OneNodeOfLevel4(OneNode):
+    release = "level4"
+
+
+class BackupOfLevel4(Backup):
+    release = "level4"
+
+
 if __name__ == "__main__":
     unittest.main()
