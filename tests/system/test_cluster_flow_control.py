@@ -10,6 +10,10 @@ class Queues(flow_cases.Queues):
     node_count = 3
 
 
+class Holds(flow_cases.Holds):
+    node_count = 3
+
+
 class SharedGroups(flow_cases.SharedGroups):
     node_count = 3
 

@@ -279,7 +279,7 @@ class PacketSize(BrokerCase):
     @quorate_only
     def test_a_packet_above_the_servers_maximum_is_refused(self):
         maximum = self.client().connack.props["maximum_packet_size"]
-        self.assertEqual(maximum, 1024 * 1024)
+        self.assertEqual(maximum, 3 * 1024 * 1024)
         for version in V4_AND_V5:
             client = self.client(version)
             client.send(bytes([0x30]) + wire.encode_varint(maximum) + b"\0\1a")
@@ -289,9 +289,9 @@ class PacketSize(BrokerCase):
         topic = self.topic()
         reader, writer = self.client(4), self.client(4)
         reader.subscribe(topic, qos=1)
-        size = 1024 * 1024 - 4 - 2 - len(topic) - 2
+        size = 3 * 1024 * 1024 - 5 - 2 - len(topic) - 2
         self.assertEqual(len(wire.publish(topic, b"x" * size, qos=1, packet_id=1, version=4)),
-                         1024 * 1024)
+                         3 * 1024 * 1024)
         writer.publish(topic, b"x" * size, qos=1)
         self.assertEqual(len(reader.message().payload), size)
 

@@ -11,7 +11,7 @@ from lib.attack import AttackCase, counted
 
 class SlowReaders(AttackCase):
     options = {"limits.slow_reader_timeout": "1s", "limits.output_buffer": "128KiB",
-               "mqtt.max_queued_bytes": "8MiB"}
+               "limits.output_burst": "1MiB", "mqtt.max_queued_bytes": "8MiB"}
 
     def slow_reader(self, topic, qos):
         client = self.raw(receive_buffer=4096)
@@ -272,14 +272,17 @@ class Queues(AttackCase):
 
     def test_a_connected_client_that_never_acknowledges_has_a_bounded_queue(self):
         topic = self.topic()
-        stuck = self.client()
+        stuck = self.client(props={"receive_maximum": 10})
         stuck.subscribe(topic, qos=1)
         writer = self.client()
 
         def step(n):
             writer.publish(topic, b"q" * 1000, qos=1)
-        self.attack(step)
-        stuck.ping()
+        before = self.broker.metric("quorate_evictions_total")
+        count = self.attack(step)
+        self.wait_for(lambda: self.broker.metric("quorate_evictions_total") > before or step(count),
+                      "evicted")
+        self.assertEqual(stuck.expect(wire.DISCONNECT).code, 0x97)
 
 
 class DropNewest(AttackCase):

@@ -7,6 +7,7 @@ options are otherwise the defaults.
 import concurrent.futures
 import os
 import tempfile
+import time
 
 from lib import mqtt_wire as wire
 from lib.broker import Broker
@@ -18,6 +19,7 @@ LIMIT = 400
 RULES = f"""rules:
   - {{client_id: "small*", max_queued_messages: {LIMIT}}}
   - {{client_id: "lossy*", max_queued_messages: {LIMIT}, queue_full: drop_oldest}}
+  - {{client_id: "medium*", max_queued_messages: 30000}}
   - {{client_id: "archive*", queue_full: reject}}
 """
 PATIENCE = 120
@@ -223,23 +225,6 @@ class Queues(FlowCase):
         self.fill(topic, [count])
         self.assertEqual(download(back, 1), [count])
 
-    def test_held_acknowledgements_leave_before_a_take_over_ends_the_connection(self):
-        topic, paced = self.topic(), self.total(PACED)
-        reader = self.subscriber("small", topic, window=10)
-        publisher = self.client()
-        upload(publisher, topic, range(LIMIT // 2))
-        download(reader, 1)
-        reader.messages(9)
-        reader.next_publish()  # the acknowledgements are committed: the reader makes progress
-        publisher.send(b"".join(wire.publish(topic, "0", qos=1, packet_id=1000 + n)
-                                for n in range(200)))
-        wait_until(lambda: self.total(PACED) > paced, "answers are held")
-        wait_until(lambda: self.total("quorate_inflight_messages", direction="in") == 0,
-                   "all are stored")
-        self.client(client_id=publisher.client_id)
-        kinds = [publisher.read_packet().kind for _ in range(201)]
-        self.assertEqual(kinds, [wire.PUBACK] * 200 + [wire.DISCONNECT])
-
     def test_a_publisher_whose_own_queue_is_above_its_threshold_is_not_held(self):
         for durable in (True, False):
             with self.subTest(durable=durable):
@@ -290,6 +275,73 @@ class Queues(FlowCase):
         numbers = download(worker, 595)
         numbers += [int(hung.next_publish().payload) for _ in range(5)]
         self.assertEqual(sorted(numbers), list(range(600)))
+
+
+class Holds(FlowCase):
+    """A hold is longer than a test waits, so an answer that arrives was released early."""
+
+    options = {"mqtt.max_pace_delay": "50s", "node.loops": 1}
+
+    def crawling_subscriber(self, prefix, threshold):
+        topic = self.topic("slow")
+        reader = self.subscriber(prefix, topic, window=1)
+        self.addCleanup(lambda: self.client(client_id=reader.client_id).disconnect())
+        self.fill(topic, range(threshold))
+        return reader
+
+    def hold(self, reader, publishers, count):
+        """Each publisher sends `count` messages; returns when all are stored and most are held."""
+        let_pass(1)  # the reader's rate is a message a second
+        reader.message()
+        reader.message()  # the first acknowledgement is committed: the reader makes progress
+        paced, seconds = self.total(PACED), self.total("quorate_publish_paced_seconds_total")
+        for publisher in publishers:
+            publisher.send(b"".join(
+                wire.publish(self.topic("slow"), "0", qos=1, packet_id=1 + n,
+                             version=publisher.version) for n in range(count)))
+        expected = len(publishers) * count
+        last_step = time.monotonic()
+
+        def all_are_held():
+            nonlocal last_step
+            if time.monotonic() - last_step > 1:
+                reader.message()
+                last_step = time.monotonic()
+            return self.total(PACED) - paced >= expected * 0.9
+        wait_until(all_are_held, "the answers are held", PATIENCE)
+        self.assertGreater(self.total("quorate_publish_paced_seconds_total") - seconds,
+                           expected * 15)
+
+    def test_held_answers_outlast_the_publish_timeout_and_leave_before_a_take_over(self):
+        reader = self.crawling_subscriber("small", LIMIT // 2)
+        publisher = self.client()
+        self.hold(reader, [publisher], 250)
+        let_pass(11.5)
+        self.client(client_id=publisher.client_id)
+        packets = [publisher.read_packet() for _ in range(251)]
+        self.assertEqual([(packet.kind, packet.code or 0) for packet in packets],
+                         [(wire.PUBACK, 0)] * 250 + [(wire.DISCONNECT, 0x8E)])
+
+    def test_twenty_thousand_held_answers_keep_nobody_else_waiting(self):
+        reader = self.crawling_subscriber("medium", 15_000)
+        server = self.servers[0]
+        publishers = [server.client() for _ in range(21)]
+        for publisher in publishers:
+            self.addCleanup(publisher.close)
+            publisher.connect(self.new_id())
+        elsewhere = self.subscriber("c", self.topic("elsewhere"))
+        self.hold(reader, publishers[1:], 1000)
+        self.assertEqual(publishers[0].publish(self.topic("elsewhere"), "1", qos=1).code, 0)
+        self.assertEqual(download(elsewhere, 1), [1])
+
+    def test_the_holds_of_a_version_3_client_end_when_its_own_queue_passes_its_threshold(self):
+        reader = self.crawling_subscriber("small", LIMIT // 2)
+        service = self.durable(4, self.new_id("medium"))
+        service.subscribe(self.topic("own"), qos=1)
+        self.hold(reader, [service], 250)
+        self.fill(self.topic("own"), range(15_010))
+        for _ in range(250):
+            service.expect(wire.PUBACK, timeout=10)
 
 
 class SharedGroups(FlowCase):
@@ -366,6 +418,21 @@ class Budgets(FlowCase):
         self.assertLess(dropped, 20_000)
         self.assertEqual(download(back, 30_000 - dropped), list(range(dropped, 30_000)))
 
+    def test_a_hundred_abandoned_sessions_stop_nobody_and_pay_for_the_budget_alone(self):
+        flood, quiet = self.topic("flood"), self.topic("quiet")
+        abandoned = [self.offline("c", flood + "/#") for _ in range(100)]
+        small = self.offline("c", quiet)
+        slow = self.subscriber("c", quiet, window=1)
+        for client_id in (*abandoned, small, slow.client_id):
+            self.addCleanup(self.end_session, client_id)
+        self.fill(quiet, range(40))
+        self.fill(flood, range(400), window=20)
+        self.assert_logged("dropped", "limits.queue_index_bytes")
+        self.await_within("index", 1 << 20)
+        self.assertEqual(download(slow, 40), list(range(40)))
+        self.assertEqual(download(self.subscriber("c", quiet, client_id=small), 40),
+                         list(range(40)))
+
     def test_the_largest_connected_queue_is_evicted_above_a_budget(self):
         for durable, option in ((True, "queue_disk_bytes"), (False, "queue_memory_bytes")):
             with self.subTest(durable=durable):
@@ -379,6 +446,17 @@ class Budgets(FlowCase):
                 self.assertEqual(download(modest, 100), list(range(100)))
                 self.end_session(hung.client_id)
 
+    def test_a_reject_queue_takes_messages_again_when_the_budget_has_room(self):
+        topics = self.topic("a"), self.topic("b")
+        archives = [self.offline("archive", topic) for topic in topics]
+        self.addCleanup(self.end_session, archives[0])
+        publisher = self.client()
+        for topic in topics:
+            upload(publisher, topic, range(600), pad=4096)
+        wait_until(lambda: upload(publisher, topics[0], [0]) == [QUOTA_EXCEEDED], "it is capped")
+        self.end_session(archives[1])
+        wait_until(lambda: upload(publisher, topics[0], [0]) == [0], "the cap is lifted", PATIENCE)
+
     def test_a_reject_queue_is_never_trimmed_and_its_publishers_are_refused(self):
         topic = self.topic()
         archive = self.offline("archive", topic)
@@ -387,6 +465,7 @@ class Budgets(FlowCase):
         codes = upload(publisher, topic, range(1200), pad=4096)
         self.assert_logged("takes no more", archive, "limits.queue_disk_bytes")
         self.assertEqual(upload(publisher, topic, [9999], pad=4096), [QUOTA_EXCEEDED])
+        self.assert_logged("publish refused", publisher.client_id, "mqtt.queue_full")
         taken = [number for number, code in enumerate(codes) if code == 0]
         self.assertGreater(len(taken), 1000)
         back = self.subscriber("archive", topic, client_id=archive)
