@@ -54,8 +54,8 @@ std::optional<TrimPlan> QueueBudgets::plan(std::size_t worker, QueueBudget budge
     // Outboxes and wills count too. If they fill the budget, emptying the queues would not help.
     if (in_use <= limit || total <= limit / 4) return std::nullopt;
     // Queues that share bodies each count all of them, so the excess is taken as a fraction.
-    const double kept =
-        static_cast<double>(limit - limit / kSlackParts) / static_cast<double>(in_use);
+    const uint64_t goal = limit - limit / kSlackParts;
+    const double kept = static_cast<double>(goal) / static_cast<double>(in_use);
     return all.plan(total - static_cast<uint64_t>(static_cast<double>(total) * kept));
 }
 
