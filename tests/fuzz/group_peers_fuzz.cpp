@@ -143,6 +143,7 @@ class Node final : public MessageSink, public storage::LogSink, public StateFlus
             network_.push_back(Packet{number_, to.value(), std::move(what)});
     }
     void submit(storage::LogRequest request) override { writes_.push_back(std::move(request)); }
+    using MessageSink::flush;
     void flush(std::function<void()> done) override { flushes_.push_back(std::move(done)); }
 
     const uint32_t number_;
