@@ -158,7 +158,7 @@ Status Restorer::settle_meta() {
     if (Status loaded = state.load(store); !loaded.ok()) return loaded;
     storage::StateBatch batch;
     batch.set_prefix(store.prefix());
-    write_anew(state, options_.cluster_id, batch);
+    write_anew(state, options_.cluster_id, options_.node_name, batch);
     return store.write(batch);
 }
 

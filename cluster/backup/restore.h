@@ -26,6 +26,7 @@ struct RestoreOptions {
     ShardLayout layout;
     ShardOptions shard;
     uint64_t cluster_id = 0;  // of the new cluster
+    std::string node_name;    // of its only node
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);

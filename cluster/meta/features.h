@@ -20,10 +20,11 @@ enum class Feature : uint32_t {
     LastingRefusal = 3,  // of a retained write, in the state of shards
     FlowControl = 4,     // pacing, eviction, limits per session, a window that counts messages
     PublishOrder = 4,    // receipts for QoS 0, and wills that a new connection waits for
+    RenameNode = 5,      // a command of `meta`
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 4;  // of this build
+inline constexpr uint32_t kFeatureLevel = 5;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

@@ -21,7 +21,8 @@ void put(storage::StateBatch& batch, const StateKey& key, const Record& record) 
 
 }  // namespace
 
-void write_anew(const MetaState& before, uint64_t cluster_id, storage::StateBatch& batch) {
+void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
+                storage::StateBatch& batch) {
     for (const auto& [id, node] : before.nodes())
         batch.remove(node_key(id).view());
 
@@ -31,7 +32,7 @@ void write_anew(const MetaState& before, uint64_t cluster_id, storage::StateBatc
     put(batch, StateKey(Family::Meta), cluster);
 
     MetaNode self;
-    self.name = "node-1";
+    self.name = name;
     for (const auto& [id, node] : before.nodes())
         self.next_incarnation = std::max(self.next_incarnation, node.next_incarnation);
     self.next_incarnation += kStartsSkipped;

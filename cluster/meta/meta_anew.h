@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 namespace quorate::storage {
 class StateBatch;
@@ -17,7 +18,9 @@ namespace quorate::cluster {
 
 class MetaState;
 
-// In the place of all records of `before`, which are in the store of the batch.
-void write_anew(const MetaState& before, uint64_t cluster_id, storage::StateBatch& batch);
+// In the place of all records of `before`, which are in the store of the batch. `name`: of the
+// node.
+void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,
+                storage::StateBatch& batch);
 
 }  // namespace quorate::cluster

@@ -60,6 +60,10 @@ void write_body(RecordWriter& out, const StartNode& body) {
     out.text(body.address);
     out.u32(body.feature_level);
 }
+void write_body(RecordWriter& out, const RenameNode& body) {
+    out.id(body.node);
+    out.text(body.name);
+}
 void write_body(RecordWriter& out, const DrainNode& body) {
     out.id(body.node);
     out.text(body.note);
@@ -216,12 +220,14 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return RemoveRules{in.text()};
         case 17:
             return ReplaceUser{in.text(), in.text(), in.u64()};
+        case 18:
+            return RenameNode{in.id<NodeId>(), in.text()};
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 18);
+static_assert(std::variant_size_v<MetaCommandBody> == 19);
 
 }  // namespace
 

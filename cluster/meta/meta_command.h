@@ -53,6 +53,11 @@ struct StartNode {
     std::string_view address;
     uint32_t feature_level = kFeatureLevel;
 };
+// Asked by a node whose configured name is not the recorded one. Requires Feature::RenameNode.
+struct RenameNode {
+    NodeId node;
+    std::string_view name;  // not empty, and no other member's
+};
 // `note`, of these three: who asked, when and why, for whoever looks at the node later.
 // Leads nothing and serves nobody; keeps its replicas. One node has to go on serving.
 struct DrainNode {
@@ -127,7 +132,7 @@ struct RemoveRules {
 using MetaCommandBody =
     std::variant<FormCluster, JoinNode, StartNode, IncarnationDown, ForgetNode, SetReplication,
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
-                 Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser>;
+                 Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random

@@ -175,6 +175,40 @@ void MetaState::on(const StartNode& body, MetaAnswer& answer) {
     answer.incarnation = node->running;
 }
 
+NodeId MetaState::node_named(std::string_view name) const {
+    for (const auto& [id, each] : nodes_) {
+        if (each.name == name && each.state != NodeState::Gone && each.replaced_by == NodeId())
+            return id;
+    }
+    return {};
+}
+
+std::size_t MetaState::shard_replicas() const {
+    const auto staying =
+        std::ranges::count_if(nodes_, [](const auto& entry) { return entry.second.stays(); });
+    return copies_of(cluster_.replication_factor, static_cast<std::size_t>(staying));
+}
+
+void MetaState::on(const RenameNode& body, MetaAnswer& answer) {
+    const MetaNode* found = node(body.node);
+    const NodeId holder = node_named(body.name);
+    if (!allows(cluster_.feature_level, Feature::RenameNode)) {
+        answer.code = MetaCode::TooOld;
+    } else if (found == nullptr) {
+        answer.code = MetaCode::NotFound;
+    } else if (!found->stays()) {
+        answer.code = MetaCode::Gone;
+    } else if (body.name.empty()) {
+        answer.code = MetaCode::Invalid;
+    } else if (!fits(body.name)) {
+        answer.code = MetaCode::LimitExceeded;
+    } else if (holder != NodeId() && holder != body.node) {
+        answer.code = MetaCode::Exists;
+    } else {
+        change_node(body.node)->name = body.name;
+    }
+}
+
 void MetaState::raise_feature_level() {
     uint32_t oldest = UINT32_MAX;
     for (const auto& [id, node] : nodes_) {

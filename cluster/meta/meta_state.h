@@ -61,10 +61,14 @@ class MetaState {
     // Null: unknown.
     [[nodiscard]] const MetaNode* node(NodeId id) const;
     [[nodiscard]] const MetaGroup* group(GroupId id) const;
+    // The member that has this name and was not replaced; 0: none.
+    [[nodiscard]] NodeId node_named(std::string_view name) const;
     // Never known, or known to be down.
     [[nodiscard]] bool down(Incarnation incarnation) const;
     // The target or the configuration of a group names a replica of this node.
     [[nodiscard]] bool holds(NodeId id) const;
+    // How many replicas the replication factor asks of a shard with the members that stay.
+    [[nodiscard]] std::size_t shard_replicas() const;
     [[nodiscard]] uint64_t digest() const;
 
   private:
@@ -101,6 +105,7 @@ class MetaState {
     void on(const SetReplication& body, MetaAnswer& answer);
     void on(const JoinNode& body, MetaAnswer& answer);
     void on(const StartNode& body, MetaAnswer& answer);
+    void on(const RenameNode& body, MetaAnswer& answer);
     void on(const DrainNode& body, MetaAnswer& answer);
     void on(const UndrainNode& body, MetaAnswer& answer);
     void on(const DecommissionNode& body, MetaAnswer& answer);

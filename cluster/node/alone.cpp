@@ -40,8 +40,8 @@ Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& 
 }
 
 Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,
-                                const DiskName& name, uint32_t feature_level,
-                                std::chrono::milliseconds limit) {
+                                const DiskName& name, const std::string& node_name,
+                                uint32_t feature_level, std::chrono::milliseconds limit) {
     std::promise<void> begun;
     Worker& worker = host.worker_of(kMetaGroup);
     worker.post_reserved([&] {
@@ -51,10 +51,11 @@ Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& as
     });
     begun.get_future().wait();
 
+    const std::string called = node_name.empty() ? "node-1" : node_name;
     FormCluster form{name.cluster_id != 0 ? name.cluster_id : 1,
                      name.layout,
                      1,
-                     {{"node-1", ""}},
+                     {{called, ""}},
                      founding_groups(1, 1, name.layout.shards)};
     // Refused with Exists when the disk holds a cluster: it keeps its id.
     const auto formed = asker.ask_and_wait(new_token(), form, limit);
@@ -65,6 +66,12 @@ Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& as
     const auto started = asker.ask_and_wait(new_token(), start, limit);
     if (!started.ok()) return started.error();
     if (started->code != MetaCode::Applied) return refused(*started);
+    // The level of a cluster of one is what its node has just offered.
+    if (view.state->nodes().begin()->second.name != called &&
+        allows(feature_level, Feature::RenameNode)) {
+        const auto renamed = asker.ask_and_wait(new_token(), RenameNode{start.node, called}, limit);
+        if (!renamed.ok()) return renamed.error();
+    }
     return started->incarnation;
 }
 

@@ -19,10 +19,11 @@ namespace quorate::cluster {
 // The name of an empty data directory, which it is given; Corrupt when it has another layout, or is
 // that of a node among others.
 [[nodiscard]] Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& name);
-// Forms the cluster when the disk is empty, then starts a new incarnation of its node. Requires:
-// the host has started.
+// Forms the cluster when the disk is empty, then starts a new incarnation of its node and records
+// it as `node_name`. Requires: the host has started.
 [[nodiscard]] Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,
-                                              const DiskName& name, uint32_t feature_level,
+                                              const DiskName& name, const std::string& node_name,
+                                              uint32_t feature_level,
                                               std::chrono::milliseconds limit);
 
 }  // namespace quorate::cluster

@@ -43,6 +43,7 @@ TEST_CASE("an interrupted restore leaves everything, nothing, or what no start o
         const auto files = std::make_shared<sim::FaultyFileSystem>();
         RestoreOptions options;
         options.cluster_id = 5;
+        options.node_name = "n1";
         options.storage.data_dir = dir.path();
         options.storage.file_system = files;
         options.storage.on_background_error = [](const Error& /*error*/) {};

@@ -137,6 +137,17 @@ TEST_CASE("Meta commands encode to the bytes of cdd5ea1", "[formats]") {
     check_golden(kMetaCommandsFile, lines);
 }
 
+TEST_CASE("The meta command of feature level 5 keeps its bytes", "[formats]") {
+    GoldenLines lines;
+    add_meta(lines, "RenameNode", RenameNode{NodeId(1), "n1"});
+    check_golden("level5/meta_commands.txt", lines);
+    const std::string bytes = golden_bytes("level5/meta_commands.txt", "RenameNode");
+    const auto command = decode_meta_command(bytes);
+    REQUIRE(command.ok());
+    CHECK(std::get<RenameNode>(command->body).node == NodeId(1));
+    CHECK(std::get<RenameNode>(command->body).name == "n1");
+}
+
 TEST_CASE("All 18 meta commands of cdd5ea1 decode and encode to the same bytes", "[formats]") {
     std::set<std::size_t> kinds;
     for (const GoldenLine& line : read_golden(kMetaCommandsFile)) {

@@ -225,6 +225,7 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         PutRules{"plant", "rules"},
         RemoveRules{"plant"},
         ReplaceUser{"alice", "hash", 7},
+        RenameNode{NodeId(3), "b"},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {
@@ -240,6 +241,44 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
             CHECK_FALSE(decode_meta_command(std::string_view(bytes).substr(0, size)).ok());
         CHECK_FALSE(decode_meta_command(bytes + "x").ok());
     }
+}
+
+TEST_CASE("A node is renamed only when every member understands the command") {
+    Meta meta;
+    REQUIRE(meta.code(form_of({"node-1", "b", "c"}, 3, 1)) == MetaCode::Applied);
+    meta.ask(StartNode{NodeId(1), "h:1", 5});
+    meta.ask(StartNode{NodeId(2), "h:2", 5});
+    meta.ask(StartNode{NodeId(3), "h:3", 4});
+    const uint64_t before = meta.state.digest();
+    CHECK(meta.code(RenameNode{NodeId(1), "a"}) == MetaCode::TooOld);
+    CHECK(meta.state.digest() == before);
+    meta.ask(StartNode{NodeId(3), "h:3", 5});
+    CHECK(meta.code(RenameNode{NodeId(1), "a"}) == MetaCode::Applied);
+    CHECK(meta.code(RenameNode{NodeId(1), "a"}) == MetaCode::Applied);
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(meta.state.node(NodeId(1))->name == "a");
+}
+
+TEST_CASE("A renamed node is replaced under its new name, and names stay unique") {
+    Meta meta;
+    REQUIRE(meta.code(form_of({"node-1", "b", "c"}, 3, 1)) == MetaCode::Applied);
+    const Incarnation first = meta.ask(StartNode{NodeId(1), "h:1"}).incarnation;
+    meta.ask(StartNode{NodeId(2), "h:2"});
+    meta.ask(StartNode{NodeId(3), "h:3"});
+    const uint64_t before = meta.state.digest();
+    CHECK(meta.code(RenameNode{NodeId(1), "b"}) == MetaCode::Exists);
+    CHECK(meta.code(RenameNode{NodeId(1), ""}) == MetaCode::Invalid);
+    CHECK(meta.code(RenameNode{NodeId(1), std::string(1025, 'x')}) == MetaCode::LimitExceeded);
+    CHECK(meta.code(RenameNode{NodeId(9), "a"}) == MetaCode::NotFound);
+    CHECK(meta.state.digest() == before);
+
+    REQUIRE(meta.code(RenameNode{NodeId(1), "a"}) == MetaCode::Applied);
+    CHECK(meta.code(JoinNode{"a", "h:4"}) == MetaCode::Exists);
+    meta.ask(IncarnationDown{first});
+    const NodeId successor = meta.ask(JoinNode{"a", "h:1"}).node;
+    CHECK(meta.state.node(NodeId(1))->replaced_by == successor);
+    CHECK(meta.state.node_named("a") == successor);
+    CHECK(meta.code(RenameNode{NodeId(1), "z"}) == MetaCode::Gone);
 }
 
 TEST_CASE("The feature level is that of the oldest member, and starts no node below it") {

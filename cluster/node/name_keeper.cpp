@@ -1,0 +1,65 @@
+#include "cluster/node/name_keeper.h"
+
+#include <utility>
+
+#include "cluster/node/names.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::seconds kRenameEvery{2};
+
+}  // namespace
+
+NameKeeper::NameKeeper(std::string name, std::optional<link::LinkTlsFiles> tls, MetaAsker& asker,
+                       const Log& log)
+    : name_(std::move(name)), tls_(std::move(tls)), asker_(asker), log_(log) {}
+
+bool NameKeeper::pending(const MetaState& meta, NodeId self) const {
+    const MetaNode* node = meta.node(self);
+    return node != nullptr && node->stays() && node->name != name_ && !name_.empty() &&
+           obstacle_.load() == Obstacle::None;
+}
+
+NameKeeper::Obstacle NameKeeper::obstacle_in(const MetaState& meta, NodeId self) const {
+    if (!allows(meta.cluster().feature_level, Feature::RenameNode)) return Obstacle::FeatureLevel;
+    if (meta.node_named(name_) != NodeId()) return Obstacle::NameTaken;
+    // The other nodes would refuse every new link of this one.
+    if (tls_ && !link::certificate_names(*tls_, link_cluster_id(meta.cluster_id()), self, name_))
+        return Obstacle::Certificate;
+    return Obstacle::None;
+}
+
+void NameKeeper::report(Obstacle obstacle, const std::string& recorded) const {
+    switch (obstacle) {
+        case Obstacle::None:
+            return;
+        case Obstacle::FeatureLevel:
+            return log_.info("node keeps its recorded name until the cluster has feature level 5",
+                             {{"recorded", recorded}, {"configured", name_}});
+        case Obstacle::Certificate:
+            return log_.warn(
+                "node keeps its recorded name: cluster.tls.cert is not issued for node.name",
+                {{"recorded", recorded}, {"configured", name_}});
+        case Obstacle::NameTaken:
+            return log_.warn("node keeps its recorded name: another member has node.name",
+                             {{"recorded", recorded}, {"configured", name_}});
+    }
+}
+
+void NameKeeper::step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now) {
+    const MetaNode* node = meta.node(self);
+    if (node == nullptr || !node->stays() || node->name == name_ || name_.empty()) return;
+    if (now < next_attempt_) return;
+    next_attempt_ = now + kRenameEvery;
+    const Obstacle obstacle = obstacle_in(meta, self);
+    if (obstacle_.exchange(obstacle) != obstacle) report(obstacle, node->name);
+    if (obstacle != Obstacle::None) return;
+    asker_.ask(RenameNode{self, name_}, kRenameEvery,
+               [log = log_, from = node->name, to = name_](const Result<MetaAnswer>& answer) {
+                   if (answer.ok() && answer->code == MetaCode::Applied)
+                       log.info("node renamed", {{"from", from}, {"to", to}});
+               });
+}
+
+}  // namespace quorate::cluster
