@@ -92,6 +92,11 @@ struct LinkTlsFiles {
     std::string ca;    // PEM, whom other nodes' certificates are checked against
 };
 
+// Whether the other nodes accept this certificate of a member with that id and name. Reads the
+// file.
+[[nodiscard]] bool certificate_names(const LinkTlsFiles& files, std::string_view cluster_id,
+                                     NodeId node, std::string_view name);
+
 struct LinkOptions {
     std::string listen = "127.0.0.1:7400";  // a numeric address; port 0: the kernel chooses
     std::string advertise{};                // host:port, told to the members it dials; may be empty

@@ -35,6 +35,7 @@
 #include "cluster/node/meta_asker.h"
 #include "cluster/node/meta_renewal.h"
 #include "cluster/node/meta_runner.h"
+#include "cluster/node/name_keeper.h"
 #include "cluster/node/names.h"
 #include "cluster/node/standing.h"
 #include "proto/base/environment.h"
@@ -49,6 +50,7 @@ struct NodeControlOptions {
     GroupOptions group;          // of every group, but for its id and who takes part
     uint64_t seed = 0;
     uint32_t feature_level = kFeatureLevel;
+    std::optional<link::LinkTlsFiles> tls;  // of the links
 };
 
 // Which start of a node counts; also of this one.
@@ -159,6 +161,7 @@ class NodeControl {
     const NodeFile file_;
     const SystemClock clock_{};
     MetaAsker asker_;
+    NameKeeper name_keeper_{options_.bootstrap.name, options_.tls, asker_, log_};
     std::unique_ptr<CopyKeeper> keeper_;
     std::unique_ptr<MetaRenewal> renewal_;  // from the incarnation on; the thread's
     std::unique_ptr<BootstrapDriver> driver_;

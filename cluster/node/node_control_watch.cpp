@@ -45,6 +45,7 @@ void NodeControl::look() {
     const Incarnation running = meta.node(identity_.node)->running;
     if (own.value() != 0 && running >= own) caught_up_ = true;
     if (!caught_up_) return;
+    name_keeper_.step(meta, identity_.node, clock_.now());
     widen(meta);
     if (!arrival_.record.founded) note_founded();
     keeper_->step(meta, arrival_.record.founded);
@@ -268,6 +269,10 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
     }
     if (request->name.empty()) {
         return door.answer(Error{ErrorCode::Unavailable, "no start of a node that is known here"});
+    }
+    // A newcomer checks this node's certificate against the name in its admission.
+    if (view.state->nodes().size() == 1 && name_keeper_.pending(*view.state, identity_.node)) {
+        return door.answer(Error{ErrorCode::Unavailable, "this node is being renamed"});
     }
     if (request->feature_level < view.state->cluster().feature_level) {
         log_.warn("a node that is too old is not admitted",

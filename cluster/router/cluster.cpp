@@ -268,7 +268,7 @@ Result<Incarnation> Cluster::Impl::begin() {
     const DiskName name{options.seed, options.layout};
     return start_alone(*host, *meta, *asker,
                        decode_disk_name(host->engine().cluster_id()).value_or(name),
-                       options.node.feature_level, kIncarnationLimit);
+                       options.node.name, options.node.feature_level, kIncarnationLimit);
 }
 
 void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {
@@ -491,9 +491,9 @@ Status Cluster::backup(const std::string& version,
 }
 
 Status restore_backup(const ClusterOptions& options, const std::string& file) {
-    return restore(
-        {options.host.storage, options.layout, options.shard, std::max<uint64_t>(options.seed, 1)},
-        file);
+    return restore({options.host.storage, options.layout, options.shard,
+                    std::max<uint64_t>(options.seed, 1), options.node.name},
+                   file);
 }
 
 MetaView Cluster::Impl::meta_view() const {

@@ -150,6 +150,7 @@ Result<Identity> ClusterNodes::enter(GroupHost& host, Machine machine, Here here
     control.group.hand_over_rounds = 0;
     control.seed = options_.seed;
     control.feature_level = options_.node.feature_level;
+    if (const auto& tls = options_.node.tls) control.tls = {tls->cert, tls->key, tls->ca};
     NodeControlHooks hooks;
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };
     hooks.groups.here = [this](GroupId id, Group* group) { group_here(id, group); };

@@ -44,6 +44,16 @@ std::vector<std::string> uris_of(const X509* certificate) {
 
 }  // namespace
 
+bool certificate_names(const LinkTlsFiles& files, std::string_view cluster_id, NodeId node,
+                       std::string_view name) {
+    const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(files.cert.c_str(), "r"),
+                                                         &BIO_free);
+    const std::unique_ptr<X509, decltype(&X509_free)> leaf(
+        file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr, &X509_free);
+    ERR_clear_error();
+    return leaf != nullptr && certifies(uris_of(leaf.get()), cluster_id, node, name);
+}
+
 Status check_tls_files(const LinkTlsFiles& files, const Self& self) {
     ERR_clear_error();
     const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_method()),
