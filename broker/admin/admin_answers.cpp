@@ -55,15 +55,41 @@ grpc::Status status_of(MetaCode code, const NodeOrder& order) {
             return failed(FAILED_PRECONDITION, "no other node would be left to serve");
         case MetaCode::TooFew:
             return failed(FAILED_PRECONDITION,
-                          "without " + node +
-                              " too few nodes would run to hold every copy; add a node first, or "
-                              "insist (force) on fewer copies");
+                          "cannot remove " + node +
+                              ": too few nodes would be left running to hold all replicas of each "
+                              "shard. Add a node or start the stopped ones first, or pass --force "
+                              "to accept fewer replicas");
         default:
             return failed(FAILED_PRECONDITION, node + ": " + to_string(code));
     }
 }
 
-void fill(const NodeSummary& from, v1::Node& to) {
+void fill(const ClusterSummary& from, v1::ClusterStatusReply& to) {
+    to.set_cluster_id(fmt::format("{:016x}", from.cluster_id));
+    to.set_answered_by(from.self.value());
+    to.set_not_ready(from.not_ready);
+    to.set_shards(from.shards);
+    to.set_replication_factor(from.replication_factor);
+    to.set_feature_level(from.feature_level);
+    to.set_meta_leader(from.meta_leader.value());
+    to.set_groups_leaderless(from.leaderless);
+    to.set_groups_moving(from.moving);
+    for (const NodeSummary& each : from.nodes) {
+        if (each.state == cluster::NodeState::Gone) continue;
+        to.set_nodes(to.nodes() + 1);
+        if (each.running.value() != 0) to.set_nodes_running(to.nodes_running() + 1);
+    }
+    for (const std::string& name : cluster::unreachable_nodes(from))
+        to.add_nodes_unreachable(name);
+    to.set_stale(from.stale);
+    for (const GroupSummary& each : from.groups) {
+        if (!each.has_quorum()) to.set_groups_without_quorum(to.groups_without_quorum() + 1);
+        if (each.under_replicated())
+            to.set_groups_under_replicated(to.groups_under_replicated() + 1);
+    }
+}
+
+void fill(const NodeSummary& from, bool stale, v1::Node& to) {
     to.set_id(from.node.value());
     to.set_name(from.name);
     to.set_address(from.address);
@@ -74,9 +100,11 @@ void fill(const NodeSummary& from, v1::Node& to) {
     to.set_leads(from.leads);
     to.set_note(from.note);
     to.set_replaced_by(from.replaced_by.value());
+    to.set_unreachable(from.unreachable);
+    to.set_stale(stale);
 }
 
-void fill(const GroupSummary& from, v1::Group& to) {
+void fill(const GroupSummary& from, bool stale, v1::Group& to) {
     to.set_id(from.group.value());
     to.set_name(from.name);
     to.set_leader(from.leader.value());
@@ -87,6 +115,8 @@ void fill(const GroupSummary& from, v1::Group& to) {
     for (const NodeId each : from.wanted)
         to.add_wanted(each.value());
     to.set_moving(from.moving);
+    to.set_voters_wanted(from.voters_wanted);
+    to.set_stale(stale);
 }
 
 const NodeSummary* find_node(const ClusterSummary& summary, const std::string& text) {
@@ -101,6 +131,9 @@ const NodeSummary* find_node(const ClusterSummary& summary, const std::string& t
                            found->replaced_by.value() == 0;
         if (each.name == text && !taken) found = &each;
     }
+    // Scripts for a single node may use the name that such a node has below feature level 5.
+    if (found == nullptr && text == "node-1" && summary.nodes.size() == 1)
+        return &summary.nodes.front();
     return found;
 }
 

@@ -12,6 +12,7 @@ namespace grpc {
 class Status;
 }
 namespace quorate::v1 {
+class ClusterStatusReply;
 class Group;
 class Node;
 }  // namespace quorate::v1
@@ -22,8 +23,10 @@ namespace quorate::broker {
 // What `meta` has said to an order.
 [[nodiscard]] grpc::Status status_of(cluster::MetaCode code, const cluster::NodeOrder& order);
 
-void fill(const cluster::NodeSummary& from, v1::Node& to);
-void fill(const cluster::GroupSummary& from, v1::Group& to);
+void fill(const cluster::ClusterSummary& from, v1::ClusterStatusReply& to);
+// `stale`: of the summary that it is part of.
+void fill(const cluster::NodeSummary& from, bool stale, v1::Node& to);
+void fill(const cluster::GroupSummary& from, bool stale, v1::Group& to);
 
 // By id, or by name: of those that bear it, the one that is still there. Null: none.
 [[nodiscard]] const cluster::NodeSummary* find_node(const cluster::ClusterSummary& summary,

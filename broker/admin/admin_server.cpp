@@ -123,20 +123,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
-        reply->set_cluster_id(fmt::format("{:016x}", summary->cluster_id));
-        reply->set_answered_by(summary->self.value());
-        reply->set_not_ready(summary->not_ready);
-        reply->set_shards(summary->shards);
-        reply->set_replication_factor(summary->replication_factor);
-        reply->set_feature_level(summary->feature_level);
-        reply->set_meta_leader(summary->meta_leader.value());
-        reply->set_groups_leaderless(summary->leaderless);
-        reply->set_groups_moving(summary->moving);
-        for (const NodeSummary& each : summary->nodes) {
-            if (each.state == cluster::NodeState::Gone) continue;
-            reply->set_nodes(reply->nodes() + 1);
-            if (each.running.value() != 0) reply->set_nodes_running(reply->nodes_running() + 1);
-        }
+        fill(*summary, *reply);
         return grpc::Status::OK;
     }
 
@@ -146,7 +133,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : summary->nodes)
-            fill(each, *reply->add_nodes());
+            fill(each, summary->stale, *reply->add_nodes());
         return grpc::Status::OK;
     }
 
@@ -156,7 +143,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const GroupSummary& each : summary->groups)
-            fill(each, *reply->add_groups());
+            fill(each, summary->stale, *reply->add_groups());
         return grpc::Status::OK;
     }
 
@@ -437,7 +424,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         NodeSummary then = *node;
         then.state = state_after(verb);
         then.note = verb == NodeOrder::Verb::Undrain ? std::string() : order.note;
-        fill(then, *reply.mutable_node());
+        fill(then, before->stale, *reply.mutable_node());
         return grpc::Status::OK;
     }
 

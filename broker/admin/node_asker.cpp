@@ -3,6 +3,7 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <utility>
 
 #include <quorate/v1/inspect.pb.h>
@@ -10,12 +11,14 @@
 namespace quorate::broker {
 namespace {
 
+constexpr std::chrono::milliseconds kContactEvery{250};
+
 // Outlives whoever waits: an answer may come when nobody does any more.
 struct Gathered {
     std::mutex mutex;
     std::condition_variable changed;
     std::vector<NodeAnswer> answers;  // guarded by mutex, as is
-    std::size_t missing = 0;
+    std::set<std::size_t> missing;    // indexes of answers
 };
 
 }  // namespace
@@ -23,19 +26,36 @@ struct Gathered {
 std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
                                        const v1::NodeQuestion& question) const {
     const auto gathered = std::make_shared<Gathered>();
-    for (const NodeId node : nodes)
+    for (const NodeId node : nodes) {
+        gathered->missing.insert(gathered->answers.size());
         gathered->answers.push_back({node, Error{ErrorCode::Unavailable, "no answer in time"}});
-    gathered->missing = nodes.size();
+    }
+    const auto settle = [gathered](std::size_t at, Result<std::string> answer) {
+        const std::lock_guard lock(gathered->mutex);
+        if (gathered->missing.erase(at) == 0) return;
+        gathered->answers[at].bytes = std::move(answer);
+        if (gathered->missing.empty()) gathered->changed.notify_all();
+    };
     const std::string bytes = question.SerializeAsString();
     for (std::size_t at = 0; at < nodes.size(); ++at) {
-        door_.ask(nodes[at], bytes, [gathered, at](Result<std::string> answer) {
-            const std::lock_guard lock(gathered->mutex);
-            gathered->answers[at].bytes = std::move(answer);
-            if (--gathered->missing == 0) gathered->changed.notify_all();
-        });
+        door_.ask(nodes[at], bytes,
+                  [settle, at](Result<std::string> answer) { settle(at, std::move(answer)); });
     }
     std::unique_lock lock(gathered->mutex);
-    gathered->changed.wait_for(lock, kWithin, [&] { return gathered->missing == 0; });
+    const auto deadline = std::chrono::steady_clock::now() + kWithin;
+    while (!gathered->changed.wait_for(lock, kContactEvery, [&] {
+        return gathered->missing.empty();
+    }) && std::chrono::steady_clock::now() < deadline) {
+        if (!door_.unreachable) continue;
+        // A node that fell silent just before the question would hold up the whole answer.
+        const std::set<std::size_t> missing = gathered->missing;
+        lock.unlock();
+        for (const std::size_t at : missing) {
+            if (std::string why = door_.unreachable(nodes[at]); !why.empty())
+                settle(at, Error{ErrorCode::Unavailable, std::move(why)});
+        }
+        lock.lock();
+    }
     return gathered->answers;
 }
 

@@ -23,6 +23,8 @@ namespace quorate::broker {
 struct NodeDoor {
     std::function<std::vector<NodeId>()> running;
     std::function<void(NodeId, std::string question, cluster::BrokerReply)> ask;
+    // Why no answer of a node is to be expected; empty: one is. May be null.
+    std::function<std::string(NodeId)> unreachable{};
 };
 
 struct NodeAnswer {

@@ -25,7 +25,8 @@ Json json_of(const cluster::ClusterSummary& cluster) {
                          {"state", cluster::to_string(each.state)},
                          {"running", each.running.value() != 0},
                          {"replicas", each.replicas},
-                         {"leads", each.leads}});
+                         {"leads", each.leads},
+                         {"unreachable", each.unreachable}});
     }
     Json groups = Json::array();
     for (const cluster::GroupSummary& each : cluster.groups) {
@@ -38,7 +39,8 @@ Json json_of(const cluster::ClusterSummary& cluster) {
     return {{"id", fmt::format("{:016x}", cluster.cluster_id)},
             {"answered_by", cluster.self.value()},
             {"nodes", std::move(nodes)},
-            {"groups", std::move(groups)}};
+            {"groups", std::move(groups)},
+            {"stale", cluster.stale}};
 }
 
 }  // namespace

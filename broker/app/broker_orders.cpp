@@ -1,4 +1,5 @@
 // What administrators ask of the broker itself: facts, reloads, options, bans, tokens.
+#include <algorithm>
 #include <csignal>
 #include <utility>
 
@@ -13,6 +14,14 @@ namespace {
 
 constexpr std::chrono::seconds kOrderWithin{4};  // less than other nodes wait for an answer
 constexpr std::size_t kOrdersMax = 8;            // that wait for the main thread
+
+std::string why_unreachable(const cluster::Cluster& of, NodeId node) {
+    const auto summary = of.summary();
+    if (!summary.ok()) return "";
+    const auto found = std::ranges::find(summary->nodes, node, &cluster::NodeSummary::node);
+    if (found == summary->nodes.end() || found->running != Incarnation()) return "";
+    return found->name + " is unreachable";
+}
 
 }  // namespace
 
@@ -70,7 +79,8 @@ AdminTarget Broker::admin_target() {
     target.nodes = {[this] { return cluster_->running(); },
                     [this](NodeId node, std::string question, cluster::BrokerReply reply) {
                         cluster_->ask_broker(node, std::move(question), std::move(reply));
-                    }};
+                    },
+                    [this](NodeId node) { return why_unreachable(*cluster_, node); }};
     if (audit_ != nullptr) target.audit = [this](const AdminAct& act) { note_admin(act); };
     return target;
 }

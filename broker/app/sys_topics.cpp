@@ -7,6 +7,12 @@
 
 namespace quorate::broker {
 
+namespace {
+
+constexpr std::string_view kNodesPrefix = "$SYS/brokers/";
+
+}  // namespace
+
 void SysTopics::value(std::string_view name, std::string payload, const Publish& publish) {
     auto& last = published_[std::string(name)];
     if (last == payload) return;
@@ -42,6 +48,31 @@ void SysTopics::publish(uint64_t uptime_s, const Publish& publish) {
     number("/bytes/received", metrics_.total(Metric::BytesReceived), publish);
     number("/bytes/sent", metrics_.total(Metric::BytesSent), publish);
     number("/wills/pending", counts.shards.wills_pending, publish);
+    if (prefix_.starts_with(kNodesPrefix)) publish_cluster(publish);
+}
+
+void SysTopics::publish_cluster(const Publish& publish) {
+    const auto summary = cluster_.summary();
+    if (!summary.ok()) return;
+    const auto runs = [](const cluster::NodeSummary& node) {
+        return node.running != Incarnation();
+    };
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(SystemClock().wall());
+    number("/time", static_cast<uint64_t>(seconds.count()), publish);
+    number("/cluster/nodes/running",
+           static_cast<uint64_t>(std::ranges::count_if(summary->nodes, runs)), publish);
+    number("/cluster/nodes/unreachable", cluster::unreachable_nodes(*summary).size(), publish);
+    number("/cluster/groups/leaderless", summary->leaderless, publish);
+    // Two nodes write these topics, so they are published whether or not they have changed here.
+    publish(prefix_ + "/stale", summary->stale ? "1" : "0");
+    const auto first = std::ranges::find_if(summary->nodes, runs);
+    if (summary->stale || first == summary->nodes.end() || first->node != summary->self) return;
+    for (const cluster::NodeSummary& node : summary->nodes) {
+        const bool name_runs = std::ranges::any_of(summary->nodes, [&](const auto& other) {
+            return other.name == node.name && runs(other);
+        });
+        if (!name_runs) publish(fmt::format("{}{}/stale", kNodesPrefix, node.name), "1");
+    }
 }
 
 }  // namespace quorate::broker

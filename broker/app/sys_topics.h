@@ -2,7 +2,8 @@
 // a cluster below its own name.
 //
 // They are retained, so a new subscriber sees them at once; a value is published when it has
-// changed. Names follow the custom of other brokers where one exists.
+// changed. Names follow the custom of other brokers where one exists. The topics of a dead node
+// stay retained, so each node of a cluster has `time`, and another node sets its `stale` to 1.
 //
 // Thread: the loop that publishes them. Owner: the broker. Errors: none.
 #pragma once
@@ -39,6 +40,7 @@ class SysTopics {
     // `name`: below the prefix.
     void value(std::string_view name, std::string payload, const Publish& publish);
     void number(std::string_view name, uint64_t number, const Publish& publish);
+    void publish_cluster(const Publish& publish);
 
     const Metrics& metrics_;
     const cluster::Cluster& cluster_;

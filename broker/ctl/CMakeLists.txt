@@ -4,7 +4,7 @@ quorate_library(quorate_ctl
             operate/broker_stream.cpp operate/messages.cpp operate/nodes.cpp operate/shards.cpp operate/verbs.cpp
             operate/verbs_upkeep.cpp upkeep/about.cpp upkeep/changes.cpp upkeep/json_path.cpp upkeep/looks.cpp
             upkeep/programs.cpp upkeep/replies.cpp
-            durations.cpp operate/away_sessions.cpp operate/flow_rows.cpp
+            cluster_checks.cpp durations.cpp operate/away_sessions.cpp operate/flow_rows.cpp
             output.cpp run.cpp users.cpp waiting.cpp watch/bundle.cpp watch/clients.cpp
             watch/settings.cpp watch/top.cpp watch/topics.cpp watch/tracing.cpp
     DEPS quorate_base quorate_audit_chain quorate_backup_file quorate_mqtt

@@ -45,8 +45,9 @@ ExitCode exit_code_of(grpc::StatusCode code) {
 }
 
 NodeView view_of(const v1::Node& from) {
-    return {from.id(),          from.name(),     from.address(), from.state(), from.running(),
-            from.incarnation(), from.replicas(), from.leads(),   from.note(),  from.replaced_by()};
+    return {from.id(),      from.name(),        from.address(),     from.state(),
+            from.running(), from.incarnation(), from.replicas(),    from.leads(),
+            from.note(),    from.replaced_by(), from.unreachable(), from.stale()};
 }
 
 GroupView view_of(const v1::Group& from) {
@@ -59,7 +60,9 @@ GroupView view_of(const v1::Group& from) {
             nodes(from.voters()),
             nodes(from.learners()),
             nodes(from.wanted()),
-            from.moving()};
+            from.moving(),
+            from.voters_wanted(),
+            from.stale()};
 }
 
 }  // namespace
@@ -182,12 +185,21 @@ Answer<ClusterView> AdminClient::cluster_status(std::chrono::milliseconds limit)
             return stub.ClusterStatus(&context, {}, &reply);
         });
     if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    return ClusterView{reply.cluster_id(),         reply.answered_by(),
-                       reply.not_ready(),          reply.shards(),
-                       reply.replication_factor(), reply.meta_leader(),
-                       reply.groups_leaderless(),  reply.groups_moving(),
-                       reply.nodes_running(),      reply.nodes(),
-                       reply.feature_level()};
+    return ClusterView{reply.cluster_id(),
+                       reply.answered_by(),
+                       reply.not_ready(),
+                       reply.shards(),
+                       reply.replication_factor(),
+                       reply.meta_leader(),
+                       reply.groups_leaderless(),
+                       reply.groups_moving(),
+                       reply.nodes_running(),
+                       reply.nodes(),
+                       reply.feature_level(),
+                       {reply.nodes_unreachable().begin(), reply.nodes_unreachable().end()},
+                       reply.stale(),
+                       reply.groups_without_quorum(),
+                       reply.groups_under_replicated()};
 }
 
 Answer<std::vector<NodeView>> AdminClient::nodes(std::chrono::milliseconds limit) {

@@ -27,6 +27,10 @@ class Message;
 
 namespace quorate::ctl {
 
+// What `stale` means in the views below.
+inline constexpr const char* kStaleReason =
+    "the node that answered has no contact with a leader of meta, so its view may be outdated";
+
 struct ClusterView {
     std::string cluster_id;
     uint32_t answered_by = 0;
@@ -39,6 +43,10 @@ struct ClusterView {
     uint32_t running = 0;
     uint32_t nodes = 0;
     uint32_t feature_level = 0;
+    std::vector<std::string> unreachable{};  // names of the members that are not running
+    bool stale = false;                      // the node that answered has no lease of `meta`
+    uint32_t without_quorum = 0;
+    uint32_t under_replicated = 0;
 };
 
 struct NodeView {
@@ -52,6 +60,8 @@ struct NodeView {
     uint32_t leads = 0;
     std::string note;
     uint32_t replaced_by = 0;
+    bool unreachable = false;  // recorded as running, but out of contact
+    bool stale = false;
 };
 
 struct GroupView {
@@ -62,6 +72,8 @@ struct GroupView {
     std::vector<uint32_t> learners;  // nodes
     std::vector<uint32_t> wanted;    // nodes that are to vote; the first should lead
     bool moving = false;             // it is not where it is to be
+    uint32_t voters_wanted = 0;      // 0: the server does not say
+    bool stale = false;
 };
 
 struct UserView {

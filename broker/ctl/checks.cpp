@@ -12,6 +12,10 @@ const char* plural(std::size_t count) {
     return count == 1 ? "" : "s";
 }
 
+bool is_missing(const NodeView& node) {
+    return !node.running && node.state != "gone";
+}
+
 }  // namespace
 
 const char* to_string(CheckStatus status) {
@@ -33,6 +37,7 @@ Bounds bounds_of(const Request& request) {
     if (request.verb == Verb::CheckConnection) normal = {1, 5};
     if (request.verb == Verb::CheckLeader) normal = {1, 1};
     if (request.verb == Verb::CheckQuorum) normal = {1, 0};
+    if (request.verb == Verb::CheckReplicas) normal = {1, 1};
     if (request.verb == Verb::CheckLatency) normal = {0.25, 1};
     if (request.verb == Verb::CheckLag) normal = {1000, 50'000};
     if (request.verb == Verb::CheckDisk) normal = {80, 90};
@@ -87,6 +92,46 @@ CheckResult check_quorum(const std::vector<GroupView>& groups, const std::vector
                       : fmt::format("{} more node{} may fail", left,
                                     plural(static_cast<std::size_t>(left))),
             value};
+}
+
+CheckResult check_replicas(const std::vector<GroupView>& groups, const std::vector<NodeView>& nodes,
+                           const std::set<std::pair<uint32_t, uint32_t>>& working, Bounds bounds) {
+    if (groups.empty())
+        return {CheckStatus::Unknown, "the cluster has no groups yet", std::nullopt};
+    std::size_t lacking = 0;
+    std::string first;
+    for (const GroupView& group : groups) {
+        const auto has =
+            static_cast<std::size_t>(std::ranges::count_if(group.voters, [&](uint32_t node) {
+                return working.contains({group.id, node});
+            }));
+        const std::size_t needs = std::max<std::size_t>(group.wanted.size(), group.voters_wanted);
+        if (has >= needs) continue;
+        if (lacking++ == 0) first = fmt::format("{} has {} of {}", group.name, has, needs);
+    }
+    const auto value = static_cast<double>(lacking);
+    CheckResult out{CheckStatus::Ok,
+                    fmt::format("all {} groups have their replicas", groups.size()), value};
+    if (lacking > 0) {
+        out.status = judged(value, bounds);
+        out.text = fmt::format("{} of {} groups lack replicas: {}", lacking, groups.size(), first);
+    }
+    if (std::ranges::any_of(nodes, is_missing)) out.status = CheckStatus::Critical;
+    return out;
+}
+
+CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes) {
+    std::vector<std::string> names;
+    for (const NodeView& node : nodes) {
+        if (is_missing(node))
+            names.push_back(node.name + (node.replaced_by != 0 ? " (replaced)" : ""));
+    }
+    if (!names.empty()) result.text += fmt::format("; unreachable: {}", fmt::join(names, ", "));
+    if (std::ranges::any_of(nodes, &NodeView::stale)) {
+        result.text += fmt::format("; stale: {}", kStaleReason);
+        if (result.status == CheckStatus::Ok) result.status = CheckStatus::Unknown;
+    }
+    return result;
 }
 
 }  // namespace quorate::ctl

@@ -6,7 +6,9 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/ctl/admin_client.h"
@@ -41,5 +43,14 @@ struct Bounds {
 // when these are fewer; below 0 a group stands still now.
 [[nodiscard]] CheckResult check_quorum(const std::vector<GroupView>& groups,
                                        const std::vector<NodeView>& nodes, Bounds bounds);
+// Bad from so many groups on that have fewer working voters than they should; critical when a
+// member is not running. `working`: the replicas that report being a leader or a follower, as group
+// id and node.
+[[nodiscard]] CheckResult check_replicas(const std::vector<GroupView>& groups,
+                                         const std::vector<NodeView>& nodes,
+                                         const std::set<std::pair<uint32_t, uint32_t>>& working,
+                                         Bounds bounds);
+// Adds the members that are not running to the text. A stale view is named too, and is never Ok.
+[[nodiscard]] CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes);
 
 }  // namespace quorate::ctl

@@ -198,11 +198,12 @@ class Commands {
             ->type_name("GOAL");
     }
     void add_node(CLI::App& node) {
-        watched(verb(node, Verb::NodeList, "list", "All nodes, those that left included"));
+        watched(verb(node, Verb::NodeList, "list",
+                     "All nodes; -o wide adds those that left and whose name is in use again"));
         CLI::App& drain = on_node(node, Verb::NodeDrain, "drain",
                                   "Hand over leaders, send clients away, keep the replicas");
         noted(drain);
-        waits(drain, "Until it leads nothing");
+        waits(drain, "Until it leads nothing, refuses clients and has none left");
         on_node(node, Verb::NodeUndrain, "undrain",
                 "Take back a drain, or a removal that is not finished");
         CLI::App& remove = on_node(node, Verb::NodeDecommission, "remove",
@@ -332,6 +333,10 @@ class Commands {
                 "from so many groups without a leader on", 1, 1);
         bounded(verb(check, Verb::CheckQuorum, "quorum", "How many more nodes may fail?"),
                 "when fewer nodes than that may fail", 1, 0);
+        CLI::App& replicas = verb(check, Verb::CheckReplicas, "replicas",
+                                  "Is every member running, and has every group all its replicas?");
+        bounded(replicas, "from so many groups that lack replicas on", 1, 1);
+        waits(replicas, "Repeat until the result is OK or --timeout has passed");
         bounded(verb(check, Verb::CheckLag, "lag", "Do all replicas keep up?"),
                 "when one lacks so many committed entries", 1000, 50'000);
         bounded(verb(check, Verb::CheckDisk, "disk", "How full is the fullest disk?"),

@@ -264,13 +264,21 @@ Json json_of(const NodeView& node) {
             {"replicas", node.replicas},
             {"leads", node.leads},
             {"note", node.note},
-            {"replaced_by", node.replaced_by}};
+            {"replaced_by", node.replaced_by},
+            {"unreachable", node.unreachable},
+            {"stale", node.stale}};
 }
 
 Json json_of(const GroupView& group) {
-    return {{"id", group.id},         {"name", group.name},         {"leader", group.leader},
-            {"voters", group.voters}, {"learners", group.learners}, {"wanted", group.wanted},
-            {"moving", group.moving}};
+    return {{"id", group.id},
+            {"name", group.name},
+            {"leader", group.leader},
+            {"voters", group.voters},
+            {"learners", group.learners},
+            {"wanted", group.wanted},
+            {"moving", group.moving},
+            {"voters_wanted", group.voters_wanted},
+            {"stale", group.stale}};
 }
 
 Json json_of(const ClusterView& cluster) {
@@ -285,7 +293,18 @@ Json json_of(const ClusterView& cluster) {
             {"feature_level", cluster.feature_level},
             {"meta_leader", cluster.meta_leader},
             {"groups_leaderless", cluster.leaderless},
-            {"groups_moving", cluster.moving}};
+            {"groups_moving", cluster.moving},
+            {"nodes_unreachable", cluster.unreachable},
+            {"groups_without_quorum", cluster.without_quorum},
+            {"groups_under_replicated", cluster.under_replicated},
+            {"stale", cluster.stale}};
+}
+
+// It has left, and a member or a later node has its name.
+bool superseded(const NodeView& node, const std::vector<NodeView>& nodes) {
+    return node.state == "gone" && std::ranges::any_of(nodes, [&node](const NodeView& other) {
+               return other.name == node.name && (other.state != "gone" || other.id > node.id);
+           });
 }
 
 }  // namespace
@@ -330,24 +349,42 @@ std::string shown(const google::protobuf::Message& answer, Rows rows, const Outp
                 form, headers);
 }
 
+std::vector<std::vector<std::string>> problems_of(const ClusterView& cluster) {
+    std::vector<Row> out;
+    if (!cluster.unreachable.empty()) {
+        out.push_back(
+            {"unreachable", one_line(fmt::format("{}", fmt::join(cluster.unreachable, ", ")))});
+    }
+    if (cluster.without_quorum > 0)
+        out.push_back({"no quorum", fmt::format("{} groups", cluster.without_quorum)});
+    if (cluster.under_replicated > 0)
+        out.push_back({"lack replicas", fmt::format("{} groups", cluster.under_replicated)});
+    if (cluster.stale) out.push_back({"stale", kStaleReason});
+    return out;
+}
+
 std::string shown(const ClusterView& cluster, const Output& form) {
     const std::string meta = cluster.meta_leader == 0
                                  ? "no known leader"
                                  : fmt::format("led by node {}", cluster.meta_leader);
-    return text({json_of(cluster),
-                 {},
-                 {{"cluster", cluster.cluster_id},
-                  {"answered by", fmt::format("node {}", cluster.answered_by)},
-                  {"ready", cluster.not_ready.empty() ? "yes" : "no: " + cluster.not_ready},
-                  {"nodes", fmt::format("{} of {} running", cluster.running, cluster.nodes)},
-                  {"shards", fmt::format("{}, {} copies of each at most", cluster.shards,
-                                         cluster.replication_factor)},
-                  {"features", fmt::format("level {}", cluster.feature_level)},
-                  {"meta", meta},
-                  {"groups", fmt::format("{} without a known leader, {} moving", cluster.leaderless,
-                                         cluster.moving)}},
-                 {cluster.cluster_id}},
-                form, false);
+    Shown out{json_of(cluster),
+              {},
+              {{"cluster", cluster.cluster_id},
+               {"answered by", fmt::format("node {}", cluster.answered_by)},
+               {"ready", cluster.not_ready.empty() ? "yes" : "no: " + cluster.not_ready},
+               {"nodes", fmt::format("{} of {} running", cluster.running, cluster.nodes)},
+               {"shards", fmt::format("{}, {} copies of each at most", cluster.shards,
+                                      cluster.replication_factor)},
+               {"features", fmt::format("level {}", cluster.feature_level)},
+               {"meta", meta},
+               {"groups", fmt::format("{} without a known leader, {} moving", cluster.leaderless,
+                                      cluster.moving)}},
+              {cluster.cluster_id}};
+    if (form != OutputForm::Csv) {
+        for (Row& row : problems_of(cluster))
+            out.rows.push_back(std::move(row));
+    }
+    return text(std::move(out), form, false);
 }
 
 std::string shown(const std::vector<NodeView>& nodes, const Output& form, bool headers) {
@@ -357,9 +394,14 @@ std::string shown(const std::vector<NodeView>& nodes, const Output& form, bool h
     for (const NodeView& node : nodes) {
         out.json["nodes"].push_back(json_of(node));
         out.names.push_back(node.name);
+        const bool for_people = form == OutputForm::Table;
+        if (for_people && superseded(node, nodes)) continue;
+        std::string note = one_line(node.note);
+        if (for_people && node.unreachable)
+            note.insert(0, note.empty() ? "unreachable" : "unreachable; ");
         out.rows.push_back({std::to_string(node.id), node.name, node.state, yes_or_no(node.running),
                             std::to_string(node.replicas), std::to_string(node.leads), node.address,
-                            one_line(node.note)});
+                            note});
     }
     return text(std::move(out), form, headers);
 }

@@ -43,6 +43,8 @@ struct Rows {
 // terminal as a command.
 [[nodiscard]] std::string one_line(std::string text);
 
+// What is wrong with a cluster, for people: a label and a text each.
+[[nodiscard]] std::vector<std::vector<std::string>> problems_of(const ClusterView& cluster);
 [[nodiscard]] std::string shown(const ClusterView& cluster, const Output& form);
 [[nodiscard]] std::string shown(const std::vector<NodeView>& nodes, const Output& form,
                                 bool headers);

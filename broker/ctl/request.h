@@ -67,6 +67,7 @@ enum class Verb : uint8_t {
     CheckConnection,
     CheckLeader,
     CheckQuorum,
+    CheckReplicas,
     CheckLag,
     CheckDisk,
     CheckCertificates,

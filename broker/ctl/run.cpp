@@ -16,6 +16,7 @@
 #include "broker/ctl/audit/verify.h"
 #include "broker/ctl/backup.h"
 #include "broker/ctl/checks.h"
+#include "broker/ctl/cluster_checks.h"
 #include "broker/ctl/command_line.h"
 #include "broker/ctl/durations.h"
 #include "broker/ctl/operate/messages.h"
@@ -38,8 +39,6 @@
 namespace quorate::ctl {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 int told(ExitCode code, const std::string& text) {
     fmt::print(stderr, "quoratectl: {}\n", text);
     return static_cast<int>(code);
@@ -55,6 +54,15 @@ int show(const Answer<T>& answer, How... how) {
     if (const auto* refusal = std::get_if<Refusal>(&answer))
         return told(refusal->code, refusal->text);
     return show(shown(std::get<T>(answer), how...));
+}
+
+template <typename View>
+int show_list(const Answer<std::vector<View>>& answer, const Output& form, bool headers) {
+    const int code = show(answer, form, headers);
+    const auto* list = std::get_if<std::vector<View>>(&answer);
+    if (list != nullptr && !form.whole() && std::ranges::any_of(*list, &View::stale))
+        told(ExitCode::Ok, fmt::format("stale: {}", kStaleReason));
+    return code;
 }
 
 int show(const CheckResult& result, const Output& form) {
@@ -92,28 +100,6 @@ int give_order(AdminClient& client, const Request& request) {
         answer = waiting.until_done(std::get<NodeView>(answer));
     }
     return show(answer, request.output);
-}
-
-// Nobody answers: that is what a check of the connection is about, and hides what others ask.
-CheckResult check(AdminClient& client, const Request& request) {
-    const auto started = Clock::now();
-    const auto without_answer = [&request](const Refusal& refusal) {
-        const bool asked = request.verb == Verb::CheckConnection;
-        return CheckResult{asked ? CheckStatus::Critical : CheckStatus::Unknown, refusal.text,
-                           std::nullopt};
-    };
-    const Bounds bounds = bounds_of(request);
-    const auto nodes = client.nodes(request.timeout);
-    if (const auto* refusal = std::get_if<Refusal>(&nodes)) return without_answer(*refusal);
-    if (request.verb == Verb::CheckConnection) {
-        return check_connection(
-            std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - started), bounds);
-    }
-    const auto groups = client.groups(request.timeout);
-    if (const auto* refusal = std::get_if<Refusal>(&groups)) return without_answer(*refusal);
-    const auto& all = std::get<std::vector<GroupView>>(groups);
-    if (request.verb == Verb::CheckLeader) return check_leader(all, bounds);
-    return check_quorum(all, std::get<std::vector<NodeView>>(nodes), bounds);
 }
 
 // The verbs of upkeep/, and orders for nodes.
@@ -222,9 +208,9 @@ int ask_once(AdminClient& client, const Request& request) {
         case Verb::ClusterWait:
             return show(Waiting(client, request).until_reached(), request.output);
         case Verb::NodeList:
-            return show(client.nodes(request.timeout), request.output, request.headers);
+            return show_list(client.nodes(request.timeout), request.output, request.headers);
         case Verb::RaftGroups:
-            return show(client.groups(request.timeout), request.output, request.headers);
+            return show_list(client.groups(request.timeout), request.output, request.headers);
         case Verb::UserList:
             return show(client.users(request.timeout), request.output, request.headers);
         case Verb::UserPut:
@@ -261,7 +247,8 @@ int ask_once(AdminClient& client, const Request& request) {
         case Verb::CheckConnection:
         case Verb::CheckLeader:
         case Verb::CheckQuorum:
-            return show(check(client, request), request.output);
+        case Verb::CheckReplicas:
+            return show(check_cluster(client, request), request.output);
         default:
             return operate(client, request);
     }

@@ -49,8 +49,23 @@ bool Waiting::again() const {
     return true;
 }
 
+std::string Waiting::still_serving(const NodeView& node) {
+    if (node.unreachable) return "it is unreachable";
+    if (!node.running) return node.stale ? kStaleReason : "";
+    v1::NodeRequest asked;
+    asked.set_node(std::to_string(node.id));
+    v1::NodeShowReply reply;
+    if (auto refusal = client_.call({"Nodes.NodeShow", left()}, asked, reply)) return refusal->text;
+    if (reply.missing_size() > 0 || reply.nodes_size() != 1) return "it does not answer";
+    const v1::NodeDetail& own = reply.nodes(0);
+    if (own.clients() > 0) return fmt::format("it has {} clients", own.clients());
+    // A node that is unready for another reason may still accept connections.
+    return own.not_ready().starts_with("draining") ? "" : "it still accepts clients";
+}
+
 Answer<NodeView> Waiting::until_done(const NodeView& from) {
     NodeView last = from;
+    std::string serving;
     do {
         // A node that is leaving may be the one that was asked: another will do, or it is tried
         // again.
@@ -58,13 +73,16 @@ Answer<NodeView> Waiting::until_done(const NodeView& from) {
         if (const auto* nodes = std::get_if<std::vector<NodeView>>(&answer)) {
             const auto found = std::ranges::find(*nodes, from.id, &NodeView::id);
             last = found == nodes->end() ? NodeView() : *found;
-            if (done(request_.verb, last)) return last;
+            if (!done(request_.verb, last)) continue;
+            serving = request_.verb == Verb::NodeDrain ? still_serving(last) : "";
+            if (serving.empty()) return last;
         }
     } while (again());
     return Refusal{ExitCode::Unavailable,
                    fmt::format("not done in time: node {} is {}, holds {} replicas and leads {} "
-                               "groups",
-                               from.id, last.state, last.replicas, last.leads)};
+                               "groups{}{}",
+                               from.id, last.state, last.replicas, last.leads,
+                               serving.empty() ? "" : "; ", serving)};
 }
 
 std::string Waiting::other_version() {
@@ -96,6 +114,8 @@ Answer<ClusterView> Waiting::until_reached() {
         }
         missing = fmt::format("{} of {} nodes run, {} groups are without a known leader, {} move",
                               cluster.running, cluster.nodes, cluster.leaderless, cluster.moving);
+        if (!cluster.unreachable.empty())
+            missing += fmt::format("; unreachable: {}", fmt::join(cluster.unreachable, ", "));
         if (!cluster.not_ready.empty()) missing += "; not ready: " + cluster.not_ready;
     } while (again());
     return Refusal{ExitCode::Unavailable, "not so in time: " + missing};

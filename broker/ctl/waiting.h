@@ -26,6 +26,8 @@ class Waiting {
     [[nodiscard]] bool again() const;
 
   private:
+    // What a drained node still does for clients; empty: nothing.
+    [[nodiscard]] std::string still_serving(const NodeView& node);
     // Who does not run the one that is waited for; empty: nobody.
     [[nodiscard]] std::string other_version();
 

@@ -1,6 +1,9 @@
 #include "cluster/node/node_summary.h"
 
+#include <algorithm>
 #include <map>
+#include <set>
+#include <utility>
 
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
@@ -72,28 +75,48 @@ Result<MetaCode> rehearse(MetaState meta, const NodeOrder& order) {
     return answer->code;
 }
 
-ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(GroupId)>& leader_of) {
+ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(GroupId)>& leader_of,
+                         const std::function<bool(NodeId, Incarnation)>& reaches) {
     ClusterSummary out;
     out.cluster_id = meta.cluster_id();
     out.shards = meta.cluster().layout.shards;
     out.replication_factor = meta.cluster().replication_factor;
     out.feature_level = meta.cluster().feature_level;
-    out.meta_leader = leader_of(kMetaGroup);
+    std::set<NodeId> running;
+    for (const auto& [id, node] : meta.nodes()) {
+        if (node.up() && (!reaches || reaches(id, node.running))) running.insert(id);
+    }
+    const auto runs = [&running](NodeId node) { return running.contains(node); };
     std::map<NodeId, uint32_t> leads;
     for (const auto& [id, group] : meta.groups()) {
         NodeId leader = leader_of(id);
         // Without a quorum nobody says that it leads in the place of a node that has ended.
-        if (const MetaNode* node = meta.node(leader); node != nullptr && !node->up()) leader = {};
+        if (meta.node(leader) != nullptr && !runs(leader)) leader = {};
+        if (id == kMetaGroup) out.meta_leader = leader;
         if (leader == NodeId()) ++out.leaderless;
         ++leads[leader];
         if (!group.settled()) ++out.moving;
-        out.groups.push_back(summary_of(id, group, leader));
+        GroupSummary each = summary_of(id, group, leader);
+        const std::size_t by_factor = shard_of_group(id) ? meta.shard_replicas() : 0;
+        each.voters_wanted = static_cast<uint32_t>(std::max(each.wanted.size(), by_factor));
+        each.voters_running = static_cast<uint32_t>(std::ranges::count_if(each.voters, runs));
+        out.groups.push_back(std::move(each));
     }
     for (const auto& [id, node] : meta.nodes()) {
         out.nodes.push_back({id, node.name, node.address, node.state, node.note, node.replaced_by,
-                             node.running, replicas_on(meta, id), leads[id]});
+                             runs(id) ? node.running : Incarnation(), replicas_on(meta, id),
+                             leads[id], node.up() && !runs(id)});
     }
     return out;
+}
+
+std::vector<std::string> unreachable_nodes(const ClusterSummary& summary) {
+    std::vector<std::string> names;
+    for (const NodeSummary& each : summary.nodes) {
+        if (each.state == NodeState::Gone || each.running != Incarnation()) continue;
+        names.push_back(each.replaced_by == NodeId() ? each.name : each.name + " (replaced)");
+    }
+    return names;
 }
 
 std::string encode_leads(uint32_t groups) {

@@ -34,9 +34,11 @@ struct NodeSummary {
     NodeState state = NodeState::Active;
     std::string note;  // why it is in that state
     NodeId replaced_by;
-    Incarnation running;  // 0: none
+    Incarnation running;  // 0: none, or it is unreachable
     uint32_t replicas = 0;
     uint32_t leads = 0;  // groups, as far as the node that answers has heard
+    // `meta` records it as running, but the node that answers has no contact with it.
+    bool unreachable = false;
 };
 
 struct GroupSummary {
@@ -48,6 +50,11 @@ struct GroupSummary {
     std::vector<NodeId> wanted;  // that are to vote; the first should lead
     bool moving = false;         // it is not where it is to be
     uint64_t version = 0;        // of `wanted`: see PlaceGroup
+    uint32_t voters_wanted = 0;  // by its target and by the replication factor
+    uint32_t voters_running = 0;
+
+    [[nodiscard]] bool has_quorum() const { return voters_running > voters.size() / 2; }
+    [[nodiscard]] bool under_replicated() const { return voters_running < voters_wanted; }
 };
 
 struct ClusterSummary {
@@ -60,9 +67,14 @@ struct ClusterSummary {
     NodeId meta_leader;       // 0: nobody is known to lead it
     uint32_t leaderless = 0;  // groups without a known leader
     uint32_t moving = 0;      // groups that are not where they are to be
+    // The node that answers has no lease of `meta`, so members and placement may have changed.
+    bool stale = false;
     std::vector<NodeSummary> nodes;
     std::vector<GroupSummary> groups;
 };
+
+// Names of the members that are down or unreachable.
+[[nodiscard]] std::vector<std::string> unreachable_nodes(const ClusterSummary& summary);
 
 // How many groups the node that answers leads: others hear of it a moment before or after.
 inline constexpr link::QuestionKind kLeadsQuestion{7};
@@ -84,8 +96,11 @@ struct NodeOrder {
 // What `meta` would answer; the order is carried out on a copy.
 [[nodiscard]] Result<MetaCode> rehearse(MetaState meta, const NodeOrder& order);
 
-// All that `meta` says; `self` and `not_ready` are left to the node that answers.
-[[nodiscard]] ClusterSummary summarize(const MetaState& meta,
-                                       const std::function<NodeId(GroupId)>& leader_of);
+// What `meta` records, corrected by what the node that answers observes: without a majority `meta`
+// cannot record that a node is down. `reaches` is null for a node that runs alone. `self`,
+// `not_ready` and `stale` are left to the caller.
+[[nodiscard]] ClusterSummary summarize(
+    const MetaState& meta, const std::function<NodeId(GroupId)>& leader_of,
+    const std::function<bool(NodeId, Incarnation)>& reaches = {});
 
 }  // namespace quorate::cluster

@@ -109,6 +109,10 @@ class ClusterNodes final : private TableLeases {
     void ask(NodeId node, link::QuestionKind kind, std::string bytes, BrokerReply reply);
     // Groups that another node leads, as it says; nothing when it does not answer.
     [[nodiscard]] std::optional<uint32_t> ask_leads(const std::string& address) const;
+    // The links have recent contact with this start of a node, or it is this node.
+    [[nodiscard]] bool reaches(NodeId node, Incarnation start) const;
+    // 0: there is no recent evidence of one.
+    [[nodiscard]] NodeId current_leader(GroupId group) const;
     void make_leases(NodeId self);
     void make_stewards(const ShardLayout& layout);
     void group_here(GroupId id, Group* group);
@@ -130,7 +134,7 @@ class ClusterNodes final : private TableLeases {
     Machine machine_;
     Here here_;
 
-    Leaders leaders_{MetaState::kGroupsMax + kFirstShardGroup};
+    Leaders leaders_{MetaState::kGroupsMax + kFirstShardGroup, &clock_};
     Peers peers_;
     GroupPost group_post_;
     MetaRunner meta_;

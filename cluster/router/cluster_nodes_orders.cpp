@@ -11,6 +11,9 @@ namespace {
 constexpr std::chrono::seconds kOrderFor{5};
 constexpr std::chrono::seconds kAnswerFor{5};
 constexpr std::chrono::seconds kLeadsAnswerFor{1};
+// Five pings, and three announcements of a leader.
+constexpr std::chrono::milliseconds kUnreachableAfter{2500};
+constexpr std::chrono::seconds kLeaderlessAfter{3};
 // Between nodes; the lower numbers are those of cluster/backup/state_cuts.h and before.
 constexpr link::QuestionKind kBrokerQuestion{6};
 
@@ -34,11 +37,32 @@ NodeWish ClusterNodes::wish() const {
     return NodeWish::Serve;
 }
 
+bool ClusterNodes::reaches(NodeId node, Incarnation start) const {
+    if (node == others_->self) return true;
+    if (const auto contact = links_->contact(node, start))
+        return !contact->closed && contact->ago < kUnreachableAfter;
+    // A node opens its streams anew after `meta` has recorded its start.
+    const PeerMap peers = peers_.all();
+    const auto peer = peers.find(node);
+    return peer == peers.end() || peer->second.running != start ||
+           clock_.now() - peer->second.known_at < kUnreachableAfter;
+}
+
+NodeId ClusterNodes::current_leader(GroupId group) const {
+    if (group == kMetaGroup) {
+        // A learner never gives up its leader.
+        return standing() == NodeStanding::Minority ? NodeId() : meta_leader_.load();
+    }
+    const NodeId leader = leaders_.at(group).node;
+    const bool recent = clock_.now() - leaders_.announced_at(group) < kLeaderlessAfter;
+    return leader == others_->self || recent ? leader : NodeId();
+}
+
 ClusterSummary ClusterNodes::summary(const ShardLayout& layout) const {
-    const NodeId meta_leader = meta_leader_.load();
-    ClusterSummary out = summarize(*meta_.view().state, [&](GroupId group) {
-        return group == kMetaGroup ? meta_leader : leaders_.at(group).node;
-    });
+    ClusterSummary out = summarize(
+        *meta_.view().state, [this](GroupId group) { return current_leader(group); },
+        [this](NodeId node, Incarnation start) { return reaches(node, start); });
+    out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
     out.not_ready = not_ready(layout);
     return out;
@@ -102,6 +126,8 @@ void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerD
 void ClusterNodes::ask(NodeId node, link::QuestionKind kind, std::string bytes, BrokerReply reply) {
     const MetaView view = meta_.view();
     const MetaNode* there = view.state->node(node);
+    if (there != nullptr && there->up() && !reaches(node, there->running))
+        return reply(Error{ErrorCode::Unavailable, there->name + " is unreachable"});
     const std::string address = there != nullptr ? there->address : "";
     const Status asked = links_->ask({address, kind, kAnswerFor}, std::move(bytes), reply);
     if (!asked.ok()) reply(asked.error());

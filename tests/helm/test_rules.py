@@ -44,6 +44,7 @@ HEALTHY = {
     'quorate_publish_dropped_total{reason="queue_budget"}': level(40),
     "quorate_oldest_offline_session_age_seconds": level(29 * 86400),
     ALLOWED: level(1), "quorate_config_hash": level(7), "quorate_raft_leaderless_groups": level(0),
+    "quorate_cluster_view_stale": level(0), "quorate_raft_under_replicated_groups": level(0),
     "quorate_raft_spare_voters": level(1), 'quorate_peers{state="down"}': level(0),
     "quorate_drain_remaining_leaders": level(0), "quorate_drain_remaining_sessions": level(0),
     'quorate_drain_state{state="leaving"}': level(0),
@@ -98,6 +99,7 @@ FAULTS = (
     ("QuorateVersionsDiffer", {'quorate_build_info{version="0.1.0"}': "1x5 stale",
                                'quorate_build_info{version="0.2.0"}': "_x5 1x100"}, 50),
     ("QuorateShardsWithoutLeader", {'quorate_raft_groups{role="leader"}': "22x60 0x100"}, 65),
+    ("QuorateReplicasMissing", {"*quorate_raft_under_replicated_groups": level(50)}, 35),
     ("QuorateLeadersFlap", {"quorate_raft_leader_changes_total": rising(20)}, 60),
     ("QuorateReplicaStopped", {"quorate_raft_replicas_stopped": "0x10 1x100"}, 15),
     ("QuorateStatesDiffer",
@@ -217,6 +219,13 @@ class Rules(chart.ChartCase):
         for (name, _, _), found in zip(FAULTS, told):
             with self.subTest(alert=name):
                 self.assertIn(f'alertname="{name}"', found)
+
+    def test_outages_fire_while_every_pod_is_scraped_and_ready(self):
+        for name, fault in (
+                ("QuorateNoMajority", {"*quorate_cluster_view_stale": "0x10 1x100"}),
+                ("QuorateShardsWithoutLeader", {"*quorate_raft_leaderless_groups": "0x10 4x100"})):
+            with self.subTest(alert=name):
+                self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 13)])[1])
 
     def test_each_has_a_section_in_the_runbook(self):
         with open(os.path.join(chart.CHART, "RUNBOOK.md"), encoding="utf-8") as text:

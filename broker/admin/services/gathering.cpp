@@ -32,14 +32,20 @@ Gathering gather_parts(const NodeAsker& asker, const std::vector<NodeSummary>& n
         reply.GetReflection()->AddMessage(&reply, field)->CopyFrom(missing);
     };
     std::vector<NodeId> running;
+    Gathering out;
     for (const NodeSummary& each : nodes) {
-        if (each.running == Incarnation()) {
-            lacks(each.node, "it does not run");
+        if (each.unreachable) {
+            // It may be running, so a change that has to reach all running nodes fails.
+            const std::string why = each.name + " is unreachable";
+            lacks(each.node, why);
+            out.failure =
+                Error{ErrorCode::Unavailable, fmt::format("node {}: {}", each.node.value(), why)};
+        } else if (each.running == Incarnation()) {
+            lacks(each.node, fmt::format("it does not run ({})", each.name));
         } else {
             running.push_back(each.node);
         }
     }
-    Gathering out;
     const std::unique_ptr<google::protobuf::Message> part(reply.New());
     for (const NodeAnswer& answer : asker.ask(running, question)) {
         if (answer.bytes.ok() && part->ParseFromString(*answer.bytes)) {

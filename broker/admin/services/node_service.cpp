@@ -54,6 +54,7 @@ void describe(const NodeSummary& node, v1::NodeDetail& out) {
     out.set_running(node.running != Incarnation());
     out.set_replicas(node.replicas);
     out.set_leads(node.leads);
+    out.set_unreachable(node.unreachable);
 }
 
 void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {
@@ -66,6 +67,25 @@ void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {
         if (!each.ready()) add(each.node(), "not ready: " + each.not_ready());
         if (each.disk_full()) add(each.node(), "its disk is nearly full");
         if (each.replicas_stopped() > 0) add(each.node(), "replicas have stopped");
+    }
+}
+
+void add_problems(const ClusterSummary& summary, v1::HealthReply& out) {
+    const auto add = [&](const char* what, const auto& affected) {
+        const auto count = std::ranges::count_if(summary.groups, affected);
+        if (count == 0) return;
+        out.add_problems(fmt::format("{} groups {}, {} among them", count, what,
+                                     std::ranges::find_if(summary.groups, affected)->name));
+    };
+    add("have no known leader", [](const GroupSummary& each) { return each.leader == NodeId(); });
+    add("have no quorum", [](const GroupSummary& each) { return !each.has_quorum(); });
+    add("lack replicas", [](const GroupSummary& each) { return each.under_replicated(); });
+    if (const auto names = cluster::unreachable_nodes(summary); !names.empty())
+        out.add_problems(fmt::format("unreachable: {}", fmt::join(names, ", ")));
+    if (summary.stale) {
+        out.add_problems(
+            fmt::format("this view is stale: node {} has no contact with a leader of meta",
+                        summary.self.value()));
     }
 }
 
@@ -93,9 +113,9 @@ class NodeService final : public v1::Nodes::Service {
         v1::NodeShowReply nodes;
         gather(chosen(*summary, ""), &v1::OwnQuestion::set_detail, nodes);
         add_problems(nodes, *reply);
-        if (summary->leaderless > 0) {
-            reply->add_problems(fmt::format("{} groups have no known leader", summary->leaderless));
-        }
+        // Asking the nodes may have taken seconds.
+        const auto after = target_.summary();
+        add_problems(after.ok() ? *after : *summary, *reply);
         reply->set_healthy(reply->problems().empty());
         return grpc::Status::OK;
     }
@@ -105,9 +125,9 @@ class NodeService final : public v1::Nodes::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
         for (const NodeSummary& each : chosen(*summary, ""))
-            fill(each, *reply->add_nodes());
+            fill(each, summary->stale, *reply->add_nodes());
         for (const GroupSummary& each : summary->groups)
-            fill(each, *reply->add_groups());
+            fill(each, summary->stale, *reply->add_groups());
         return grpc::Status::OK;
     }
     grpc::Status NodeShow(grpc::ServerContext* context, const v1::NodeRequest* request,

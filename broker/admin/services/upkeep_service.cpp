@@ -77,7 +77,7 @@ class UpkeepService final : public v1::Upkeep::Service {
         for (const cluster::GroupSummary& group : summary->groups) {
             if (auto status = goes_on_without(node->node, group, seen); !status.ok()) return status;
         }
-        fill(*node, *reply);
+        fill(*node, summary->stale, *reply);
         return grpc::Status::OK;
     }
 

@@ -22,7 +22,7 @@ void Families::add(Labels labels, double value) {
         }
         text_ += '"';
     }
-    text_ += fmt::format("}} {}\n", value);
+    text_ += fmt::format("{} {}\n", before == '{' ? "" : "}", value);
 }
 
 }  // namespace quorate::broker

@@ -62,11 +62,32 @@ uint64_t spare_voters(const ClusterSummary& summary, const Peers& peers) {
     };
     std::optional<uint64_t> least;
     for (const cluster::GroupSummary& group : summary.groups) {
-        const auto there = static_cast<uint64_t>(std::ranges::count_if(group.voters, reached));
+        const uint64_t there =
+            std::min<uint64_t>(group.voters_running,
+                               static_cast<uint64_t>(std::ranges::count_if(group.voters, reached)));
         const uint64_t spare = there - std::min<uint64_t>(there, group.voters.size() / 2 + 1);
         least = std::min(least.value_or(spare), spare);
     }
     return least.value_or(0);
+}
+
+void write_cluster(Families& out, const ClusterSummary& summary) {
+    const auto groups = [&](const char* name, const auto& affected, const char* help) {
+        out.begin(name, help);
+        out.add({}, static_cast<double>(std::ranges::count_if(summary.groups, affected)));
+    };
+    groups(
+        "quorate_raft_groups_without_quorum",
+        [](const cluster::GroupSummary& each) { return !each.has_quorum(); },
+        "Groups of which this node does not reach a majority of the voters.");
+    groups(
+        "quorate_raft_under_replicated_groups",
+        [](const cluster::GroupSummary& each) { return each.under_replicated(); },
+        "Groups of which this node reaches fewer voters than they should have.");
+    out.begin(
+        "quorate_cluster_view_stale",
+        "1 while this node has no lease of meta, so its view of the cluster may be outdated.");
+    out.add({}, summary.stale ? 1 : 0);
 }
 
 void write_peers(Families& out, const Peers& peers) {
@@ -193,6 +214,7 @@ std::string NodeFigures::scrape(const cluster::Cluster& cluster,
              {"id", std::to_string(summary->self.value())},
              {"role", among_others_ ? "member" : "alone"}},
             1);
+    write_cluster(out, *summary);
     write_listeners(out, listeners);
     if (!peers.empty()) write_peers(out, peers);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <type_traits>
 #include <utility>
 
 #include <grpcpp/channel.h>
@@ -79,7 +80,9 @@ const char* part_in(const v1::Group& group, uint32_t node) {
 View view_of(const Request& /*request*/, const v1::TopologyReply& reply) {
     Rows out{{"GROUP"}, {}, {}};
     for (const v1::Node& node : reply.nodes()) {
-        const std::string state = node.running() ? node.state() : "down";
+        const std::string state = node.running()       ? node.state()
+                                  : node.unreachable() ? "unreachable"
+                                                       : "down";
         out.titles.push_back(node.name() + (state == "active" ? "" : " (" + state + ")"));
     }
     for (const v1::Group& group : reply.groups()) {
@@ -158,6 +161,10 @@ Answer<ExitCode> show(AdminClient& client, const Request& request, Method<Asked,
     if (const auto refusal = ask(client, request, method, reply)) return *refusal;
     View view = view_of(request, reply);
     fmt::print("{}", shown(reply, std::move(view.rows), request.output, request.headers));
+    if constexpr (std::is_same_v<Reply, v1::TopologyReply>) {
+        if (!request.output.whole() && reply.nodes_size() > 0 && reply.nodes(0).stale())
+            fmt::print(stderr, "quoratectl: stale: {}\n", kStaleReason);
+    }
     if constexpr (requires { reply.missing(); }) {
         for (const v1::MissingNode& each : reply.missing()) {
             fmt::print(stderr, "quoratectl: without node {}: {}\n", each.node(), each.why());
@@ -168,7 +175,7 @@ Answer<ExitCode> show(AdminClient& client, const Request& request, Method<Asked,
 }
 
 CheckResult worst_of(const v1::ReplicaListReply& reply, Bounds bounds) {
-    CheckResult out{CheckStatus::Unknown, "no group is led", std::nullopt};
+    CheckResult out{CheckStatus::Critical, "no group is led", std::nullopt};
     for (const v1::Replica& each : reply.replicas()) {
         const auto lag = static_cast<double>(each.lag());
         if (each.role() != "leader" || (out.value && lag <= *out.value)) continue;
@@ -214,8 +221,16 @@ CheckResult check(AdminClient& client, const Request& request, Method<Asked, Rep
         return {CheckStatus::Unknown, refusal->text, std::nullopt};
     }
     CheckResult out = worst_of(reply, bounds_of(request));
+    if constexpr (std::is_same_v<Reply, v1::NodeShowReply>) {
+        // The marks of a node may lie below the default bounds.
+        for (const v1::NodeDetail& each : reply.nodes()) {
+            if (!each.disk_full()) continue;
+            out.text += fmt::format("; {} refuses writes for lack of disk space", each.name());
+            if (!request.critical) out.status = CheckStatus::Critical;
+        }
+    }
     for (const v1::MissingNode& each : reply.missing()) {
-        out.text += fmt::format("; node {} does not answer", each.node());
+        out.text += fmt::format("; node {} does not answer: {}", each.node(), each.why());
         if (out.status == CheckStatus::Ok) out.status = CheckStatus::Unknown;
     }
     return out;

@@ -77,9 +77,13 @@ std::string state_of(AdminClient& client, const Request& request) {
     const auto status = client.cluster_status(request.timeout);
     if (const auto* refusal = std::get_if<Refusal>(&status)) return refusal->text;
     const auto& cluster = std::get<ClusterView>(status);
-    return fmt::format("{} of {} nodes run, {} groups without a known leader, {} moving{}",
-                       cluster.running, cluster.nodes, cluster.leaderless, cluster.moving,
-                       cluster.not_ready.empty() ? "" : "; not ready: " + cluster.not_ready);
+    std::string line =
+        fmt::format("{} of {} nodes run, {} groups without a known leader, {} moving{}",
+                    cluster.running, cluster.nodes, cluster.leaderless, cluster.moving,
+                    cluster.not_ready.empty() ? "" : "; not ready: " + cluster.not_ready);
+    for (const std::vector<std::string>& problem : problems_of(cluster))
+        line += fmt::format("; {}: {}", problem.front(), problem.back());
+    return line;
 }
 
 }  // namespace

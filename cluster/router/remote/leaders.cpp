@@ -20,6 +20,7 @@ bool Leaders::learn(GroupId group, Term term, NodeId leader) {
     const NodeId known(node_in(places_[at].load(std::memory_order_relaxed)));
     const Term heard(terms_[at].load(std::memory_order_relaxed));
     if (term < heard) return false;
+    if (leader != NodeId() && clock_ != nullptr) announced_[at].store(clock_->now());
     // Within a term a leader becomes known once, and stays known until it is lost.
     if (term == heard && (leader == NodeId() || leader == known)) return false;
     // The same node in a later term may have lost what it was sent in between.
@@ -63,6 +64,11 @@ Leaders::Place Leaders::at(GroupId group) const {
 Term Leaders::term(GroupId group) const {
     if (group.value() >= terms_.size()) return {};
     return Term(terms_[group.value()].load(std::memory_order_acquire));
+}
+
+std::chrono::nanoseconds Leaders::announced_at(GroupId group) const {
+    if (group.value() >= announced_.size()) return {};
+    return announced_[group.value()].load();
 }
 
 void Leaders::set(std::size_t group, NodeId leader) {

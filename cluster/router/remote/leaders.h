@@ -12,10 +12,12 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <vector>
 
+#include "proto/base/environment.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -30,8 +32,9 @@ class Leaders {
         bool operator==(const Place&) const = default;
     };
 
-    // Of the groups with ids below `groups_end`.
-    explicit Leaders(uint32_t groups_end) : places_(groups_end), terms_(groups_end) {}
+    // Of the groups with ids below `groups_end`. `clock` times announcements, and outlives this.
+    explicit Leaders(uint32_t groups_end, const Clock* clock = nullptr)
+        : places_(groups_end), terms_(groups_end), announced_(groups_end), clock_(clock) {}
 
     // `leader` leads `term`, or nobody is known to yet (0). True when that is news.
     bool learn(GroupId group, Term term, NodeId leader);
@@ -45,6 +48,8 @@ class Leaders {
     [[nodiscard]] Place at(GroupId group) const;
     // In which the leader leads, as of the last news; 0: none.
     [[nodiscard]] Term term(GroupId group) const;
+    // When the leader of at() last said that it leads. One that steps down says nothing.
+    [[nodiscard]] std::chrono::nanoseconds announced_at(GroupId group) const;
     // Rises with each change of any group.
     [[nodiscard]] uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
 
@@ -54,8 +59,10 @@ class Leaders {
 
     std::vector<std::atomic<uint64_t>> places_;  // change << 32 | node
     std::atomic<uint64_t> changes_{0};
-    std::mutex mutex_;                          // of those that learn
-    std::vector<std::atomic<uint64_t>> terms_;  // written before the place
+    std::mutex mutex_;                                              // of those that learn
+    std::vector<std::atomic<uint64_t>> terms_;                      // written before the place
+    std::vector<std::atomic<std::chrono::nanoseconds>> announced_;  // the same
+    const Clock* clock_;
 };
 
 }  // namespace quorate::cluster

@@ -5,7 +5,9 @@
 set -euo pipefail
 
 last=$((REPLICAS - 1))
-export QUORATECTL_SERVER=$NAME-0.$NODES:7401
+servers=$NAME-0.$NODES:7401
+for ((at = 1; at <= last; at++)); do servers+=,$NAME-$at.$NODES:7401; done
+export QUORATECTL_SERVER=${QUORATECTL_SERVER:-$servers}
 
 send() { # DESCRIPTOR HEX
     # shellcheck disable=SC2001
@@ -29,16 +31,26 @@ packet() { # FIRST-BYTE HEX
     printf '%02x%s' "$left" "$2"
 }
 
-quoratectl cluster status
+# After an install or a scale step, nodes may still be joining and replicas moving.
+settled_by=$((SECONDS + ${SETTLE_SECONDS:-30}))
+left() { echo $((settled_by > SECONDS ? settled_by - SECONDS : 1)); }
+fail() { # WHY
+    quoratectl node list || true
+    echo "FAILED: $1"
+    exit 1
+}
+quoratectl --quiet --timeout "$(left)" cluster wait --for "nodes=$REPLICAS" || true
+verdict=$(quoratectl --timeout "$(left)" check replicas --wait) || fail "$verdict"
+echo "$verdict"
+quoratectl --timeout "$(left)" cluster wait --for leader || fail "$(quoratectl check leader)"
 running=$(quoratectl --no-headers node list | awk '$3 == "active" && $4 == "yes"' | wc -l)
 if [ "$running" -lt "$REPLICAS" ]; then
-    echo "expected $REPLICAS nodes that run, got $running"
-    exit 1
+    fail "expected $REPLICAS active nodes that run, got $running"
 fi
 
 user= password=
-for file in /etc/quorate-users/*; do
-    if [ "${file##*/}" != password_file ]; then
+for file in "${USERS_FOLDER:-/etc/quorate-users}"/*; do
+    if [ -f "$file" ] && [ "${file##*/}" != password_file ]; then
         user=${file##*/} password=$(<"$file")
         break
     fi

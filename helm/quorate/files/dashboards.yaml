@@ -436,6 +436,10 @@
           about: "As each node sees it."
           unit: "short"
           query: 'quorate_raft_leaderless_groups{SELF}'
+        - title: Groups that lack replicas
+          about: "As each node sees it: fewer voters are reachable than the group should have."
+          unit: "short"
+          query: 'quorate_raft_under_replicated_groups{SELF}'
         - title: Versions
           about: "Nodes that run each."
           unit: "short"

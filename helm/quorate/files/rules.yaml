@@ -21,11 +21,12 @@
         summary: "One more lost node stops some shards"
     - alert: QuorateNoMajority
       expr: >-
-        count(up{SELF} == 1) < MAJORITY or absent(up{SELF} == 1)
+        count(up{SELF} == 1) < MAJORITY or absent(up{SELF} == 1) or
+        min(quorate_cluster_view_stale{SELF}) == 1
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "A majority of the nodes is down"
+        summary: "A majority of the nodes is down or cut off"
         description: "Publishes of QoS 1 and 2, durable sessions and retained messages are refused until a majority runs."
     - alert: QuorateNodeNotReady
       expr: >-
@@ -83,6 +84,14 @@
       annotations:
         summary: "Some shards have no leader"
         description: "Clients of these shards are refused or wait. Compared with the median of the last day."
+    - alert: QuorateReplicasMissing
+      expr: >-
+        min(quorate_raft_under_replicated_groups{SELF}) > 0
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $value }} groups have fewer replicas than they should"
+        description: "A member is unreachable, perhaps one that has no pod, or new replicas are not being built."
     - alert: QuorateLeadersFlap
       expr: >-
         sum by (namespace, pod) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum

@@ -19,13 +19,14 @@ TEST_CASE("the status says who runs and who leads, and keeps notes to itself", "
     node.replicas = 3;
     cluster.nodes = {node};
     cluster.groups = {{GroupId(16), "shard-0", NodeId(2), {NodeId(2), NodeId(1)}, {}, {}, false}};
-    CHECK(
-        status_json("1.2", "n2", {true, ""}, cluster) ==
-        R"({"version":"1.2","name":"n2","ready":true,"reason":"","cluster":{)"
-        R"("id":"00000000000000ab","answered_by":2,)"
-        R"("nodes":[{"id":2,"name":"n2","state":"active","running":true,"replicas":3,"leads":0}],)"
-        R"("groups":[{"name":"shard-0","leader":2,"voters":[2,1],"learners":[],"moving":false}]}})"
-        "\n");
+    CHECK(status_json("1.2", "n2", {true, ""}, cluster) ==
+          R"({"version":"1.2","name":"n2","ready":true,"reason":"","cluster":{)"
+          R"("id":"00000000000000ab","answered_by":2,)"
+          R"("nodes":[{"id":2,"name":"n2","state":"active","running":true,"replicas":3,"leads":0,)"
+          R"("unreachable":false}],)"
+          R"("groups":[{"name":"shard-0","leader":2,"voters":[2,1],"learners":[],"moving":false}],)"
+          R"("stale":false}})"
+          "\n");
 }
 
 TEST_CASE("the page is the file of HTML and names nothing outside of the server", "[admin]") {

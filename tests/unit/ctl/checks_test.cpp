@@ -61,6 +61,39 @@ TEST_CASE("a check of leaders counts the groups without one", "[ctl]") {
     CHECK(check_leader({lost, lost}, Bounds{1, 2}).status == CheckStatus::Critical);
 }
 
+TEST_CASE("a check of replicas counts working voters against what a group should have", "[ctl]") {
+    GroupView shard = group("shard-0", 1, {1, 2, 3});
+    shard.id = 16;
+    shard.wanted = shard.voters;
+    const auto all = running({1, 2, 3, 4, 5});
+    const Bounds bounds{1, 1};
+    const std::set<std::pair<uint32_t, uint32_t>> three{{16, 1}, {16, 2}, {16, 3}};
+    CHECK(check_replicas({shard}, all, three, bounds).status == CheckStatus::Ok);
+    // A replica has stopped on a node that runs; one that does not vote yet is no substitute.
+    const CheckResult stopped = check_replicas({shard}, all, {{16, 1}, {16, 2}, {16, 4}}, bounds);
+    CHECK(stopped.status == CheckStatus::Critical);
+    CHECK(stopped.text == "1 of 1 groups lack replicas: shard-0 has 2 of 3");
+    // A dead member counts although it holds nothing, and one that has left does not.
+    auto four = running({1, 2, 3, 4});
+    CHECK(check_replicas({shard}, four, three, bounds).status == CheckStatus::Critical);
+    four.back().state = "gone";
+    CHECK(check_replicas({shard}, four, three, bounds).status == CheckStatus::Ok);
+    // The replication factor asks for more than has been planned so far.
+    shard.voters_wanted = 5;
+    CHECK(check_replicas({shard}, all, three, bounds).status == CheckStatus::Critical);
+}
+
+TEST_CASE("a check names the unreachable members, and is not OK on a stale view", "[ctl]") {
+    auto nodes = running({1, 2, 3, 4});
+    nodes.back().name = "n5";
+    const CheckResult fresh = with_evidence({CheckStatus::Ok, "fine", 0}, nodes);
+    CHECK(fresh.status == CheckStatus::Ok);
+    CHECK(fresh.text == "fine; unreachable: n5");
+    nodes.front().stale = true;
+    CHECK(with_evidence({CheckStatus::Ok, "", 0}, nodes).status == CheckStatus::Unknown);
+    CHECK(with_evidence({CheckStatus::Critical, "", 0}, nodes).status == CheckStatus::Critical);
+}
+
 TEST_CASE("a check of the connection judges how long the answer took", "[ctl]") {
     const auto status = [](int ms) {
         return check_connection(std::chrono::milliseconds(ms), Bounds{1, 5}).status;

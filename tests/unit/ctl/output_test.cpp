@@ -57,7 +57,9 @@ TEST_CASE("what is listed is also YAML, CSV and names", "[ctl]") {
           "    replicas: 10\n"
           "    leads: 0\n"
           "    note: \"a\\nnote\"\n"
-          "    replaced_by: 0\n");
+          "    replaced_by: 0\n"
+          "    unreachable: false\n"
+          "    stale: false\n");
     NodeView node = kNode;
     node.note = "a \"b\", c";
     CHECK(shown({node}, OutputForm::Csv, true) ==
@@ -87,8 +89,8 @@ TEST_CASE("a path picks values of the JSON, a line each", "[ctl]") {
 TEST_CASE("a wide table has every field", "[ctl]") {
     const std::vector<GroupView> groups{{16, "shard-0", 2, {1, 2}, {}, {2, 1}, false}};
     CHECK(shown(groups, OutputForm::Wide, true) ==
-          "ID  NAME     LEADER  VOTERS  LEARNERS  WANTED  MOVING\n"
-          "16  shard-0  2       1,2     -         2,1     no\n");
+          "ID  NAME     LEADER  VOTERS  LEARNERS  WANTED  MOVING  VOTERS WANTED  STALE\n"
+          "16  shard-0  2       1,2     -         2,1     no      0              no\n");
 }
 
 TEST_CASE("a check is one line, or JSON", "[ctl]") {
