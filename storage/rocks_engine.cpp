@@ -256,8 +256,12 @@ class RocksEngine::Impl {
         }
         if (Status synced = sync_directory(options_.data_dir); !synced) return synced;
         files_ = options_.file_system ? options_.file_system : rocksdb::FileSystem::Default();
-        env_ = rocksdb::NewCompositeEnv(with_compaction_reserve(
-            files_, options_.state_memtable_bytes + options_.log_memtable_bytes));
+        reserve_.emplace(files_, options_.state_memtable_bytes + options_.log_memtable_bytes);
+        env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
+        // The thread pools belong to the process. Each database runs one flush and one compaction
+        // at a time, so with two threads in each pool neither waits for the other database.
+        env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::HIGH);
+        env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::LOW);
         cache_ = rocksdb::NewLRUCache(options_.block_cache_bytes, 2);
         if (Status opened = open_log(); !opened) return opened;
         if (Status whole = check_restored(); !whole) return whole;
@@ -359,6 +363,7 @@ class RocksEngine::Impl {
     Result<std::unique_ptr<rocksdb::DB>> open_database(rocksdb::Options options,
                                                        const std::string& name) {
         const std::string path = options_.data_dir + "/" + name;
+        options.listeners.push_back(reserve_->make_listener(options));
         rocksdb::DB* db = nullptr;
         const rocksdb::Status status = rocksdb::DB::Open(options, path, &db);
         if (!status.ok()) return rocks_error(path.c_str(), status);
@@ -426,6 +431,7 @@ class RocksEngine::Impl {
     std::optional<Descriptor> lock_;
     std::string cluster_id_;
     std::shared_ptr<rocksdb::FileSystem> files_;
+    std::optional<CompactionReserve> reserve_;
     std::unique_ptr<rocksdb::Env> env_;
     std::shared_ptr<rocksdb::Cache> cache_;
     std::unique_ptr<RocksLogStore> log_;

@@ -1,9 +1,16 @@
 #include "storage/files/compaction_reserve.h"
 
+#include <atomic>
+#include <mutex>
+#include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
+#include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/options.h>
 
 namespace quorate::storage {
 namespace {
@@ -12,10 +19,10 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-class TableFile final : public rocksdb::FSWritableFileOwnerWrapper {
+class CompactionOutput final : public rocksdb::FSWritableFileOwnerWrapper {
   public:
-    TableFile(std::unique_ptr<rocksdb::FSWritableFile> file, rocksdb::FileSystem& files,
-              std::string path, uint64_t reserve_bytes)
+    CompactionOutput(std::unique_ptr<rocksdb::FSWritableFile> file, rocksdb::FileSystem& files,
+                     std::string path, uint64_t reserve_bytes)
         : FSWritableFileOwnerWrapper(std::move(file)),
           files_(files),
           path_(std::move(path)),
@@ -24,8 +31,7 @@ class TableFile final : public rocksdb::FSWritableFileOwnerWrapper {
     IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                     IODebugContext* debug) override {
         uint64_t free = 0;
-        if (GetIOPriority() == rocksdb::Env::IO_LOW &&
-            files_.GetFreeSpace(path_, options, &free, debug).ok() &&
+        if (files_.GetFreeSpace(path_, options, &free, debug).ok() &&
             free < reserve_bytes_ + data.size()) {
             return IOStatus::NoSpace("what is left is kept for flushes and the log");
         }
@@ -45,31 +51,96 @@ class TableFile final : public rocksdb::FSWritableFileOwnerWrapper {
     const uint64_t reserve_bytes_;
 };
 
-class Reserving final : public rocksdb::FileSystemWrapper {
+using OptionValues = std::unordered_map<std::string, std::string>;
+
+OptionValues stall_options(int slowdown_files, int stop_files, uint64_t soft_bytes,
+                           uint64_t hard_bytes) {
+    return {{"level0_slowdown_writes_trigger", std::to_string(slowdown_files)},
+            {"level0_stop_writes_trigger", std::to_string(stop_files)},
+            {"soft_pending_compaction_bytes_limit", std::to_string(soft_bytes)},
+            {"hard_pending_compaction_bytes_limit", std::to_string(hard_bytes)}};
+}
+
+OptionValues no_write_stalls() {
+    constexpr int kNeverFiles = 1 << 30;
+    return stall_options(kNeverFiles, kNeverFiles, 0, 0);
+}
+
+}  // namespace
+
+class CompactionReserve::Files final : public rocksdb::FileSystemWrapper {
   public:
-    Reserving(const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes)
+    Files(const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes)
         : FileSystemWrapper(files), reserve_bytes_(reserve_bytes) {}
+
+    void expect_compaction_output(const std::string& path) {
+        const std::lock_guard lock(mutex_);
+        expected_.insert(path);
+    }
 
     [[nodiscard]] const char* Name() const override { return "CompactionReserve"; }
     IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                              std::unique_ptr<rocksdb::FSWritableFile>* file,
                              IODebugContext* debug) override {
+        const bool of_compaction = take_expected(path);
         IOStatus made = target()->NewWritableFile(path, options, file, debug);
-        if (made.ok() && path.ends_with(".sst")) {
-            *file = std::make_unique<TableFile>(std::move(*file), *target(), path, reserve_bytes_);
+        if (made.ok() && of_compaction) {
+            *file = std::make_unique<CompactionOutput>(std::move(*file), *target(), path,
+                                                       reserve_bytes_);
         }
         return made;
     }
 
   private:
+    bool take_expected(const std::string& path) {
+        const std::lock_guard lock(mutex_);
+        return expected_.erase(path) > 0;
+    }
+
     const uint64_t reserve_bytes_;
+    std::mutex mutex_;
+    std::set<std::string> expected_;  // announced and not yet opened; guarded by mutex_
 };
 
-}  // namespace
+class CompactionReserve::Events final : public rocksdb::EventListener {
+  public:
+    Events(std::shared_ptr<Files> files, const rocksdb::Options& options)
+        : files_(std::move(files)),
+          write_stalls_(stall_options(options.level0_slowdown_writes_trigger,
+                                      options.level0_stop_writes_trigger,
+                                      options.soft_pending_compaction_bytes_limit,
+                                      options.hard_pending_compaction_bytes_limit)) {}
 
-std::shared_ptr<rocksdb::FileSystem> with_compaction_reserve(
-    const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes) {
-    return std::make_shared<Reserving>(files, reserve_bytes);
+    void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& info) override {
+        if (info.reason == rocksdb::TableFileCreationReason::kCompaction)
+            files_->expect_compaction_output(info.file_path);
+    }
+    // A change that fails is repeated after the next compaction.
+    void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override {
+        if (info.status.IsNoSpace() && !stalls_off_) {
+            stalls_off_ = db->SetOptions(no_write_stalls()).ok();
+        } else if (info.status.ok() && stalls_off_) {
+            stalls_off_ = !db->SetOptions(write_stalls_).ok();
+        }
+    }
+
+  private:
+    const std::shared_ptr<Files> files_;
+    const OptionValues write_stalls_;
+    std::atomic<bool> stalls_off_{false};
+};
+
+CompactionReserve::CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files,
+                                     uint64_t reserve_bytes)
+    : files_(std::make_shared<Files>(files, reserve_bytes)) {}
+
+std::shared_ptr<rocksdb::FileSystem> CompactionReserve::file_system() const {
+    return files_;
+}
+
+std::shared_ptr<rocksdb::EventListener> CompactionReserve::make_listener(
+    const rocksdb::Options& options) const {
+    return std::make_shared<Events>(files_, options);
 }
 
 }  // namespace quorate::storage

@@ -4,23 +4,42 @@
 // volume before it fails, and a flush or a write of the log that fails in that moment ends the
 // node. So a compaction is told that there is no room while there still is some.
 //
-// RocksDB marks a compaction's files by their low priority. It raises that when writes wait for
-// the compaction: such a one may use the reserve, since nothing goes on without it.
+// A compaction's files are known by the event that announces them. Their I/O priority does not
+// tell: while writes are delayed, RocksDB gives flushes and compactions the same one.
 //
-// Thread: any. Owner: RocksDB's environment. Errors: NoSpace, to RocksDB.
+// RocksDB stalls writes when too many files wait for compaction. That would block the workers for
+// as long as the volume is full, so write stalls are off from a compaction that fails for lack of
+// space until the next one that succeeds. The disk marks bound the writes meanwhile.
+//
+// Thread: any. Owner: the engine. Errors: NoSpace, to RocksDB.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 
 namespace rocksdb {
+class EventListener;
 class FileSystem;
-}
+struct Options;
+}  // namespace rocksdb
 
 namespace quorate::storage {
 
-// `files`, except that compactions leave `reserve_bytes` free.
-[[nodiscard]] std::shared_ptr<rocksdb::FileSystem> with_compaction_reserve(
-    const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes);
+class CompactionReserve {
+  public:
+    CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes);
+
+    // `files`, except that compactions leave `reserve_bytes` free.
+    [[nodiscard]] std::shared_ptr<rocksdb::FileSystem> file_system() const;
+    // Each database on that file system needs a listener of its own, made from its options.
+    [[nodiscard]] std::shared_ptr<rocksdb::EventListener> make_listener(
+        const rocksdb::Options& options) const;
+
+  private:
+    class Files;
+    class Events;
+
+    std::shared_ptr<Files> files_;
+};
 
 }  // namespace quorate::storage

@@ -1,6 +1,9 @@
 // Compactions on a volume that is nearly full.
+#include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <filesystem>
+#include <future>
 #include <memory>
 #include <thread>
 
@@ -28,6 +31,34 @@ struct SmallDisk final : rocksdb::FileSystemWrapper {
     }
     std::atomic<uint64_t> left{400'000};
 };
+
+// Holds back the state's table files until it is released, and counts those of the log.
+struct SlowState final : rocksdb::FileSystemWrapper {
+    SlowState() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+    [[nodiscard]] const char* Name() const override { return "SlowState"; }
+    rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                      std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                      rocksdb::IODebugContext* debug) override {
+        if (path.ends_with(".sst") && path.find("/state/") != std::string::npos) {
+            holding = true;
+            released.wait(false);
+        } else if (path.ends_with(".sst")) {
+            ++log_tables;
+        }
+        return target()->NewWritableFile(path, options, file, debug);
+    }
+    std::atomic<bool> holding{false};
+    std::atomic<bool> released{false};
+    std::atomic<int> log_tables{0};
+};
+
+template <typename Condition>
+bool comes_true(Condition condition) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+    while (!condition() && std::chrono::steady_clock::now() < deadline)
+        std::this_thread::yield();
+    return condition();
+}
 
 }  // namespace
 
@@ -90,4 +121,65 @@ TEST_CASE("no compaction is asked for that might fill the disk") {
     CHECK((*engine)->compact_soon().error().code == ErrorCode::LimitExceeded);
     files->left = 1'000'000;
     CHECK((*engine)->compact_soon().ok());
+}
+
+TEST_CASE("compactions keep the reserve however many files wait, and writes go on") {
+    const quorate::test::TempDir dir;
+    const auto files = std::make_shared<SmallDisk>();
+    std::atomic<int> refused = 0;
+    StorageOptions options;
+    options.data_dir = dir.path();
+    options.file_system = files;
+    options.on_compaction = [&](bool ok, std::chrono::nanoseconds) { refused += ok ? 0 : 1; };
+    auto engine = RocksEngine::open(options);
+    REQUIRE(engine.ok());
+    StateStore& state = (*engine)->state();
+    const auto tables = [&dir] {
+        const std::filesystem::directory_iterator all(dir.path() + "/state");
+        return std::count_if(begin(all), end(all),
+                             [](const auto& file) { return file.path().extension() == ".sst"; });
+    };
+    // RocksDB delays writes at 20 files in level 0 and stops them at 36.
+    auto written = std::async(std::launch::async, [&state] {
+        for (int file = 0; file < 40; ++file) {
+            StateBatch batch;
+            batch.put("key", std::to_string(file));
+            if (!state.write(batch).ok() || !state.flush().ok()) return false;
+        }
+        return true;
+    });
+    CHECK(written.wait_for(std::chrono::seconds(30)) == std::future_status::ready);
+    const int before = refused;
+    CHECK(comes_true([&] { return refused > before || tables() < 40; }));
+    CHECK(tables() >= 40);
+    files->left = uint64_t{1} << 30U;
+    CHECK(written.get());
+    CHECK(comes_true([&] { return tables() < 10; }));
+}
+
+TEST_CASE("the log is flushed while a flush of the state takes long") {
+    const quorate::test::TempDir dir;
+    const auto files = std::make_shared<SlowState>();
+    StorageOptions options;
+    options.data_dir = dir.path();
+    options.file_system = files;
+    options.log_memtable_bytes = std::size_t{1} << 20U;
+    auto engine = RocksEngine::open(options);
+    REQUIRE(engine.ok());
+    StateBatch batch;
+    batch.put("key", "value");
+    REQUIRE((*engine)->state().write(batch).ok());
+    auto flushed = std::async(std::launch::async, [&] { return (*engine)->state().flush(); });
+    CHECK(comes_true([&] { return files->holding.load(); }));
+    const SharedBytes data(as_bytes(std::string(100'000, 'x')));
+    for (uint64_t index = 1; index <= 15; ++index) {
+        LogBatch entries;
+        if (index == 1) entries.meta(GroupId(1), {});
+        entries.append(GroupId(1), {LogIndex(index), Term(1)}, 0, data);
+        CHECK((*engine)->log().write({&entries, 1}, Durability::Synced).ok());
+    }
+    CHECK(comes_true([&] { return files->log_tables > 0; }));
+    files->released = true;
+    files->released.notify_all();
+    CHECK(flushed.get().ok());
 }
