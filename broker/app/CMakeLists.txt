@@ -1,6 +1,6 @@
 quorate_library(quorate_app
     SOURCES access/access_file.cpp access/access_question.cpp access/will_rights.cpp auth_failures.cpp broker.cpp broker_access.cpp broker_audit.cpp broker_auth.cpp
-            broker_content.cpp broker_control.cpp client.cpp desks/access_desk.cpp desks/client_rates.cpp
+            broker_content.cpp broker_control.cpp client.cpp control_groups.cpp desks/access_desk.cpp desks/client_rates.cpp
             desks/local_subscriptions.cpp desks/memory_queues.cpp desks/publish_desk.cpp desks/publish_pacer.cpp desks/replay_schedule.cpp desks/shared_budgets.cpp
             desks/order_desk.cpp
             desks/retained_desk.cpp desks/route_cache.cpp desks/session_deliveries.cpp desks/session_desk.cpp

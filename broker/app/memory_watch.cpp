@@ -1,14 +1,12 @@
 #include "broker/app/memory_watch.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
-#include <fstream>
 #include <limits>
-#include <optional>
-#include <string_view>
 
 #include <unistd.h>
+
+#include "broker/app/control_groups.h"
 
 namespace quorate::broker {
 namespace {
@@ -22,56 +20,11 @@ uint64_t page_bytes() {
     return static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
-// A file that holds one number; nothing for "max" and for what cannot be read.
-std::optional<uint64_t> number_in(const std::string& path) {
-    std::ifstream in(path);
-    std::string word;
-    if (!(in >> word)) return std::nullopt;
-    uint64_t number = 0;
-    const auto parsed = std::from_chars(word.data(), word.data() + word.size(), number);
-    if (parsed.ec != std::errc()) return std::nullopt;
-    return number;
-}
-
-// The smallest `file` of the control group at `base` + `group` and of all above it.
-uint64_t smallest_limit(const std::string& base, std::string group, const char* file) {
-    uint64_t least = std::numeric_limits<uint64_t>::max();
-    for (;;) {
-        const std::string folder = group == "/" ? base : base + group;
-        if (const auto limit = number_in(folder + "/" + file)) least = std::min(least, *limit);
-        if (group.size() <= 1) return least;
-        group.resize(std::max<std::size_t>(group.rfind('/'), 1));
-    }
-}
-
-// True when `list`, as in "cpu,memory", names the controller.
-bool names(std::string_view list, std::string_view controller) {
-    while (!list.empty()) {
-        const std::size_t comma = std::min(list.find(','), list.size());
-        if (list.substr(0, comma) == controller) return true;
-        list.remove_prefix(std::min(comma + 1, list.size()));
-    }
-    return false;
-}
-
-// Lines of /proc/self/cgroup: "0::/path" of version 2, "7:memory:/path" of version 1.
 uint64_t group_limit(const std::string& root) {
     uint64_t least = std::numeric_limits<uint64_t>::max();
-    std::ifstream in(root + "/proc/self/cgroup");
-    for (std::string line; std::getline(in, line);) {
-        const std::size_t first = line.find(':');
-        const std::size_t second = line.find(':', std::min(first, line.size() - 1) + 1);
-        if (first == std::string::npos || second == std::string::npos) continue;
-        const std::string controllers = line.substr(first + 1, second - first - 1);
-        const std::string group = line.substr(second + 1);
-        if (group.empty() || group.front() != '/') continue;
-        const std::string base = root + "/sys/fs/cgroup";
-        if (controllers.empty()) {
-            least = std::min(least, smallest_limit(base, group, "memory.max"));
-        } else if (names(controllers, "memory")) {
-            least =
-                std::min(least, smallest_limit(base + "/memory", group, "memory.limit_in_bytes"));
-        }
+    for (const ControlGroup& group : control_groups("memory", root)) {
+        const auto limit = group.numbers(group.unified ? "memory.max" : "memory.limit_in_bytes");
+        if (!limit.empty()) least = std::min(least, limit.front());
     }
     return least;
 }

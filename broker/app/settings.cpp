@@ -5,12 +5,12 @@
 #include <array>
 #include <filesystem>
 #include <limits>
-#include <thread>
 
 #include <unistd.h>
 
 #include <climits>
 
+#include "broker/app/control_groups.h"
 #include "broker/app/memory_watch.h"
 #include "proto/base/assert.h"
 #include "proto/base/environment.h"
@@ -25,8 +25,10 @@ uint32_t seconds_or_never(Milliseconds time) {
 
 constexpr uint32_t kWorkersMax = 256;  // as of the option
 
+// Read once: a quota may change while the process runs, and its threads stay.
 uint32_t cores() {
-    return std::max(1U, std::thread::hardware_concurrency());
+    static const uint32_t kCpus = usable_cpus();
+    return kCpus;
 }
 
 uint32_t count_of(const Rate& rate) {

@@ -2,9 +2,13 @@
 
 #include <filesystem>
 #include <fstream>
+#include <functional>
+#include <thread>
 
+#include <sched.h>
 #include <unistd.h>
 
+#include "broker/app/control_groups.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -24,6 +28,7 @@ class FakeSystem {
         std::ofstream(file) << text;
     }
     [[nodiscard]] uint64_t memory() const { return machine_memory(root_); }
+    [[nodiscard]] uint32_t cpus() const { return usable_cpus(root_); }
 
   private:
     std::string root_;
@@ -78,6 +83,63 @@ TEST_CASE("Files that say nothing sensible are no limit") {
     system.write("/proc/self/cgroup", "nonsense\n:::\n0::relative\n0::/x\n");
     system.write("/sys/fs/cgroup/x/memory.max", "many\n");
     CHECK(system.memory() == machine_memory("/nonexistent"));
+}
+
+TEST_CASE("The smallest CPU quota of a control group and its ancestors counts, rounded up") {
+    const FakeSystem system;
+    const uint32_t all = system.cpus();
+    std::function<void(const std::string&, const std::string&)> set_quota;
+    SECTION("version 2") {
+        system.write("/proc/self/cgroup", "0::/pod/container\n");
+        set_quota = [&](const std::string& group, const std::string& quota) {
+            system.write("/sys/fs/cgroup" + group + "/cpu.max",
+                         (quota.empty() ? "max" : quota) + " 50000\n");
+        };
+    }
+    SECTION("version 1") {
+        const std::string mount = GENERATE("cpu", "cpu,cpuacct");
+        // Without a cgroup namespace the path begins with a part that is not mounted.
+        const std::string above = GENERATE("", "/docker/0123");
+        system.write("/proc/self/cgroup",
+                     "6:cpuset:/\n5:cpu,cpuacct:" + above + "/pod/container\n0::/\n");
+        set_quota = [&, mount](const std::string& group, const std::string& quota) {
+            const std::string folder = "/sys/fs/cgroup/" + mount + group;
+            system.write(folder + "/cpu.cfs_quota_us", (quota.empty() ? "-1" : quota) + "\n");
+            system.write(folder + "/cpu.cfs_period_us", "50000\n");
+        };
+    }
+    set_quota("/pod/container", "");
+    CHECK(system.cpus() == all);
+    set_quota("/pod/container", "50001");
+    CHECK(system.cpus() == std::min(all, 2U));
+    for (const char* group : {"/pod/container", "/pod", ""}) {
+        set_quota("/pod/container", "50000000");
+        CHECK(system.cpus() == std::min(all, 1000U));
+        set_quota(group, group[0] == 0 ? "1000" : "50000");
+        CHECK(system.cpus() == 1);
+        set_quota(group, "");
+    }
+}
+
+TEST_CASE("A CPU quota that cannot be parsed is no limit") {
+    const FakeSystem system;
+    const uint32_t all = system.cpus();
+    system.write("/proc/self/cgroup", "0::/\n");
+    system.write("/sys/fs/cgroup/cpu.max", GENERATE("", "1000", "1000 0", "0 1000", "x y"));
+    CHECK(system.cpus() == all);
+}
+
+TEST_CASE("Only the CPUs of the affinity mask count") {
+    int pinned = -1;
+    uint32_t cpus = 0;
+    std::thread([&] {
+        cpu_set_t one{};
+        CPU_SET(static_cast<std::size_t>(::sched_getcpu()), &one);
+        pinned = ::sched_setaffinity(0, sizeof(one), &one);
+        cpus = usable_cpus();
+    }).join();
+    REQUIRE(pinned == 0);
+    CHECK(cpus == 1);
 }
 
 }  // namespace
