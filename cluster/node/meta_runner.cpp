@@ -34,6 +34,7 @@ MetaRunner::MetaRunner(const Log& log, const PlannerOptions& options)
     : log_(log), planner_(options), tokens_(system_seed()) {
     // style-exempt(shared_ptr): see MetaView.
     view_.state = std::make_shared<const MetaState>();
+    newest_ = view_;
 }
 
 void MetaRunner::set_leadership(std::function<void(Term)> leads, std::function<void()> follows) {
@@ -72,6 +73,11 @@ Status MetaRunner::propose(std::string_view command) {
 MetaView MetaRunner::view() const {
     const std::lock_guard lock(mutex_);
     return view_;
+}
+
+MetaView MetaRunner::newest_view() const {
+    const std::lock_guard lock(mutex_);
+    return newest_;
 }
 
 Status MetaRunner::load(storage::StateStore& store, LogIndex applied, ClusterTime) {
@@ -165,6 +171,7 @@ void MetaRunner::publish(LogIndex applied, bool changed) {
         // style-exempt(shared_ptr): see MetaView.
         if (changed) view_.state = std::make_shared<const MetaState>(state_);
         view_.applied = applied;
+        if (applied >= newest_.applied) newest_ = view_;
         now = view_;
     }
     for (const Watcher& watcher : watchers_)

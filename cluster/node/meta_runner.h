@@ -5,7 +5,7 @@
 // they like. As leader it proposes the forming of the cluster, what the Planner wants, and the end
 // of incarnations whose leases ran out; again until it is applied.
 //
-// Thread: the group's worker as a StateMachine and for `propose`, `begin`, `end`; `view` any; the
+// Thread: the group's worker as a StateMachine and for `propose`, `begin`, `end`; views any; the
 // setters before the host starts. Owner: the Cluster; outlives the host.
 // Errors: see StateMachine. Spec: design §6 (Join, drain, leave); rules "Bootstrap".
 #pragma once
@@ -89,6 +89,10 @@ class MetaRunner final : public StateMachine {
     void made(LogIndex index);
 
     [[nodiscard]] MetaView view() const;
+    // The view with the highest index so far. It differs from view() while a renewed copy catches
+    // up, which passes through an empty state and older ones. Users, bans, tokens and access rules
+    // are read from here, so that none of them is lost and no revoked one returns.
+    [[nodiscard]] MetaView newest_view() const;
 
     Status load(storage::StateStore& store, LogIndex applied, ClusterTime time) override;
     Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
@@ -155,7 +159,8 @@ class MetaRunner final : public StateMachine {
     Random tokens_;
 
     mutable std::mutex mutex_;
-    MetaView view_;  // guarded by mutex_
+    MetaView view_;    // guarded by mutex_
+    MetaView newest_;  // guarded by mutex_
 };
 
 // A token for a command that is asked once. Thread: any.

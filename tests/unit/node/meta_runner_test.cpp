@@ -91,3 +91,41 @@ TEST_CASE("a change of users or rules is answered when every node obeys it, by t
     apply(6, RemoveRules{"plant"});
     CHECK(last == MetaCode::NotFound);
 }
+
+TEST_CASE("users and bans neither vanish nor go back while the copy of meta is renewed",
+          "[node][R-10][G9]") {
+    LogOptions options;
+    options.to_stderr = true;
+    options.level = LogLevel::Error;
+    const auto logger = Logger::open(options);
+    REQUIRE(logger.ok());
+    MetaRunner meta(Log(**logger, "meta"));
+    const std::vector<MetaCommandBody> entries{
+        FormCluster{7, {1, 0}, 1, {{"n", ""}}, founding_groups(1, 1, 1)}, PutUser{"revoked", "x"},
+        RemoveUser{"revoked"}, PutUser{"#ban client mallory", "1"}, PutUser{"later", "x"}};
+    const auto apply = [&](uint64_t index) {
+        std::string command;
+        encode_meta_command(command, index, entries.at(index - 1));
+        CommandBatch commands;
+        commands.add(command);
+        const SharedBytes data = commands.seal(ClusterTime(1));
+        storage::StateBatch batch;
+        REQUIRE(meta.apply({{}, ClusterTime(1), CommandReader(data.text())}, batch).ok());
+        meta.applied(LogIndex(index));
+    };
+    storage::MemoryStateStore empty;
+    REQUIRE(meta.load(empty, LogIndex(), {}).ok());
+    for (uint64_t index = 1; index <= 4; ++index)
+        apply(index);
+    const MetaUsers before{{"#ban client mallory", "1"}};
+    REQUIRE(meta.load(empty, LogIndex(), {}).ok());
+    REQUIRE(meta.view().state->users()->empty());
+    for (uint64_t index = 1; index <= 4; ++index) {
+        CHECK(*meta.newest_view().state->users() == before);
+        apply(index);
+    }
+    // Once it has caught up, what is obeyed is the copy's own again.
+    CHECK(meta.newest_view().state == meta.view().state);
+    apply(5);
+    CHECK(meta.newest_view().state->users()->contains("later"));
+}
