@@ -509,12 +509,12 @@ Result<MetaCode> Cluster::Impl::change(const MetaCommandBody& command, std::chro
 
 // style-exempt(shared_ptr): see there.
 std::shared_ptr<const MetaUsers> Cluster::users() const {
-    return impl_->meta_view().state->users();
+    return (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view().state->users();
 }
 
 // style-exempt(shared_ptr): see there.
 std::shared_ptr<const MetaRules> Cluster::rules() const {
-    const MetaView view = impl_->meta_view();
+    const MetaView view = (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view();
     const NodeId self = node_of(impl_->incarnation);
     const MetaNode* node = view.state->node(self);
     const bool started =
