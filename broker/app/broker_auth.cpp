@@ -62,12 +62,10 @@ bool Broker::use_token_keys() {
     return true;
 }
 
-// Null while this node's copy of `meta` is being made anew, which may begin or end at any moment:
-// then nobody was removed, and no ban taken back.
+// Null until this node's copy of `meta` has reached this start of the node. From then on the users
+// never go back to an earlier state, also not while the copy is renewed.
 std::shared_ptr<const cluster::MetaUsers> Broker::whole_cluster_users() const {
-    if (cluster_->rules() == nullptr) return nullptr;
-    auto users = cluster_->users();
-    return cluster_->rules() != nullptr ? users : nullptr;
+    return cluster_->rules() != nullptr ? cluster_->users() : nullptr;
 }
 
 // False: they are those of before. `meta` has what was read here once, so it can be read again.

@@ -2,6 +2,8 @@
 
 import base64
 import hashlib
+import shutil
+import signal
 import unittest
 
 from lib.case import quorate_only
@@ -52,6 +54,31 @@ class Users(unittest.TestCase):
         client.ping()
         for node in self.nodes:
             self.assertEqual(self.connect(node, "bob", "b").connack.code, 0)
+
+    def test_users_and_bans_hold_from_the_first_connection_of_a_node_with_an_old_copy_of_meta(self):
+        first, _, third = self.nodes
+        old = third.data_dir + ".old"
+        self.assertEqual(ctl(first, "user", "put", given=hashed("gone", "g"))[0], 0)
+        self.assertEqual(third.terminate(), 0)
+        shutil.copytree(third.data_dir, old)
+        self.nodes.await_ready([third.launch()])
+        self.assertEqual(ctl(first, "user", "remove", "gone")[0], 0)
+        for user in ("carol", "mallory"):
+            self.assertEqual(ctl(first, "user", "put", given=hashed(user, "x"))[0], 0)
+        self.assertEqual(ctl(first, "client", "ban", "c-mallory")[0], 0)
+        self.assertEqual(third.terminate(), 0)
+        shutil.rmtree(third.data_dir)
+        shutil.move(old, third.data_dir)
+        third.start_deadline = 60
+        third.start()
+        for reloads in (1, 2):
+            self.assertEqual(self.connect(third, "mallory", "x").connack.code, 0x8A)
+            self.assertEqual(self.connect(third, "gone", "g").connack.code, 0x86)
+            self.assertEqual(self.connect(third, "carol", "x").connack.code, 0)
+            third.process.send_signal(signal.SIGHUP)
+            wait_until(lambda n=reloads: third.output().count("configuration reloaded") == n,
+                       "the reload is done")
+        self.nodes.await_ready()
 
 
 if __name__ == "__main__":
