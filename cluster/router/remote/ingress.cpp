@@ -9,6 +9,19 @@
 #include "proto/mqtt/message.h"
 
 namespace quorate::cluster {
+namespace {
+
+// Only threads of one node send each other these. From a peer they would bypass the stream gate,
+// the term fence and the repeat filters.
+bool has_local_sections(const WorkerParcel& parcel) {
+    return parcel.owned.count > 0 || parcel.group_batch.count > 0;
+}
+
+bool has_local_sections(const LoopParcel& parcel) {
+    return parcel.publishes.count > 0;
+}
+
+}  // namespace
 
 void Ingress::arrived(Incarnation from, std::string_view item) {
     RecordReader in(item);
@@ -21,11 +34,11 @@ void Ingress::arrived(Incarnation from, std::string_view item) {
     }
     if (good && address->kind == ParcelAddress::Kind::Loop) {
         auto parcel = decode_loop_parcel(in.rest());
-        good = parcel.ok() && exchange_.is_loop(address->port);
+        good = parcel.ok() && !has_local_sections(**parcel) && exchange_.is_loop(address->port);
         if (good) to_loop({from, address->from}, address->port, std::move(parcel).value());
     } else if (good) {
         auto parcel = decode_worker_parcel(in.rest());
-        good = parcel.ok();
+        good = parcel.ok() && !has_local_sections(**parcel);
         if (good && address->kind == ParcelAddress::Kind::Leaders) {
             to_leaders({from, address->from}, **parcel);
         } else if (good) {
@@ -43,7 +56,6 @@ WorkerParcel* Ingress::part(GroupId group) {
     if (parcel == nullptr) {
         parcel = std::make_unique<WorkerParcel>();
         parcel->from = from_;
-        parcel->owned.from = from_;
         parcel->live.from = from_;
     }
     return parcel.get();
@@ -76,22 +88,10 @@ void Ingress::to_leaders(const PortRef& from, const WorkerParcel& parcel) {
         to->commands.bytes.append(command);
         to->commands.end(at);
     });
-    parcel.owned.for_each([this](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
-        // The loops it may skip are those of its own node.
-        const auto kept = static_cast<uint8_t>(flags & ~WorkerParcel::kSkipLoops);
-        part(shard_of_topic(message.topic, layout_))->owned.add(ticket, kept, message);
-    });
     parcel.live.for_each([this](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
         WorkerParcel* to = part(read_live_ticket(ticket).to);
         if (to != nullptr) to->live.add(ticket, flags, message);
     });
-    parcel.group_batch.for_each(
-        [this](ShardId shard, std::string_view group, Ticket ticket, std::string_view flat) {
-            WorkerParcel* to = part(shard);
-            const auto message = mqtt::decode_message(flat);
-            if (to == nullptr || !message) return;
-            to->group_batch.add({shard, std::string(group)}, ticket, *message);
-        });
     const auto hand_on = [this](ShardId shard, auto member, const auto& item) {
         if (WorkerParcel* to = part(shard)) (to->*member).push_back(item);
     };
@@ -177,7 +177,6 @@ void Ingress::to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerPa
 void Ingress::to_loop(const PortRef& from, PortId port, std::unique_ptr<LoopParcel> parcel) {
     from_ = from;
     parcel->from = from;
-    parcel->publishes.from = from;
     pass_pages(exchange_.loop_at(port), parcel->retained);
     exchange_.post(exchange_.loop_at(port), std::move(parcel));
 }

@@ -4,8 +4,9 @@
 // for groups without a copy here stays with nobody, as does what was meant for an earlier start of
 // this node; their senders learn of the right place and send again.
 //
-// Thread: the link's; it never waits. Owner: the Cluster. Errors: bytes that are no parcel, and
-// parcels in a wrong place, are dropped and counted. Spec; R-0 (incarnations).
+// Thread: the link's; it never waits. Owner: the Cluster. Errors: bytes that are no parcel,
+// parcels in a wrong place, and parcels with sections that stay within a node are dropped and
+// counted. Spec; R-0 (incarnations).
 #pragma once
 
 #include <atomic>

@@ -15,11 +15,10 @@ mqtt::MessageView message(std::string_view payload) {
     return out;
 }
 
-void copy(TestNode& from, TestNode& to, Ticket ticket, std::string_view payload) {
-    const ConnectionRef any{to.incarnation, LoopId(0), 0, 0};
-    from.worker->at(any).publishes.add(ticket, 0, message(payload));
-    from.worker->flush();
-    deliver(from, to);
+// Copies reach a loop through a worker of its own node.
+void copy(TestNode& to, Ticket ticket, std::string_view payload) {
+    to.worker->loop(LoopId(0)).publishes.add(ticket, 0, message(payload));
+    to.worker->flush();
     to.loop->receive();
     to.loop->flush();
 }
@@ -31,23 +30,22 @@ TEST_CASE("Without its table leases a node writes no PUBLISH, and goes on with a
     a.leaders.learn(kGroup, Term(1), NodeId(2));
     command(a, 11);
     a.leases.ok = false;
-    copy(b, a, 7, "one");
+    copy(a, 7, "one");
     answer(b, a, 1);
     deliver(b, a);
     a.loop->receive();
     CHECK(a.sink.publishes.empty());
     CHECK(a.sink.answers == std::vector<uint64_t>{11});
-    copy(b, a, 8, "two");
+    copy(a, 8, "two");
     a.leases.ok = true;
-    copy(b, a, 9, "three");
+    copy(a, 9, "three");
     CHECK(a.sink.publishes == Texts{"one", "two", "three"});
 }
 
 TEST_CASE("What waits for the leases comes out when they are back, without new mail", "[R-10]") {
     TestNode a(1);
-    TestNode b(2);
     a.leases.ok = false;
-    copy(b, a, 7, "one");
+    copy(a, 7, "one");
     a.leases.ok = true;
     a.loop->receive();
     CHECK(a.sink.publishes == Texts{"one"});
@@ -57,12 +55,11 @@ TEST_CASE("What waits for the leases comes out when they are back, without new m
 
 TEST_CASE("Of QoS 0 no more waits for the leases than a thread may have unread", "[R-10][R-9]") {
     TestNode a(1);
-    TestNode b(2);
     a.leases.ok = false;
     const std::string payload(3000, 'x');
     for (int i = 0; i < 10; ++i)
-        copy(b, a, 0, payload);
-    copy(b, a, 5, "numbered");
+        copy(a, 0, payload);
+    copy(a, 5, "numbered");
     const uint64_t dropped = a.exchange_.dropped();
     CHECK(dropped > 0);
     CHECK(a.exchange_.unread() < 20'000);
@@ -76,15 +73,13 @@ TEST_CASE("Of QoS 0 no more waits for the leases than a thread may have unread",
 TEST_CASE("What publishers have waited for too long is given up, and before it who was to get it",
           "[R-10][R-1]") {
     TestNode a(1, std::chrono::seconds(0));
-    TestNode b(2);
     a.leases.ok = false;
     a.loop->receive();
     CHECK(a.sink.memory_ends == 0);
-    copy(b, a, 7, "one");
+    copy(a, 7, "one");
     CHECK(a.sink.memory_ends == 1);
-    deliver(a, b);
     std::vector<Ticket> answered;
-    for (const auto& parcels : b.to_worker) {
+    for (const auto& parcels : a.to_worker) {
         for (const auto& parcel : parcels) {
             for (const TakenBatch::Taken& taken : parcel->taken.taken)
                 answered.push_back(taken.ticket);

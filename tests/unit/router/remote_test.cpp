@@ -323,5 +323,30 @@ TEST_CASE("What names a shard that there is not reaches no worker", "[remote]") 
     CHECK(a.to_worker[1].empty());
 }
 
+TEST_CASE("A peer's publishes that would bypass the stream gate or the term fence are refused",
+          "[remote][R-0][R-1]") {
+    TestNode a(1);
+    TestNode b(2);
+    b.leaders.learn(kGroup, Term(1), NodeId(1));
+    mqtt::MessageView message;
+    message.topic = "t";
+    SECTION("for the owner") {
+        b.worker->leader(kGroup).owned.add(7, 0, message);
+    }
+    SECTION("for a shared group") {
+        b.worker->leader(kGroup).group_batch.add({kShard, "g/t"}, 7, message);
+    }
+    SECTION("for a loop") {
+        b.worker->at(PortRef{a.incarnation, PortId(0)}).publishes.add(7, 0, message);
+    }
+    b.worker->flush();
+    deliver(b, a);
+    a.loop->receive();
+    CHECK(a.ingress.refused() == 1);
+    CHECK(a.to_worker[0].empty());
+    CHECK(a.to_worker[1].empty());
+    CHECK(a.sink.publishes.empty());
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing

@@ -1,0 +1,95 @@
+// Parcels from the threads of other nodes: every section of the codec, and the ingress behind it.
+//
+// The bytes are tried as both kinds of parcel and under every kind of address. Oracles beyond "no
+// crash": what is accepted encodes to bytes that are accepted and stable; the ingress refuses what
+// the codec refuses; no section that stays within a node reaches a thread; every message that
+// reaches one can be read.
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/router/remote/ingress.h"
+#include "cluster/router/remote/parcel_address.h"
+#include "cluster/router/remote/parcel_codec.h"
+#include "proto/base/assert.h"
+
+namespace {
+
+using namespace quorate;
+using namespace quorate::cluster;
+
+constexpr Incarnation kReceiver = make_incarnation(NodeId(1), 1);
+constexpr Incarnation kSender = make_incarnation(NodeId(2), 1);
+
+// True when the bytes are a parcel.
+template <typename Decode>
+bool check_codec(Decode decode, std::string_view bytes) {
+    const auto parcel = decode(bytes);
+    if (!parcel.ok()) return false;
+    std::string once;
+    encode_parcel(once, **parcel);
+    const auto again = decode(once);
+    ASSERT(again.ok(), "what was read can be written and read again");
+    std::string twice;
+    encode_parcel(twice, **again);
+    ASSERT(once == twice, "the encoding is stable");
+    return true;
+}
+
+void check_message(const SharedBytes& flat) {
+    ASSERT(mqtt::decode_message(flat.text()).has_value(), "a thread can read each message");
+}
+
+void check_arrived(const WorkerParcel& parcel) {
+    ASSERT(parcel.owned.count == 0 && parcel.group_batch.count == 0, "publishes pass the gate");
+    parcel.live.for_each([](Ticket, uint8_t, const mqtt::MessageView&) {});
+    for (const GroupPublish& each : parcel.groups)
+        check_message(each.message);
+    for (const HandOver& each : parcel.hand_overs)
+        check_message(each.message);
+    for (const PassingPage& each : parcel.pages) {
+        for (const SharedBytes& flat : each.page.messages)
+            check_message(flat);
+    }
+}
+
+void check_arrived(const LoopParcel& parcel) {
+    ASSERT(parcel.publishes.count == 0, "copies pass the term fence");
+    parcel.deliveries.for_each([](const DeliveryView&) {});
+    for (const SharedDelivery& each : parcel.shared)
+        check_message(each.message);
+}
+
+void check_ingress(const ParcelAddress& address, std::string_view bytes, bool valid) {
+    Exchange exchange(1, 2);
+    exchange.set_loop(LoopId(0), [](auto) {});
+    exchange.set_workers(
+        [](WorkerId, std::unique_ptr<WorkerParcel> parcel) { check_arrived(*parcel); });
+    Ingress ingress(exchange, ShardLayout{8, 0}, kReceiver);
+    std::string item;
+    RecordWriter out(item);
+    write_address(out, address);
+    ingress.arrived(kSender, item.append(bytes));
+    ASSERT(valid || ingress.refused() == 1, "bytes that are no parcel are counted");
+    std::vector<std::unique_ptr<LoopParcel>> mail;
+    exchange.mailbox(LoopId(0)).take(mail);
+    for (const auto& parcel : mail)
+        check_arrived(*parcel);
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
+    using enum ParcelAddress::Kind;
+    const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+    const bool for_worker = check_codec(decode_worker_parcel, bytes);
+    const bool for_loop = check_codec(decode_loop_parcel, bytes);
+    check_ingress({Leaders, {}, {}, PortId(0)}, bytes, for_worker);
+    check_ingress({Worker, kReceiver, PortId(0), PortId(1)}, bytes, for_worker);
+    check_ingress({Worker, kReceiver, PortId(1), PortId(1)}, bytes, for_worker);
+    check_ingress({Loop, kReceiver, PortId(0), PortId(1)}, bytes, for_loop);
+    return 0;
+}
