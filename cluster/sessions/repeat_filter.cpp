@@ -67,15 +67,6 @@ bool RepeatFilters::settled(const OutboxSource& source) const {
     return done || (found != streams_.end() && found->second.settled(n));
 }
 
-void RepeatFilters::forget_node(Incarnation node) {
-    std::erase_if(streams_, [node](const auto& entry) {
-        const OutboxTarget& target = entry.first.target;
-        return target.kind == OutboxTargetKind::Node && node_of(target.node) == node_of(node) &&
-               target.node <= node;
-    });
-    forget_dirty();
-}
-
 void RepeatFilters::forget_publishers(Incarnation node, storage::StateBatch* batch) {
     std::erase_if(streams_, [&](const auto& entry) {
         const OutboxTarget& target = entry.first.target;

@@ -53,10 +53,10 @@ class RepeatFilters {
     [[nodiscard]] bool taken(const OutboxSource& source, Place place = kSessions) const;
     // Whether its sender waits for it no more, whoever has taken it.
     [[nodiscard]] bool settled(const OutboxSource& source) const;
-    // Forgets streams to an incarnation that is down, and earlier ones of its node.
-    void forget_node(Incarnation node);
-    // The same of its loops' publishes; `batch` is null for filters in memory. From then on none of
-    // them may be taken, or one that comes twice would be taken twice.
+    // Forgets the publishes of an incarnation that is down, and of earlier ones of its node. No
+    // other stream here names an incarnation: those of kind Node end at a loop's SharedFilter.
+    // `batch` is null for filters in memory. From then on none of these publishes may be taken, or
+    // one that comes twice would be taken twice.
     void forget_publishers(Incarnation node, storage::StateBatch* batch);
     // Incarnations whose loops' publishes are remembered, ascending.
     [[nodiscard]] std::vector<Incarnation> publishers() const;

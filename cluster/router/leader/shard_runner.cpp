@@ -389,6 +389,7 @@ void ShardRunner::moved(GroupId group) {
 void ShardRunner::peers_changed(const std::vector<NodeId>& linked) {
     if (!leading()) return;
     owe_node_downs();
+    std::erase_if(handed_over_, [this](const auto& entry) { return has_ended(entry.first); });
     shared_.peers_changed(linked);
 }
 

@@ -67,6 +67,8 @@ class ShardRunner final : public GroupRunnerBase {
     void route_answered(uint32_t token);
     void hand_over_answered(uint32_t token);
     void hand_over_done(const HandOverDone& done);
+    // Outbox targets for which this leader keeps a position.
+    [[nodiscard]] std::size_t outbox_positions() const { return handed_over_.size(); }
     void group_answered(uint32_t token, const Answer& answer);
 
     // For a backup: while held it sends other shards nothing, and commits nothing of what they
@@ -133,6 +135,8 @@ class ShardRunner final : public GroupRunnerBase {
                    std::span<const uint32_t> subscription_ids, std::optional<uint32_t> expiry_s);
     void send_kept(const Want& want);
     void send_answers();
+    // Whether the target is an incarnation that is down.
+    [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
     void drive_outbox();
     void take_entry(const OutboxTarget& target, const OutboxEntryView& entry, HandingOver& to);
     // Drives the outbox again a little later, when the rights of somebody may be known.

@@ -11,9 +11,14 @@ constexpr std::chrono::milliseconds kJudgeAgain{100};
 
 }  // namespace
 
+bool ShardRunner::has_ended(const OutboxTarget& target) const {
+    return target.kind == OutboxTargetKind::Node && router_.ended(target.node);
+}
+
 void ShardRunner::drive_outbox() {
     outbox_dirty_ = false;
     for (const OutboxTarget& target : state_->outbox_targets()) {
+        if (has_ended(target)) continue;  // NodeDown takes its entries back
         auto found = handed_over_.find(target);
         if (found == handed_over_.end()) {
             found = handed_over_.emplace(target, HandingOver{++attempts_, {}, {}}).first;

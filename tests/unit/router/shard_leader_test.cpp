@@ -320,5 +320,26 @@ TEST_CASE("What a shared group's leader answers from memory waits for a round, w
     CHECK(answered());
 }
 
+TEST_CASE("A leader keeps nothing for the incarnations of a node that have ended", "[R-0][R-5]") {
+    Others others;
+    LedShard shard(&others.nodes);
+    const AttachResult durable = shard.attach("durable");
+    shard.ask(Route{"$share/g/t", Destination::to_session(kHere, durable.session),
+                    mqtt::QoS::AtLeastOnce, false, RouteSerial(1)});
+    shard.ask(EnqueueGroup{"g/t", flat("t", "m"), {}});
+    std::size_t positions = 0;
+    for (uint32_t start = 1; start <= 20; ++start) {
+        const Incarnation peer = make_incarnation(kOther, start);
+        others.peers.learn(kOther, peer, peer);
+        shard.ask(Route{"$share/g/t", Destination::to_connection({peer, LoopId(0), 1, 1}),
+                        mqtt::QoS::AtLeastOnce, false, RouteSerial(1)});
+        shard.ask(EnqueueGroup{"g/t", flat("t", "m"), {}});
+        REQUIRE(std::ranges::count(shard.state().outbox_targets(), peer, &OutboxTarget::node) == 1);
+        if (start == 1) positions = shard.runner().outbox_positions();
+        CHECK(shard.runner().outbox_positions() == positions);
+        CHECK(shard.state().attached_incarnations() == std::vector{Node::kIncarnation, peer});
+    }
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
