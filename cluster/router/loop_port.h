@@ -119,6 +119,8 @@ class LoopPort {
     // then to be asked for by loops_ready(); else dropped, and counted, when the loop is far
     // behind.
     virtual void publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message) = 0;
+    // Counts a QoS 0 message that the loop dropped because it came from a deposed leader.
+    virtual void count_stale_qos0() = 0;
     // Answers tickets of a batch; `port` is the batch's sender.
     virtual void taken(PortRef port, const TakenBatch::Taken& taken) = 0;
 

@@ -73,6 +73,7 @@ class NodeLoopPort final : public LoopPort {
     bool request_receipt(std::string_view topic, uint64_t token) override;
     bool transferring(std::string_view topic) const override;
     void query_outbox(const OutboxQuery& query) override;
+    void count_stale_qos0() override { context_.exchange.count_lost(); }
     bool owner_distributes() const override { return context_.others != nullptr; }
     bool has(Feature feature) const override {
         return context_.others != nullptr ? context_.others->peers.all_have(feature)

@@ -209,8 +209,8 @@ void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
     if (delivery.number == 0) {
         mine.qos = mqtt::QoS::AtMostOnce;
         mine.ticket = 0;
-        if (shared_->hear(delivery.shard, delivery.term)) sink_.on_shared(mine);
-        return;
+        if (!shared_->hear(delivery.shard, delivery.term)) return count_stale_qos0();
+        return sink_.on_shared(mine);
     }
     SharedName name{delivery.shard, delivery.term, delivery.number, delivery.done, delivery.source};
     const SharedFilter::Verdict verdict = shared_->arrived(name, delivery.ticket);

@@ -56,7 +56,8 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         if (client == nullptr || client->generation() != view.connection.generation) return;
         if (client->epoch_ != view.epoch || !client->attached_) return;
         if (view.number.value() == 0) {
-            if (among_others_ && view.term < heard_[client->shard_.value()]) return;
+            if (among_others_ && view.term < heard_[client->shard_.value()])
+                return port_.count_stale_qos0();
             if (among_others_) heard_[client->shard_.value()] = view.term;
             if (!front_end_.may_receive(*client, view.message.topic)) return;
             Offer offer;

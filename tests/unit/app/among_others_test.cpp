@@ -113,6 +113,7 @@ TEST_CASE("QoS 0 that an earlier leader still sends does not follow that of a la
     rig.live(Term(5), "c");
     CHECK(client->receive(3) ==
           Lines{"PUBLISH t a qos=0", "PUBLISH t b qos=0", "PUBLISH t c qos=0"});
+    CHECK(rig.port->stale_qos0 == 1);
 }
 
 TEST_CASE("A shard that moved is asked for the messages of its attached sessions again", "[R-6]") {

@@ -59,6 +59,7 @@ class FakePort final : public cluster::LoopPort {
     std::vector<uint64_t> receipts;      // tokens
     std::vector<cluster::OutboxQuery> outbox_queries;
     int matches = 0;
+    int stale_qos0 = 0;
     std::vector<uint64_t> given_up;  // tokens
     std::function<void()> works;     // at each match, publish and taken()
 
@@ -86,6 +87,7 @@ class FakePort final : public cluster::LoopPort {
         outbox_queries.push_back(query);
     }
     bool owner_distributes() const override { return clustered; }
+    void count_stale_qos0() override { ++stale_qos0; }
     bool may_accept() override { return !away; }
     void publisher_gone(uint64_t publisher) override { gone.push_back(publisher); }
     bool awaits_gone(uint64_t) const override { return unanswered; }
