@@ -1,5 +1,6 @@
 #include "cluster/router/exchange.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -160,10 +161,14 @@ std::vector<NodeCopyAnswer>& Outbound::copy_answers(const PortRef& asker) {
 }
 
 bool Outbound::admit(PortId port, uint64_t staged, uint64_t bytes) {
-    const uint64_t waits = exchange_.unread(port) + staged;
-    if (waits == 0 || waits + bytes <= exchange_.unread_bytes_max()) return true;
-    exchange_.count_drop();
-    return false;
+    uint64_t& admitted = admitted_[port.value()];
+    const uint64_t waits = exchange_.unread(port) + std::max(staged, admitted);
+    if (waits > 0 && waits + bytes > exchange_.unread_bytes_max()) {
+        exchange_.count_drop();
+        return false;
+    }
+    admitted += bytes;
+    return true;
 }
 
 bool Outbound::admit(LoopId loop, uint64_t bytes) {
@@ -202,6 +207,7 @@ void Outbound::pass_to_loops(uint64_t loops, const Series& series) {
 // What is for other nodes is queued first, so that nothing this turn causes in other threads can
 // overtake it (G5), and written last, so that those do not wait for a system call.
 void Outbound::flush() {
+    std::ranges::fill(admitted_, uint64_t{0});
     if (remote_) {
         nowhere_ = {};
         remote_->flush();

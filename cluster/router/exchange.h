@@ -211,6 +211,8 @@ class Outbound {
     WorkerParcel nowhere_;
     std::vector<std::unique_ptr<LoopParcel>> loops_;
     std::vector<std::unique_ptr<WorkerParcel>> workers_;
+    // By port: bytes of QoS 0 admitted since the last flush, whichever section they went into.
+    std::vector<uint64_t> admitted_ = std::vector<uint64_t>(exchange_.ports());
     std::vector<uint16_t> dirty_loops_;
     std::vector<uint16_t> dirty_workers_;
     bool atomic_ = false;

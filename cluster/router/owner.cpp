@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
-#include <iterator>
 #include <optional>
 
 #include "cluster/stream/flat_run.h"
@@ -135,6 +134,16 @@ uint64_t Owner::waiting_qos0(ShardId shard) const {
     return count;
 }
 
+bool Owner::Waiting::droppable() const {
+    const auto* loop = std::get_if<LoopAsker>(&asker);
+    return job == Job::Receipt || (job == Job::Publish && loop != nullptr && loop->ticket == 0);
+}
+
+uint64_t& Owner::account_of(const Waiting& item, std::string_view topic) {
+    if (item.droppable()) return unanswered_bytes_;
+    return backlog_bytes_[shard_of_topic(topic, layout_).value()];
+}
+
 void Owner::accept(Waiting&& item, const mqtt::MessageView& message) {
     const auto held = held_.find(message.topic);
     if (held == held_.end()) {
@@ -142,6 +151,13 @@ void Owner::accept(Waiting&& item, const mqtt::MessageView& message) {
         return;
     }
     if (item.message.empty()) item.message = flatten(message);
+    uint64_t& used = account_of(item, message.topic);
+    if (item.droppable() && used > 0 && used + item.bytes() > limits_.unanswered_bytes_max) {
+        // A loop stops waiting for a receipt after a timeout.
+        if (item.job == Job::Publish) host_.count_dropped(1);
+        return;
+    }
+    used += item.bytes();
     held->second.push_back(std::move(item));
     ++held_count_;
 }
@@ -178,6 +194,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     }
     operation.retaining = true;
     operation.message = item.message.empty() ? flatten(message) : item.message;
+    backlog_bytes_[operation.shard.value()] += operation.message.size();
     held_.try_emplace(std::string(message.topic));
     Retain command;
     command.message = operation.message.text();
@@ -292,6 +309,7 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
     if (operation == nullptr) return;
     if (operation->retaining) {
         operation->retaining = false;
+        backlog_bytes_[operation->shard.value()] -= operation->message.size();
         if (answer.code == AnswerCode::StaleSource) operation->abandoned = true;
         if (operation->abandoned) return close(token);  // what it held was dropped with it
         if (const auto* result = std::get_if<RetainResult>(&answer.result)) {
@@ -367,10 +385,15 @@ void Owner::follow(ShardId shard) {
         if (operation.open && operation.shard == shard) operation.abandoned = true;
     }
     for (auto at = held_.begin(); at != held_.end();) {
-        const bool gone = shard_of_topic(at->first, layout_) == shard;
-        if (gone) held_count_ -= at->second.size();
-        if (gone) host_.count_lost(count_unanswered(at->second));
-        at = gone ? held_.erase(at) : std::next(at);
+        if (shard_of_topic(at->first, layout_) != shard) {
+            ++at;
+            continue;
+        }
+        for (const Waiting& item : at->second)
+            account_of(item, at->first) -= item.bytes();
+        held_count_ -= at->second.size();
+        host_.count_lost(count_unanswered(at->second));
+        at = held_.erase(at);
     }
 }
 
@@ -409,6 +432,7 @@ void Owner::release_topic(std::string_view topic) {
         const Waiting item = std::move(held->second.front());
         held->second.pop_front();
         --held_count_;
+        account_of(item, topic) -= item.bytes();
         const mqtt::MessageView message = unflatten(item.message);
         if (start(item, message)) return;  // it holds the topic again
     }

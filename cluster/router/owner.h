@@ -13,7 +13,8 @@
 //
 // Thread: its worker's. Owner: the WorkerRouter. Errors: refusals of shards come back as the reason
 // code of the answer. Bounded by what its askers may have unanswered: loops by their credit,
-// outboxes by their window. Spec; MQTT 5 §3.3.1.3 (RETAIN), §4.6 (ordering).
+// outboxes by their window. What waits for retained writes is bounded by OwnerLimits.
+// Spec; MQTT 5 §3.3.1.3 (RETAIN), §4.6 (ordering).
 #pragma once
 
 #include <cstdint>
@@ -90,6 +91,8 @@ class OwnerHost {
     }
     // QoS 0 messages that go nowhere because another node owns their topic now.
     virtual void count_lost(uint64_t /*messages*/) {}
+    // QoS 0 messages that exceed OwnerLimits::unanswered_bytes_max.
+    virtual void count_dropped(uint64_t /*messages*/) {}
     // Answers Owner::request_receipt.
     virtual void receipt(PortRef /*loop*/, const Receipt& /*answer*/) {}
 
@@ -103,9 +106,18 @@ struct LoopAsker {
     Ticket ticket = 0;
 };
 
+// Bounds on the memory of messages that wait for retained writes to commit.
+struct OwnerLimits {
+    // QoS 0 that nobody answers, over all topics. More is dropped and counted.
+    uint64_t unanswered_bytes_max = uint64_t{32} << 20U;
+    // All other messages, per shard. Loops time out and send more, so their credit is no bound.
+    uint64_t backlog_bytes_max = uint64_t{256} << 20U;
+};
+
 class Owner {
   public:
-    Owner(OwnerHost& host, const ShardLayout& layout) : host_(host), layout_(layout) {}
+    Owner(OwnerHost& host, const ShardLayout& layout, const OwnerLimits& limits = {})
+        : host_(host), layout_(layout), limits_(limits), backlog_bytes_(layout.shards) {}
 
     // From a loop. `ticket` 0: nobody waits. With `source` the topic's shard retains it once, and
     // of QoS 2 (for a session that ends with its connection) the destinations filter repeats, since
@@ -131,6 +143,10 @@ class Owner {
     void request_receipt(PortRef loop, const Receipt& request);
     // QoS 0 messages of the shard's topics that wait for a retained write.
     [[nodiscard]] uint64_t waiting_qos0(ShardId shard) const;
+    // Whether the shard has reached OwnerLimits::backlog_bytes_max. Its streams then have to wait.
+    [[nodiscard]] bool backlogged(ShardId shard) const {
+        return backlog_bytes_[shard.value()] >= limits_.backlog_bytes_max;
+    }
 
     void on_command(uint64_t token, const Answer& answer);
     void on_taken(const TakenBatch::Taken& taken);
@@ -183,8 +199,14 @@ class Owner {
         std::optional<OutboxSource> source;
         SharedBytes message;
         Job job = Job::Publish;
+
+        // QoS 0 without a ticket, or a request for its receipt. No credit bounds these.
+        [[nodiscard]] bool droppable() const;
+        [[nodiscard]] uint64_t bytes() const { return sizeof(Waiting) + message.size(); }
     };
 
+    // The sum in which an item of held_ counts.
+    [[nodiscard]] uint64_t& account_of(const Waiting& item, std::string_view topic);
     void accept(Waiting&& item, const mqtt::MessageView& message);
     // True when it holds its topic from now on.
     bool start(const Waiting& item, const mqtt::MessageView& message);
@@ -205,6 +227,9 @@ class Owner {
 
     OwnerHost& host_;
     ShardLayout layout_;
+    OwnerLimits limits_;
+    uint64_t unanswered_bytes_ = 0;
+    std::vector<uint64_t> backlog_bytes_;  // by shard
     std::vector<Operation> operations_;
     std::vector<uint32_t> free_;
     std::map<std::string, std::deque<Waiting>, std::less<>> held_;  // by topic being retained

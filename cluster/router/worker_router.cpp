@@ -30,7 +30,7 @@ constexpr uint64_t kWaitingBytesMax = uint64_t{256} << 20U;
 WorkerRouter::WorkerRouter(const Context& context)
     : context_(context),
       outbound_(context.exchange, context.exchange.port_of(context.worker), context.others),
-      owner_(*this, context.layout),
+      owner_(*this, context.layout, {context.exchange.unread_bytes_max(), kWaitingBytesMax}),
       reader_(context.directory.reader(outbound_.self().value())) {
     if (context.others != nullptr && context.metrics != nullptr) {
         owner_.watch(*context.log, context.metrics->make_shard());
@@ -356,9 +356,8 @@ bool WorkerRouter::first_time(const OutboxSource& source) {
 }
 
 bool WorkerRouter::refusals_last(ShardId shard) {
-    if (!nodes_ || !context_.others->peers.all_have(Feature::LastingRefusal)) return false;
-    const ShardRunner* runner = leading_shard(shard);
-    return runner != nullptr && !runner->disk_full();  // that refuses at once (G10)
+    // Also on a full disk: the command that records a refusal carries no payload.
+    return nodes_ && has(Feature::LastingRefusal) && leading_shard(shard) != nullptr;
 }
 
 void WorkerRouter::retain(ShardId shard, uint64_t token, const Retain& body) {

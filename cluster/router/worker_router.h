@@ -202,6 +202,7 @@ class WorkerRouter final : private OwnerHost, private WorkerNodesHost {
     bool probe(Incarnation node, ShardId of, uint64_t token) override;
     void receipt(PortRef loop, const Receipt& given) override;
     void count_lost(uint64_t messages) override { context_.exchange.count_lost(messages); }
+    void count_dropped(uint64_t messages) override { context_.exchange.count_drop(messages); }
     void answer(PortRef asker, const TakenBatch::Taken& taken) override;
     void answer(const HandOverDone& done) override;
 

@@ -58,8 +58,10 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
     const Incarnation from = parcel.from.local() ? incarnation_ : parcel.from.node;
     if (!parcel.streams.empty() && !down(from)) {
         const bool may_act = table_holds();
-        for (const StreamParcel& stream : parcel.streams)
-            streams_.arrived(parcel.from, {from, stream.loop}, stream, may_act);
+        for (const StreamParcel& stream : parcel.streams) {
+            const bool ready = may_act && !context_.owner.backlogged(stream.shard);
+            streams_.arrived(parcel.from, {from, stream.loop}, stream, ready);
+        }
     }
     for (const NodeCopy& each : parcel.copies)
         copies_.arrived(parcel.from, parcel.from.node, each.copy);

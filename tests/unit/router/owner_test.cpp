@@ -1,6 +1,7 @@
 // Long, because each kind of destination and each way to end is a schedule of its own.
 #include "cluster/router/owner.h"
 
+#include <algorithm>
 #include <map>
 #include <vector>
 
@@ -21,6 +22,7 @@ class FakeHost final : public OwnerHost {
     std::vector<std::optional<OutboxSource>> sources;
     std::vector<std::optional<OutboxSource>> retain_sources;
     std::vector<Retain::Refusal> refusals;
+    uint64_t dropped = 0;
     bool lasting_refusals = false;
     bool later_owner = false;
     bool retained_full = false;
@@ -71,6 +73,7 @@ class FakeHost final : public OwnerHost {
         });
         log.push_back(line);
     }
+    void count_dropped(uint64_t messages) override { dropped += messages; }
     bool owns(ShardId) override { return !later_owner; }
     bool to_live(ShardId shard, uint64_t token, const mqtt::MessageView& message) override {
         note("live " + std::to_string(shard.value()), live_waits ? token : 0, message);
@@ -575,6 +578,52 @@ TEST_CASE("A hand-over is answered to whoever brought it", "[R-5]") {
     entry.message = SharedBytes(as_bytes(flat));
     setup.owner.hand_over(entry, LoopAsker{local_port(PortId(6)), 8});
     CHECK(setup.host.take() == Log{"answer 6/8 0 0"});
+}
+
+TEST_CASE("QoS 0 behind an uncommitted retained write is bounded, and the excess is counted",
+          "[R-9]") {
+    FakeHost host;
+    host.destinations.loops = 1;
+    const ShardLayout layout{4, 0};
+    Owner owner(host, layout, {.unanswered_bytes_max = 10'000});
+    const std::string payload(GENERATE(0U, 1000U), 'x');
+    const bool deposed = GENERATE(false, true);
+    // Each round finds the whole allowance again.
+    for (int round = 0; round < 3; ++round) {
+        host.dropped = 0;
+        owner.publish(kLoop, 1, message("t", "first", mqtt::QoS::AtMostOnce, true), false);
+        for (int i = 0; i < 1000; ++i)
+            owner.publish({}, 0, message("t", payload, mqtt::QoS::AtMostOnce), false);
+        const std::size_t kept = owner.held();
+        CHECK(kept > 5);
+        CHECK(kept < 100);
+        CHECK(kept * payload.size() <= 10'000);
+        CHECK(kept + host.dropped == 1000);
+        owner.publish(kLoop, 2, message("t", "answered", mqtt::QoS::AtMostOnce), false);
+        CHECK(owner.held() == kept + 1);
+        (void)host.take();
+        if (deposed) owner.follow(shard_of_topic("t", layout));
+        owner.on_command(host.tokens.at("first"), retained());
+        CHECK(std::ranges::count(host.take(), "loop 0 " + payload) ==
+              static_cast<std::ptrdiff_t>(deposed ? 0 : kept));
+    }
+}
+
+TEST_CASE("A shard is backlogged while too much waits for its retained writes", "[R-9]") {
+    FakeHost host;
+    const ShardLayout layout{4, 0};
+    const ShardId shard = shard_of_topic("t", layout);
+    Owner owner(host, layout, {.backlog_bytes_max = 10'000});
+    const std::string payload(6000, 'x');
+    owner.publish(kLoop, 1, message("t", payload, mqtt::QoS::AtLeastOnce, true), false);
+    CHECK_FALSE(owner.backlogged(shard));
+    owner.publish(kLoop, 2, message("t", payload), false);
+    CHECK(owner.backlogged(shard));
+    CHECK_FALSE(owner.backlogged(ShardId((shard.value() + 1) % layout.shards)));
+    if (GENERATE(false, true)) owner.follow(shard);
+    owner.on_command(host.tokens.at(payload), retained());
+    owner.publish(kLoop, 3, message("t", payload, mqtt::QoS::AtLeastOnce, true), false);
+    CHECK_FALSE(owner.backlogged(shard));
 }
 
 }  // namespace

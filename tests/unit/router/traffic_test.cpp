@@ -163,4 +163,27 @@ TEST_CASE("what is posted to a loop before it has a door waits there, and the lo
     CHECK(exchange.mailbox(loop).size() == 2);
 }
 
+TEST_CASE("QoS 0 for shared groups and their members is bounded within one turn",
+          "[traffic][R-9]") {
+    Exchange exchange(1, 1, 10'000);
+    exchange.set_loop(LoopId(0), [](auto) {});
+    exchange.set_workers([](WorkerId, std::unique_ptr<WorkerParcel>) {});
+    Outbound outbound(exchange, PortId(1));
+    const SharedBytes flat(as_bytes(std::string(1000, 'x')));
+    for (int turn = 0; turn < 2; ++turn) {
+        for (int i = 0; i < 100; ++i) {
+            if (outbound.admit(WorkerId(0), flat.size()))
+                outbound.worker(WorkerId(0)).groups.emplace_back().message = flat;
+            if (outbound.admit(LoopId(0), flat.size()))
+                outbound.loop(LoopId(0)).shared.emplace_back().message = flat;
+        }
+        outbound.flush();
+        for (const PortId port : {PortId(0), PortId(1)}) {
+            CHECK(exchange.unread(port) == 10'000);
+            exchange.done(port, exchange.unread(port));
+        }
+    }
+    CHECK(exchange.dropped() == 4 * 90);
+}
+
 }  // namespace quorate::cluster
