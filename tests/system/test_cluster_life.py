@@ -135,7 +135,7 @@ class Replacing(ClusterCase):
         self.nodes.drop(dead)
         self.nodes.await_ready(deadline=MOVE_DEADLINE)
         asked = self.nodes[0]
-        wait_until(lambda: not asked.listed()["n3"]["running"], "n3 is down", MOVE_DEADLINE)
+        asked.await_down("n3")
         self.nodes.add()
         self.nodes.await_ready()
         code, _, err = asked.ctl("node", "remove", "n3", "--yes", "--wait")

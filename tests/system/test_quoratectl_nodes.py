@@ -128,7 +128,7 @@ class Failing(CtlCase):
     def test_a_dead_node_is_named_and_no_check_passes_over_it(self):
         self.assertEqual(self.code("check", "lag"), OK)
         self.nodes[2].kill()
-        wait_until(lambda: not self.nodes[0].listed()["n3"]["running"], "it is down", 60)
+        self.nodes[0].await_down("n3")
         code, out, _ = self.nodes[0].ctl("cluster", "health")
         self.assertEqual(code, FAILURE)
         self.assertIn("node 3: it does not run", out)

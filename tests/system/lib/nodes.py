@@ -55,6 +55,13 @@ class Node(Broker):
             raise AssertionError(f"exit code {code}: {err}")
         return {each["name"]: each for each in json.loads(out)["nodes"]}
 
+    def await_down(self, name):
+        """Until `meta` has recorded that it is down; it is unreachable before."""
+        def down():
+            listed = self.listed()[name]
+            return not listed["running"] and not listed.get("unreachable")
+        wait_until(down, f"{name} is down", FORM_DEADLINE)
+
 
 class Nodes:
     """`expect` nodes form the cluster; all of them are seeds of each other."""

@@ -29,7 +29,9 @@ TEST_CASE("the JSON of a node has stable names", "[ctl]") {
           "    \"replicas\": 10,\n"
           "    \"leads\": 0,\n"
           "    \"note\": \"a\\nnote\",\n"
-          "    \"replaced_by\": 0\n"
+          "    \"replaced_by\": 0,\n"
+          "    \"unreachable\": false,\n"
+          "    \"stale\": false\n"
           "  }\n"
           "}\n");
     CHECK(shown(NodeView(), OutputForm::Json) == "{\n  \"node\": null\n}\n");
