@@ -46,5 +46,9 @@ class ThreeNodesOfLevel4(ThreeNodes):
     release = "level4"
 
 
+class ThreeNodesOfLevel5(ThreeNodes):
+    release = "level5"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -56,5 +56,13 @@ class BackupOfLevel4(Backup):
     release = "level4"
 
 
+class OneNodeOfLevel5(OneNode):
+    release = "level5"
+
+
+class BackupOfLevel5(Backup):
+    release = "level5"
+
+
 if __name__ == "__main__":
     unittest.main()
