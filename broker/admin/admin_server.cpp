@@ -17,6 +17,7 @@
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/client_views.h"
 #include "broker/admin/node_views.h"
+#include "broker/admin/rules_impact.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
@@ -116,6 +117,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         : access(std::move(tokens), target.tokens),
           target_(std::move(target)),
           nodes_(target_.nodes),
+          log_(log),
           gate_(access, target_.audit, log) {}
 
     grpc::Status ClusterStatus(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
@@ -226,24 +228,21 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return grpc::Status::OK;
     }
     grpc::Status AclPut(grpc::ServerContext* context, const v1::AclPutRequest* request,
-                        v1::AclReply*) override {
+                        v1::AclReply* reply) override {
         AdminChange change;
         const auto put = [&] {
             change = {rules_now(request->name()), request->text()};
-            return told(
-                "access rules " + request->name(),
-                target_.change_rules({request->name(), request->text(), request->dry_run()}));
+            return change_rules({request->name(), request->text(), request->dry_run()}, *reply);
         };
         return gate_.perform(*context, AdminRole::Admin, act_name("acl put", request->dry_run()),
                              request->name(), put, change);
     }
     grpc::Status AclRemove(grpc::ServerContext* context, const v1::AclRemoveRequest* request,
-                           v1::AclReply*) override {
+                           v1::AclReply* reply) override {
         AdminChange change;
         const auto remove = [&] {
             change = {rules_now(request->name()), "none"};
-            return told("access rules " + request->name(),
-                        target_.change_rules({request->name(), std::nullopt, request->dry_run()}));
+            return change_rules({request->name(), std::nullopt, request->dry_run()}, *reply);
         };
         return gate_.perform(*context, AdminRole::Admin, act_name("acl remove", request->dry_run()),
                              request->name(), remove, change);
@@ -386,6 +385,25 @@ class AdminServer::Impl final : public v1::Admin::Service {
         }
         return told("user " + order.name, target_.change_user(order));
     }
+    grpc::Status change_rules(const RulesOrder& order, v1::AclReply& reply) {
+        const std::string what = "access rules " + order.name;
+        // A list that cannot be read is refused before the nodes are asked about it.
+        if (order.text || order.dry_run) {
+            grpc::Status valid = told(what, target_.change_rules({order.name, order.text, true}));
+            if (!valid.ok()) return valid;
+        }
+        count_ended_subscriptions(nodes_, order.name, order.text.value_or(""), reply);
+        if (order.dry_run) return grpc::Status::OK;
+        grpc::Status status = told(what, target_.change_rules(order));
+        if (status.ok() && reply.subscriptions_ended() > 0) {
+            log_.warn("a change of access rules ended subscriptions",
+                      {{"list", order.name},
+                       {"subscriptions", reply.subscriptions_ended()},
+                       {"clients", reply.clients_affected()},
+                       {"counted_all", reply.counted_all()}});
+        }
+        return status;
+    }
     static grpc::Status told(const std::string& what, const Result<MetaCode>& code) {
         if (!code.ok()) return status_of(code.error());
         if (*code == MetaCode::Applied) return grpc::Status::OK;
@@ -431,6 +449,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const AdminTarget target_;
     const NodeAsker nodes_;
     std::atomic<int> tails_{0};
+    const Log log_;
     const AdminGate gate_;
     const std::unique_ptr<grpc::Service> shard_service_ = make_shard_service(target_, gate_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);

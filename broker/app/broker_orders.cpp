@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "broker/app/access/access_file.h"
 #include "broker/app/access/cluster_bans.h"
 #include "broker/app/access/cluster_tokens.h"
 #include "broker/app/broker.h"
@@ -104,6 +105,15 @@ OwnFacts Broker::own_facts() {
     };
     out.set_options = [this](const OptionOrder& order) {
         return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
+    };
+    out.rules_with = [this](const std::string& name, const std::string& text) {
+        // style-exempt(shared_ptr): see OwnFacts.
+        return on_main<std::shared_ptr<const AccessRules>>([this, name, text] {
+            cluster::MetaRules lists = *cluster_rules_;
+            lists.erase(name);
+            if (!text.empty()) lists.emplace(name, text);
+            return join_access_rules(file_rules_, lists, listener_urls_);
+        });
     };
     out.snapshot = [this] { return cluster_->host().flush_now(); };
     out.logger = &logger_;

@@ -26,12 +26,29 @@ std::string read_list() {
     return text;
 }
 
+ExitCode change_list(AdminClient& client, const Request& request,
+                     const std::optional<std::string>& text) {
+    const auto answer = client.change_rules(request, text);
+    if (const auto* refusal = std::get_if<Refusal>(&answer)) return told(*refusal);
+    const auto& impact = std::get<AclImpact>(answer);
+    if (request.quiet || (impact.subscriptions == 0 && !request.dry_run)) return ExitCode::Ok;
+    fmt::print(stderr, "quoratectl: this {} {}{} subscription{} of {} connected client{}{}\n",
+               request.dry_run ? "would end" : "ended", impact.counted_all ? "" : "at least ",
+               impact.subscriptions, impact.subscriptions == 1 ? "" : "s", impact.clients,
+               impact.clients == 1 ? "" : "s",
+               impact.subscriptions == 0
+                   ? ""
+                   : ". Undoing the change does not restore them: MQTT 5 clients are disconnected, "
+                     "MQTT 3 clients are not told and must subscribe again");
+    return ExitCode::Ok;
+}
+
 ExitCode put(AdminClient& client, const Request& request) {
     const std::string text = read_list();
     if (text.size() > kBytesMax) {
         return told(Refusal{ExitCode::Usage, "expected at most 256 KiB on standard input"});
     }
-    return told(client.change_rules(request, text));
+    return change_list(client, request, text);
 }
 
 ExitCode get(AdminClient& client, const Request& request) {
@@ -60,7 +77,7 @@ ExitCode answer_acl(AdminClient& client, const Request& request) {
         case Verb::AclTest:
             return test(client, request);
         default:
-            return told(client.change_rules(request, std::nullopt));
+            return change_list(client, request, std::nullopt);
     }
 }
 

@@ -309,13 +309,15 @@ Answer<std::string> AdminClient::rules(const std::string& name, std::chrono::mil
     return reply.text();
 }
 
-std::optional<Refusal> AdminClient::change_rules(const Request& asked,
-                                                 const std::optional<std::string>& text) {
-    const auto send = [&](const char* method, auto request) {
+Answer<AclImpact> AdminClient::change_rules(const Request& asked,
+                                            const std::optional<std::string>& text) {
+    const auto send = [&](const char* method, auto request) -> Answer<AclImpact> {
         request.set_name(asked.name);
         request.set_dry_run(asked.dry_run);
         v1::AclReply reply;
-        return call({method, asked.timeout}, request, reply);
+        if (auto refusal = call({method, asked.timeout}, request, reply)) return *refusal;
+        return AclImpact{reply.subscriptions_ended(), reply.clients_affected(),
+                         reply.counted_all()};
     };
     if (!text) return send("Admin.AclRemove", v1::AclRemoveRequest());
     v1::AclPutRequest put;

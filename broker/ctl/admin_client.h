@@ -86,6 +86,13 @@ struct RuleListView {
     uint32_t bytes = 0;
 };
 
+// What a change of access rules does to connected clients.
+struct AclImpact {
+    uint64_t subscriptions = 0;  // that end
+    uint64_t clients = 0;
+    bool counted_all = false;
+};
+
 struct AclVerdict {
     bool allowed = false;
     std::string reason;
@@ -134,8 +141,8 @@ class AdminClient {
     [[nodiscard]] Answer<std::string> rules(const std::string& name,
                                             std::chrono::milliseconds limit);
     // No `text`: the list is to go.
-    [[nodiscard]] std::optional<Refusal> change_rules(const Request& asked,
-                                                      const std::optional<std::string>& text);
+    [[nodiscard]] Answer<AclImpact> change_rules(const Request& asked,
+                                                 const std::optional<std::string>& text);
     [[nodiscard]] Answer<AclVerdict> test_rules(const std::vector<std::string>& words,
                                                 std::chrono::milliseconds limit);
     // `sink` gets a backup piece by piece and ends it with false. Nothing when that was all.

@@ -50,7 +50,10 @@ class Lists(unittest.TestCase):
             self.assertEqual(client.publish("other", b"x", qos=1).code, 0x87)
             self.assertEqual(client.publish("open/a", b"x", qos=1).code, 0)
             self.assertEqual(reader.message().payload, b"x")
-        self.put(third, "rules: [{allow: all, topic: open/b}]\n")
+        code, out, err = ctl(third, "acl", "put", "plant",
+                             given="rules: [{allow: all, topic: open/b}]\n")
+        self.assertEqual((code, out), (0, ""), err)
+        self.assertRegex(err, "ended (at least )?1 subscription of 1 connected client")
         self.assertEqual(reader.wait_closed().code, 0x87)
         self.assertEqual(ctl(second, "acl", "remove", "plant"), (0, "", ""))
         self.await_verdict(0, "publish", "other")

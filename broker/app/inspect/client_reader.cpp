@@ -100,6 +100,20 @@ uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
     return from < front_end_.slots() ? from : 0;
 }
 
+uint32_t ClientReader::principals(
+    uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit) {
+    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
+    for (bool more = true; more && from < end; ++from) {
+        const Client* client = connected(from);
+        if (client == nullptr) continue;
+        v1::Client found;
+        found.set_durable(client->durable_);
+        if (!client->durable_) add_subscriptions(*client, found);
+        more = visit(client->principal(), found);
+    }
+    return from < front_end_.slots() ? from : 0;
+}
+
 void ClientReader::fill(const Client& client, v1::Client& out) const {
     const Principal who = client.principal();
     const Channel& channel = client.channel_;

@@ -40,6 +40,10 @@ class ClientReader {
     // answers false; answers as read().
     [[nodiscard]] uint32_t subscribed(const v1::ClientFilter& only, uint32_t from,
                                       const std::function<bool(uint32_t, v1::Client&)>& visit);
+    // Each connected client, with its subscriptions unless it is durable, until `visit` answers
+    // false; answers as read().
+    [[nodiscard]] uint32_t principals(
+        uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit);
     // Clients of this loop that get the topic's messages and are not durable.
     void subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out);
 

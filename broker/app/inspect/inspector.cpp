@@ -9,6 +9,7 @@
 #include "broker/app/inspect/client_reader.h"
 #include "broker/app/inspect/flow_fields.h"
 #include "broker/app/inspect/node_report.h"
+#include "broker/app/inspect/rules_trial.h"
 #include "broker/app/inspect/shard_reader.h"
 #include "cluster/router/look/node_look.h"
 
@@ -117,6 +118,8 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
                                           question.subscriptions(), kWithin);
         case v1::NodeQuestion::kOwn:
             return answer_of_node(parts_.cluster, parts_.own, question.own());
+        case v1::NodeQuestion::kRulesTrial:
+            return try_rules(parts_.loops, parts_.own, question.rules_trial());
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }

@@ -7,9 +7,11 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include "broker/access/access_rules.h"
 #include "broker/app/inspect/certificates.h"
 #include "broker/config/held_options.h"
 #include "broker/net/listener.h"
@@ -43,6 +45,11 @@ struct OwnFacts {
     std::function<std::vector<CertificateFacts>()> certificates;
     std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
     std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
+    // The access rules as they would be with this list, or without it if `text` is empty. Null:
+    // none. Waits like `reload`. style-exempt(shared_ptr): the loops read them.
+    std::function<Result<std::shared_ptr<const AccessRules>>(const std::string& name,
+                                                             const std::string& text)>
+        rules_with;
     std::function<Status()> snapshot;
     const Logger* logger = nullptr;
     std::string audit_file;  // empty: none is kept

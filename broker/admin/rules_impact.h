@@ -1,0 +1,23 @@
+// How many subscriptions of connected clients a change of access rules ends, over all nodes.
+//
+// A client's node knows who it is; the subscriptions of a durable session are in its shard. So the
+// nodes are asked twice, the second time with what the shards have answered.
+//
+// Thread: one of gRPC's, which waits. Errors: none; the reply says when it is a lower bound.
+#pragma once
+
+#include <string>
+
+#include "broker/admin/node_asker.h"
+
+namespace quorate::v1 {
+class AclReply;
+}
+
+namespace quorate::broker {
+
+// Before the change. `text` is empty when the list is to be removed.
+void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,
+                               const std::string& text, v1::AclReply& out);
+
+}  // namespace quorate::broker

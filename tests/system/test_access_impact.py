@@ -1,0 +1,55 @@
+#!/usr/bin/python3
+"""`acl put` and `acl remove` say how many subscriptions they end."""
+
+import unittest
+
+from lib.cluster_case import ClusterCase
+from lib.users import ctl
+from lib.wait import wait_until
+
+KEPT_ONLY = 'rules: [{allow: all, topic: "kept/#"}]'
+ALL = 'rules: [{allow: all, topic: "#"}]'
+
+
+class Impact(ClusterCase):
+    own = True
+    options = {"cluster.shards": 4}
+
+    def subscriptions(self, client_id):
+        listed = ctl(self.nodes[0], "-o", "jsonpath={.client.subscriptions}", "client", "show",
+                     client_id)
+        return int(listed[1])
+
+    def test_the_count_of_a_dry_run_is_what_the_change_ends_on_all_nodes(self):
+        first, second, third = self.nodes
+        for client, filters in (
+                (self.client(second, "durable", 4, clean=False), ["hello/#", "kept/a"]),
+                (self.client(third, "memory", 4), ["hello/a", "$share/g/hello/b", "kept/b"]),
+                (self.durable(first, "untouched"), ["kept/c"])):
+            for each in filters:
+                client.subscribe(each, qos=1)
+
+        def says(text, *words, given=""):
+            def said():
+                code, out, err = ctl(first, "acl", *words, "--dry-run", given=given)
+                self.assertEqual((code, out), (0, ""), err)
+                return text in err
+            wait_until(said, text)  # a busy machine may answer "at least"
+        says("would end 3 subscriptions of 2 connected clients", "put", "a", given=KEPT_ONLY)
+        says("would end 0 subscriptions", "put", "a", given=ALL)
+        self.assertEqual([self.subscriptions("durable"), self.subscriptions("memory")], [2, 3])
+
+        self.assertEqual(ctl(first, "acl", "put", "all", given=ALL), (0, "", ""))
+        self.assertEqual(ctl(first, "acl", "put", "kept", given=KEPT_ONLY), (0, "", ""))
+        says("would end 3 subscriptions", "remove", "all")
+        code, _, err = ctl(first, "acl", "put", "all", given=KEPT_ONLY)
+        self.assertEqual(code, 0, err)
+        self.assertRegex(err, "ended (3 subscriptions of 2 connected clients|at least)")
+        wait_until(lambda: "a change of access rules ended subscriptions" in first.output(),
+                   "it is logged")
+        wait_until(lambda: self.subscriptions("durable") == self.subscriptions("memory") == 1,
+                   "the three have ended")
+
+
+if __name__ == "__main__":
+    unittest.main()
