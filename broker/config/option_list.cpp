@@ -186,7 +186,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "after 1.5 times this without a packet. Only MQTT 5 clients can be told. `never`: MQTT "
            "3 clients get what they ask for, and `mqtt.server_keep_alive` applies to MQTT 5."),
     OPTION(mqtt.server_keep_alive, kSecond, kNeverMax, Live,
-           "Server Keep Alive that an MQTT 5 client is told when it asks for more or for none, "
+           "Server Keep Alive that the broker sends an MQTT 5 client when it asks for more or for "
+           "none, "
            "unless `mqtt.max_keep_alive` is set. `never`: it gets what it asks for."),
     OPTION(mqtt.session_expiry_max, 0, kNeverMax, Live,
            "Longest life of a session without its client, also of MQTT 3 sessions with Clean "
@@ -215,7 +216,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "What a queue does at its limit; each drop is counted and logged. `pace`: above half "
            "the limit the publishers of a connected client are slowed, at 1.25 times the limit the "
            "client is disconnected (0x97), and an offline session drops its oldest message. "
-           "`reject`: drops the newest, and the publisher is told 0x97 (version 3: closed), though "
+           "`reject`: drops the newest, and the publisher gets 0x97 (version 3: closed), though "
            "other subscribers have the message. Not told: QoS 2 of a durable session, which was "
            "acknowledged before; what goes through a shared group; perhaps what is in flight at a "
            "fail-over."),
@@ -354,8 +355,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(limits.connect_rate, 0, kCountMax, Live,
            "New connections a core; further ones wait, and their addresses take turns."),
     OPTION(limits.connect_rate_per_address, 0, kCountMax, Live,
-           "Hard limit on new connections of one address; of further ones a few a second are told "
-           "(0x9F), the rest is reset. Leave it off where many devices share an address."),
+           "Hard limit on new connections of one address; of further ones a few a second get "
+           "0x9F, the rest is reset. Leave it off where many devices share an address."),
     OPTION(limits.max_unauthenticated, 1, kCountMax, Live,
            "Sockets that have not completed CONNECT; the newest is closed. Above three quarters of "
            "it, new connections of an address that has 32 of them wait."),
