@@ -299,7 +299,8 @@ void PublishDesk::answer(Waiting& waiting) {
         code = mqtt::ReasonCode::NoMatchingSubscribers;
         ++unmatched_;
     }
-    if (code == mqtt::ReasonCode::ImplementationSpecificError) {
+    // The stream gives up what a closed connection is owed; no quorum was late for that.
+    if (code == mqtt::ReasonCode::ImplementationSpecificError && !client->closed_) {
         front_end_.note_unanswered();
         log_unanswered(front_end_, *client);
     }
