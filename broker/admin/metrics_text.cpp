@@ -165,7 +165,11 @@ MetricsText::MetricsText(Metrics& metrics, const Logger& logger, BuildInfo build
       data_dir_(std::move(data_dir)),
       refresh_(std::move(refresh)),
       shard_(metrics.make_shard()),
-      started_(std::chrono::system_clock::now()) {}
+      started_(std::chrono::system_clock::now()) {
+    // A node that rejoins makes a new one of these in the same process.
+    static const auto kFirstStarted = started_;
+    process_started_ = kFirstStarted;
+}
 
 std::string MetricsText::page() {
     const std::lock_guard lock(mutex_);
@@ -184,7 +188,7 @@ std::string MetricsText::page() {
 
 void MetricsText::refresh_process() {
     shard_.set<Metric::StartTime>(since_epoch(started_));
-    shard_.set<Metric::ProcessStartTime>(since_epoch(started_));
+    shard_.set<Metric::ProcessStartTime>(since_epoch(process_started_));
     rusage usage{};
     if (::getrusage(RUSAGE_SELF, &usage) == 0) {
         shard_.set<Metric::ProcessCpu>(nanoseconds(usage.ru_utime) + nanoseconds(usage.ru_stime));

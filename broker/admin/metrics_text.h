@@ -46,6 +46,7 @@ class MetricsText {
     std::function<void(MetricsShard&)> refresh_;
     MetricsShard& shard_;
     std::chrono::system_clock::time_point started_;
+    std::chrono::system_clock::time_point process_started_;
 };
 
 }  // namespace quorate::broker

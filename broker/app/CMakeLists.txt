@@ -11,6 +11,7 @@ quorate_library(quorate_app
             inspect/flow_fields.cpp inspect/inspector_upkeep.cpp access/cluster_tokens.cpp
             inspect/certificates.cpp inspect/own_facts.cpp inspect/rules_trial.cpp inspect/shard_reader.cpp inspect/trace_hub.cpp memory_watch.cpp
             access/cluster_bans.cpp broker_orders.cpp broker_queues.cpp limit_events.cpp retained_watch.cpp server.cpp settings.cpp settings_auth.cpp settings_checks.cpp sys_topics.cpp
+            watchdog.cpp
     DEPS quorate_router quorate_access quorate_audit quorate_auth quorate_content quorate_queues quorate_hook quorate_tracing quorate_net quorate_channel quorate_config quorate_admin
          quorate_base
     PRIVATE_DEPS fmt::fmt quorate_wire OpenSSL::SSL)

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <csignal>
 #include <cstdlib>
 #include <utility>
+
+#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -18,6 +21,7 @@ namespace {
 
 constexpr std::chrono::seconds kServeLimit{60};
 constexpr std::chrono::seconds kOthersLimit{5};  // about an election with all that follows
+constexpr std::chrono::seconds kRejoinLimit{1};
 constexpr std::chrono::milliseconds kInterruptLook{50};
 
 int exit_code_of(const Error& error) {
@@ -41,9 +45,9 @@ int exit_code_of(const Error& error) {
 
 }  // namespace
 
-Broker::Broker(Config config, ConfigSources sources, Logger& logger, BuildInfo build,
+Broker::Broker(CarryOver carried, ConfigSources sources, Logger& logger, BuildInfo build,
                ServerSeams seams)
-    : config_(std::move(config)),
+    : config_(std::move(carried.config)),
       among_others_(config_.cluster.clustered()),
       sources_(std::move(sources)),
       logger_(logger),
@@ -54,8 +58,11 @@ Broker::Broker(Config config, ConfigSources sources, Logger& logger, BuildInfo b
       own_metrics_(metrics_.make_shard()),
       figures_(metrics_, node_name(config_), among_others_),
       will_rights_(log_.as("mqtt")),
-      auth_seed_(system_seed()),
-      listener_urls_(listener_urls(config_)) {
+      auth_seed_(carried.auth_seed),
+      listener_urls_(listener_urls(config_)),
+      held_(std::move(carried.held)),
+      rejoins_(carried.rejoins),
+      carried_(std::move(carried.state)) {
     note_limits();
 }
 
@@ -66,7 +73,8 @@ Broker::~Broker() {
 std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interrupted) {
     started_ = clock_.now();
     tickets_rotated_ = started_;
-    log_starting();
+    if (rejoins_ == 0) log_starting();
+    take_carried_state();
     link::silence_grpc();  // also without links: for administration and content rules
     if (among_others_) watched_certificates_.emplace_back("cluster", config_.cluster.tls.cert);
     watched_certificates_.emplace_back("admin", config_.admin.tls.cert);
@@ -81,8 +89,8 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     if (auto failure = open_audit()) return failure;
     if (auto failure = open_spans()) return failure;
     if (auto failure = open_access()) return failure;
-    if (auto failure = open_content()) return failure;
-    if (auto failure = open_queue_rules()) return failure;
+    if (auto failure = carried_ ? std::nullopt : open_content()) return failure;
+    if (auto failure = carried_ ? std::nullopt : open_queue_rules()) return failure;
     if (auto failure = open_auth()) return failure;
     const FrontEndOptions options = loop_options();
     for (uint16_t i = 0; i < loops; ++i) {
@@ -125,10 +133,60 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     }
     follow_rights();  // from now on the cluster waits for it
     serving_.store(true);
+    opened_ = true;
     for (const std::string& url : listeners())
         log_.info("listening", {{"url", url}});
     log_.info("ready", {{"after_ms", milliseconds_since(started_)}});
     return std::nullopt;
+}
+
+void Broker::take_carried_state() {
+    own_metrics_.add<Metric::NodeRejoins>(rejoins_);
+    if (!carried_) return;
+    auth_ = carried_->auth;
+    token_keys_ = carried_->token_keys;
+    file_rules_ = carried_->file_rules;
+    content_ = carried_->content;
+    queue_rules_ = carried_->queue_rules;
+    for (std::size_t i = 0; i < carried_->stale_files.size(); ++i)
+        own_metrics_.set<Metric::SecurityFileStale>(SecurityFile(i), carried_->stale_files[i]);
+    file_rules_stale_ = metrics_.value<Metric::SecurityFileStale>(SecurityFile::Acl) != 0;
+}
+
+CarryOver Broker::carry_over() {
+    const uint16_t metrics_port = http_ != nullptr ? http_->port() : uint16_t{0};
+    stop();
+    CarryOver out(config_);
+    out.held = held_;
+    out.auth_seed = auth_seed_;
+    out.rejoins = rejoins_ + 1;
+    if (!opened_) {
+        out.state = std::move(carried_);
+        return out;
+    }
+    CarriedState& state = out.state.emplace(CarriedState{
+        auth_, token_keys_, file_rules_, content_, queue_rules_, {}, {}, metrics_port});
+    for (std::size_t i = 0; i < LabelInfo<SecurityFile>::values.size(); ++i)
+        state.stale_files.push_back(metrics_.value(Metric::SecurityFileStale, i));
+    for (std::size_t i = 0; i < listener_groups_.size(); ++i) {
+        const ListenerGroup& group = *listener_groups_[i];
+        state.listeners.push_back({group.port(), group.enabled(), std::move(tls_[i])});
+    }
+    return out;
+}
+
+// Others act as if this incarnation were gone, and refuse whatever it still does.
+void Broker::on_fenced(const link::Fencing& fencing) {
+    const bool asked = status_.draining.load();
+    if (fencing.superseded || asked) {
+        log_.error("this node is fenced and stops", {{"why", fencing.why}, {"asked", asked}});
+        logger_.flush();
+        std::_Exit(asked ? 0 : 1);
+    }
+    log_.warn("this node is fenced: it closes its connections and rejoins the cluster",
+              {{"why", fencing.why}});
+    fenced_.store(true);
+    ::kill(::getpid(), SIGUSR1);
 }
 
 std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>& interrupted) {
@@ -151,14 +209,8 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     options.may_publish_will = [this](const auto& will) { return will_rights_.judge(will); };
     options.rights_changed = [this] { wake_for_rights(); };
     options.node.logger = &logger_;
-    // Others act as if this node were gone: nothing of it may follow. One that was asked to stop is
-    // what it was asked to be.
-    options.node.fenced = [this](const std::string& why) {
-        const bool asked = status_.draining.load();
-        log_.error("this node stops", {{"why", why}, {"asked", asked}});
-        logger_.flush();
-        std::_Exit(asked ? 0 : 1);
-    };
+    options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
+    options.node.rejoins = rejoins_ > 0;
     if (seams_.adjust_cluster) seams_.adjust_cluster(options);
     auto opened = cluster::Cluster::open(std::move(options), log_.as("cluster"));
     Status status = opened.ok() ? Status() : opened.error();
@@ -172,8 +224,10 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
 }
 
 std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool()>& interrupted) {
-    const auto deadline = clock_.now() + (among_others_ ? kOthersLimit : kServeLimit);
+    const auto others_limit = rejoins_ > 0 ? kRejoinLimit : kOthersLimit;
+    const auto deadline = clock_.now() + (among_others_ ? others_limit : kServeLimit);
     for (;;) {
+        if (fenced()) return Failure{1, "fenced before it was ready"};
         if (interrupted()) return Failure{0, "stopped before it was ready"};
         const bool serves = cluster_->wait_until_serving(kInterruptLook);
         // Without them everybody might do everything.
@@ -205,9 +259,14 @@ void Broker::note_waiting(const std::string& waits_for) {
 std::optional<Broker::Failure> Broker::open_listeners() {
     uint16_t index = 0;
     for (const ListenerConfig& listener : config_.listeners) {
+        CarriedListener* before = carried_ ? &carried_->listeners[index] : nullptr;
         ListenerOptions options = listener_options(config_, listener, index++);
         options.unauthenticated = &status_.unauthenticated;
-        if (listener.url.secure()) {
+        if (before != nullptr) {
+            options.address.port = before->port;
+            tls_.push_back(std::move(before->tls));
+            options.tls = tls_.back().get();
+        } else if (listener.url.secure()) {
             auto context = TlsContext::create(tls_options(listener.tls));
             if (!context.ok()) return Failure{2, context.error().message};
             tls_.push_back(std::make_unique<TlsContextSlot>(std::move(context).value()));
@@ -218,6 +277,7 @@ std::optional<Broker::Failure> Broker::open_listeners() {
         auto group = ListenerGroup::open(std::move(options), loops_.size());
         if (!group.ok()) return Failure{1, group.error().message};
         listener_groups_.push_back(std::move(group).value());
+        if (before != nullptr) listener_groups_.back()->set_enabled(before->enabled);
         AcceptRouter* router = listener.url.transport == Transport::Unix ? &spread_ : nullptr;
         for (std::size_t i = 0; i < loops_.size(); ++i) {
             auto made = std::make_unique<Listener>(loops_[i]->loop, *listener_groups_.back(), i,
@@ -242,7 +302,7 @@ std::optional<Broker::Failure> Broker::open_http() {
     options.address.kind = TransportKind::Http;
     options.address.host =
         config_.metrics.listen.host == "localhost" ? "127.0.0.1" : config_.metrics.listen.host;
-    options.address.port = config_.metrics.listen.port;
+    options.address.port = carried_ ? carried_->metrics_port : config_.metrics.listen.port;
     options.connections_max = config_.metrics.max_connections;
     // Of the reserve: or clients that take all the others have the node ended as not alive.
     options.reserved_descriptors = config_.limits.fd_reserve / 2;
@@ -319,9 +379,10 @@ void Broker::stop() {
     }
     if (cluster_ != nullptr) cluster_->stop();
     if (spans_ != nullptr) spans_->stop();
-    note_act("stop", node_name(config_), "done");
+    note_act("stop", node_name(config_), fenced() ? "fenced" : "done");
     if (audit_ != nullptr) audit_->stop();
-    if (!loops_.empty()) log_.info("stopped", {{"uptime_ms", milliseconds_since(started_)}});
+    if (!loops_.empty() && !fenced())
+        log_.info("stopped", {{"uptime_ms", milliseconds_since(started_)}});
     loops_.clear();
 }
 

@@ -1,6 +1,7 @@
 // The broker: builds everything from a configuration, by constructor, and runs it.
 //
 //   open -> (ready) -> run -> drain -> stop
+//                        \-> fenced -> stop -> carry_over, for the next Broker of this process
 //
 // Thread: the program's main thread. Owner: main. Errors: open() answers what main turns into an
 // exit code: Locked, Corrupt and NotFound of the data directory (3), everything else (1).
@@ -20,6 +21,7 @@
 #include "broker/admin/metrics_text.h"
 #include "broker/app/accept_spread.h"
 #include "broker/app/access/will_rights.h"
+#include "broker/app/carry_over.h"
 #include "broker/app/figures/node_figures.h"
 #include "broker/app/front_end.h"
 #include "broker/app/http_server.h"
@@ -27,6 +29,7 @@
 #include "broker/app/server.h"
 #include "broker/app/settings.h"
 #include "broker/app/sys_topics.h"
+#include "broker/app/watchdog.h"
 #include "broker/auth/key_url.h"
 #include "broker/config/config.h"
 #include "broker/config/yaml_loader.h"
@@ -48,7 +51,7 @@ class Broker {
         std::string text;
     };
 
-    Broker(Config config, ConfigSources sources, Logger& logger, BuildInfo build,
+    Broker(CarryOver carried, ConfigSources sources, Logger& logger, BuildInfo build,
            ServerSeams seams = {});
     ~Broker();
     Broker(const Broker&) = delete;
@@ -68,6 +71,10 @@ class Broker {
     [[nodiscard]] bool sends_away() const;
     // The node has left its cluster for good: nothing remains but to stop.
     [[nodiscard]] bool left() const { return wish_ == cluster::NodeWish::Left; }
+    // The cluster has ended this incarnation: nothing remains but to stop, and to rejoin.
+    [[nodiscard]] bool fenced() const { return fenced_.load(); }
+    // Stops. Once.
+    [[nodiscard]] CarryOver carry_over();
     static constexpr std::chrono::milliseconds kAwayStep{100};
     // SIGHUP: certificates, and every option that may change while running; all or nothing, but for
     // certificates that cannot be used.
@@ -90,6 +97,9 @@ class Broker {
 
     [[nodiscard]] std::optional<Failure> open_cluster(const std::function<bool()>& interrupted);
     [[nodiscard]] std::optional<Failure> wait_for_groups(const std::function<bool()>& interrupted);
+    // Thread: one of the cluster.
+    void on_fenced(const link::Fencing& fencing);
+    void take_carried_state();
     // What the start waits for, for readiness. Thread: any.
     void note_waiting(const std::string& waits_for);
     [[nodiscard]] std::optional<Failure> open_auth();
@@ -172,6 +182,8 @@ class Broker {
     // For status.json. Thread: that of the endpoint, so nothing of config_.
     [[nodiscard]] std::string what_is(const std::string& name) const;
     [[nodiscard]] bool alive() const;
+    // The last turn of a loop that has not turned for limits.loop_stall.
+    [[nodiscard]] std::optional<std::chrono::nanoseconds> overdue_turn() const;
     void refresh_metrics(MetricsShard& shard);
     void refresh_drain(MetricsShard& shard) const;
     // The text of /metrics. Thread: any.
@@ -249,7 +261,12 @@ class Broker {
     std::vector<std::pair<std::string, std::string>> watched_certificates_;
     std::mutex orders_mutex_;
     std::vector<Task> orders_;  // guarded by it
-    HeldOptions held_{config_};
+    HeldOptions held_;
+    const uint64_t rejoins_;
+    std::optional<CarriedState> carried_;  // used in place of the files
+    StallDetector stalls_;
+    std::atomic<bool> fenced_{false};
+    bool opened_ = false;
     std::unique_ptr<HealthServer> health_;  // null: it has no port of its own
     std::unique_ptr<Inspector> inspector_;
     std::unique_ptr<AdminServer> admin_;

@@ -32,9 +32,11 @@ bool is_list_name(std::string_view name) {
 }  // namespace
 
 std::optional<Broker::Failure> Broker::open_access() {
-    auto of_file = load_access_rules(config_);
-    if (!of_file.ok()) return Failure{2, of_file.error().message};
-    file_rules_ = std::move(of_file).value();
+    if (!carried_) {
+        auto of_file = load_access_rules(config_);
+        if (!of_file.ok()) return Failure{2, of_file.error().message};
+        file_rules_ = std::move(of_file).value();
+    }
     auto all = join_access_rules(file_rules_, *cluster_rules_, listener_urls_);
     if (!all.ok()) return Failure{2, "access rules of the cluster: " + all.error().message};
     rules_ = std::move(all).value();

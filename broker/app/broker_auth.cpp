@@ -16,7 +16,7 @@ constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
 
 std::optional<Broker::Failure> Broker::open_auth() {
     std::vector<ConfigProblem> problems;
-    auth_ = read_auth_files(config_, auth_secrets(), problems);
+    if (!carried_) auth_ = read_auth_files(config_, auth_secrets(), problems);
     if (!problems.empty()) {
         return Failure{2, problems.front().option + ": " + problems.front().expected};
     }
@@ -29,7 +29,7 @@ std::optional<Broker::Failure> Broker::open_auth() {
     use_cluster_users();
     if (!use_cluster_bans()) join_bans();
     watch_token_keys(config_);
-    if (key_url_ != nullptr) key_url_->await_first();
+    if (key_url_ != nullptr && !carried_) key_url_->await_first();
     use_token_keys();
     return std::nullopt;
 }

@@ -41,11 +41,17 @@ const char* to_string(cluster::NodeWish wish) {
 }  // namespace
 
 bool Broker::alive() const {
-    if (!serving_.load()) return true;
+    return !overdue_turn();
+}
+
+std::optional<std::chrono::nanoseconds> Broker::overdue_turn() const {
+    if (!serving_.load()) return std::nullopt;
     const auto now = clock_.now();
-    return std::ranges::all_of(loops_, [&](const auto& made) {
-        return now - made->loop.last_turn() < loop_stall_.load();
-    });
+    for (const auto& made : loops_) {
+        const auto turn = made->loop.last_turn();
+        if (now - turn >= loop_stall_.load()) return turn;
+    }
+    return std::nullopt;
 }
 
 int64_t Broker::milliseconds_since(std::chrono::nanoseconds then) const {
@@ -148,7 +154,8 @@ void Broker::rotate_ticket_keys() {
 }
 
 void Broker::supervise() {
-    if (!alive()) QUORATE_FATAL("a front-end loop stands still: a bug, or a machine without time");
+    if (stalls_.stalled(overdue_turn(), clock_.now()))
+        QUORATE_FATAL("a front-end loop stands still: a bug, or a machine without time");
     watch_memory();
     figures_.look(*cluster_, clock_.now());
     if (passwords_ != nullptr) {
@@ -165,7 +172,8 @@ void Broker::supervise() {
 Readiness Broker::readiness() const {
     if (!serving_.load()) {
         const std::lock_guard lock(waits_mutex_);
-        return {false, waits_for_.empty() ? "starting" : "starting: " + waits_for_};
+        const std::string phase = rejoins_ > 0 ? "rejoining" : "starting";
+        return {false, waits_for_.empty() ? phase : phase + ": " + waits_for_};
     }
     if (status_.draining.load()) return {false, "draining"};
     if (status_.sends_away.load() != 0) return {false, "draining, as an operator asked"};
@@ -329,6 +337,7 @@ void Broker::apply_limits() {
 void Broker::drain(const std::function<bool()>& interrupted) {
     if (loops_.empty() || stopped_) return;
     status_.draining.store(true);
+    if (fenced()) return;
     log_.info("draining",
               {{"clients", clients()}, {"at_most_ms", config_.node.drain_timeout.count()}});
     cluster_->hand_over();

@@ -4,7 +4,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
+#include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -14,6 +17,7 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 
 #include "broker/admin/admin_access.h"
 #include "broker/app/access/access_question.h"
@@ -34,6 +38,9 @@
 
 namespace quorate::broker {
 namespace {
+
+// Longer than a stalled disk is waited for.
+constexpr std::chrono::seconds kTearDownLimit{120};
 
 // As many descriptors as the system gives: connections need one each.
 void raise_descriptor_limit() {
@@ -61,21 +68,26 @@ sigset_t handled_signals() {
     return set;
 }
 
-// A SIGTERM or SIGINT that waits; taken.
-bool stop_asked(const sigset_t& set) {
+// A SIGTERM or SIGINT that waits; taken. Other signals wait for serve().
+bool stop_asked() {
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
     const timespec now{};
-    const int signal = ::sigtimedwait(&set, nullptr, &now);
-    return signal == SIGTERM || signal == SIGINT;
+    return ::sigtimedwait(&set, nullptr, &now) > 0;
 }
 
-int serve(Broker& broker, const sigset_t& set) {
+// The exit code; nothing when the node was fenced.
+std::optional<int> serve(Broker& broker, const sigset_t& set) {
     while (!broker.left()) {
+        if (broker.fenced()) return std::nullopt;
         const timespec second{1, 0};
         const timespec step{0, std::chrono::nanoseconds(Broker::kAwayStep).count()};
         const int signal = ::sigtimedwait(&set, nullptr, broker.sends_away() ? &step : &second);
         if (signal == SIGTERM || signal == SIGINT) break;
         if (signal == SIGHUP) broker.reload();
-        broker.supervise();
+        if (!broker.fenced()) broker.supervise();
     }
     if (broker.left()) {
         fmt::print("quorate: this node was decommissioned and has left its cluster\n");
@@ -83,12 +95,32 @@ int serve(Broker& broker, const sigset_t& set) {
     }
     bool again = false;
     broker.drain([&] {
-        again = again || stop_asked(set);
+        again = again || stop_asked();
         return again;
     });
     if (again) std::_Exit(0);
     broker.stop();
     return 0;
+}
+
+// One incarnation of the node. The exit code; nothing when it was fenced.
+std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_t& set,
+                                   bool& announced) {
+    if (const auto failure = broker.open(stop_asked)) {
+        if (broker.fenced() && failure->exit_code != 0) return std::nullopt;
+        logger.flush();
+        fmt::print(stderr, "quorate: {}\n", failure->text);
+        return failure->exit_code;
+    }
+    if (!std::exchange(announced, true)) {
+        std::string listeners;
+        for (const std::string& url : broker.listeners())
+            listeners += " " + url;
+        logger.flush();
+        fmt::print("quorate ready{}\n", listeners);
+        std::fflush(stdout);
+    }
+    return serve(broker, set);
 }
 
 int run(StartBroker& start, const ServerSeams& seams) {
@@ -105,22 +137,20 @@ int run(StartBroker& start, const ServerSeams& seams) {
     ::umask(077);
     raise_descriptor_limit();
     forbid_core_dumps();
-    Broker broker(start.config, start.sources, **logger,
-                  {QUORATE_VERSION, QUORATE_REVISION, __VERSION__}, seams);
-    if (const auto failure = broker.open([&] { return stop_asked(set); })) {
-        (*logger)->flush();
-        fmt::print(stderr, "quorate: {}\n", failure->text);
-        return failure->exit_code;
+    const BuildInfo build{QUORATE_VERSION, QUORATE_REVISION, __VERSION__};
+    CarryOver carried(start.config);
+    for (bool announced = false;;) {
+        auto broker =
+            std::make_unique<Broker>(std::move(carried), start.sources, **logger, build, seams);
+        if (const auto code = run_incarnation(*broker, **logger, set, announced)) {
+            (*logger)->flush();
+            return *code;
+        }
+        const ExitDeadline deadline(
+            kTearDownLimit, "the node was fenced and cannot rejoin: a thread does not stop");
+        carried = broker->carry_over();
+        broker.reset();
     }
-    std::string listeners;
-    for (const std::string& url : broker.listeners())
-        listeners += " " + url;
-    (*logger)->flush();
-    fmt::print("quorate ready{}\n", listeners);
-    std::fflush(stdout);
-    const int code = serve(broker, set);
-    (*logger)->flush();
-    return code;
 }
 
 // What went wrong with the backup is 1, with the configuration 2, with the data directory 3.
@@ -146,6 +176,8 @@ int restore(const Config& config, const std::string& file) {
 }  // namespace
 
 int run_server(int argc, char** argv, const ServerSeams& seams) {
+    // gRPC's threads may still use OpenSSL while the process exits.
+    ::OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
     // With its epoll engine every thread that waits in gRPC serves all sockets of the process: the
     // administration's would read half of what links bring and wake their thread for it, which
     // costs a cluster an eighth of its processor time.

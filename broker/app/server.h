@@ -17,8 +17,8 @@ namespace quorate::broker {
 // Where another program than `quorate` may differ: servers under test, on disks that fail. The
 // configuration reaches none of it.
 struct ServerSeams {
-    // Called once, on the options that were made of the configuration, before the data directory is
-    // opened. Empty: they stay as they are.
+    // Called for each incarnation, on the options that were made of the configuration, before the
+    // data directory is opened. Empty: they stay as they are.
     std::function<void(cluster::ClusterOptions&)> adjust_cluster;
 };
 

@@ -74,7 +74,7 @@ enum class NodeStanding : uint8_t {
     Serving,
     Suspended,  // without a valid lease of both tables: leads nothing, its clients stay
     Minority,   // it hears no leader of `meta`: it refuses honestly
-    Fenced,     // its incarnation is down: the process ends
+    Fenced,     // its incarnation is down: it rejoins under a new one
 };
 [[nodiscard]] const char* to_string(NodeStanding standing);
 

@@ -79,8 +79,8 @@ Result<std::string> Asking::judge() {
         core_.judge_question(hello, core_.transport().proof_of(wire_->context.auth_context()));
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
-        core_.log().warn(
-            "answer refused",
+        log_at(
+            core_.log(), level_of(*verdict.refusal), "answer refused",
             {{"from", address_}, {"reason", to_string(*verdict.refusal)}, {"text", verdict.text}});
         return Error{ErrorCode::NotAuthorized, verdict.text};
     }
@@ -148,10 +148,11 @@ void Answering::on_arrived() {
     }
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
-        core_.log().warn("question refused", {{"from", wire_->context.peer()},
-                                              {"node", hello.peer.node.value()},
-                                              {"reason", to_string(*verdict.refusal)},
-                                              {"text", verdict.text}});
+        log_at(core_.log(), level_of(*verdict.refusal), "question refused",
+               {{"from", wire_->context.peer()},
+                {"node", hello.peer.node.value()},
+                {"reason", to_string(*verdict.refusal)},
+                {"text", verdict.text}});
         encode(verdict, *wire_->answer.mutable_refusal());
         answered_ = true;
         core_.metrics().add<Metric::LinkCallsServed>(ResultLabel::Failed);

@@ -15,7 +15,8 @@ constexpr std::chrono::seconds kMetricsInterval{1};
 }  // namespace
 
 LinkCore::Peer::Peer(CompletionLoop& loop, const LinkOptions& options)
-    : lines{Line(loop, options.queues[0]), Line(loop, options.queues[1]),
+    : failures(options.warn_after),
+      lines{Line(loop, options.queues[0]), Line(loop, options.queues[1]),
             Line(loop, options.queues[2])} {}
 
 LinkCore::LinkCore(const Parts& parts)
@@ -79,7 +80,9 @@ void LinkCore::resolve(std::vector<std::string> addresses, Resolver::Reply reply
     auto noted = [this, addresses, reply = std::move(reply)](std::vector<std::string> found) {
         if (found.empty() && !addresses.empty() && !stopping_) {
             metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
-            log_.warn("a name has no address", {{"name", addresses.front()}});
+            log_at(log_,
+                   unknown_names_.note(addresses.front(), false, std::chrono::steady_clock::now()),
+                   "a name has no address", {{"name", addresses.front()}});
         }
         reply(std::move(found));
     };
@@ -92,7 +95,7 @@ void LinkCore::ask(Question question, std::string bytes, Asking::Reply reply) {
         return;
     }
     ++lookups_;
-    std::vector<std::string> addresses{question.address};
+    std::vector<std::string> addresses{question_address(question.address)};
     resolver_.ask(std::move(addresses), [this, question = std::move(question),
                                          bytes = std::move(bytes), reply = std::move(reply)](
                                             const std::vector<std::string>& found) mutable {
@@ -111,6 +114,7 @@ void LinkCore::stop() {
     if (std::exchange(stopping_, true)) return;
     end_all(LinkEnd::Stopped);
     calls_.stop();
+    resolver_.stop();
 }
 
 void LinkCore::server_closed() {
@@ -240,8 +244,10 @@ void LinkCore::refresh_metrics() {
     if (ended.unheard > 0) {
         // No refusal, for which there is an alert: a member that starts gives some up, too.
         metrics_.add<Metric::LinkReset>(LinkEnd::Refused, ended.unheard);
-        log_.warn("connections ended without a greeting: another protocol, TLS failed, or given up",
-                  {{"connections", ended.unheard}, {"last_from", ended.last_unheard}});
+        const std::string host = ended.last_unheard.substr(0, ended.last_unheard.rfind(':'));
+        log_at(log_, silent_connections_.note(host, false, std::chrono::steady_clock::now()),
+               "connections ended without a greeting: another protocol, TLS failed, or given up",
+               {{"connections", ended.unheard}, {"last_from", ended.last_unheard}});
     }
     std::array<uint64_t, kTrafficClasses> queued{};
     for (auto& [node, peer] : peers_) {
@@ -286,6 +292,7 @@ std::vector<LinkState> LinkCore::states() const {
             state.skew = line.skew;
             state.bytes_out = line.bytes_out;
             state.bytes_in = line.bytes_in;
+            if (state.up_out && peer->known_by_name()) state.address = line.stream->route().address;
             out.push_back(state);
         }
     }

@@ -16,9 +16,11 @@
 
 #include "cluster/link/calls.h"
 #include "cluster/link/completion.h"
+#include "cluster/link/failure_log.h"
 #include "cluster/link/incoming_stream.h"
 #include "cluster/link/link.h"
 #include "cluster/link/outgoing_stream.h"
+#include "cluster/link/peer_addresses.h"
 #include "cluster/link/system/resolver.h"
 #include "cluster/link/transport.h"
 #include "cluster/link/wire/handshake.h"
@@ -53,7 +55,7 @@ class LinkCore {
     void start();
     void become(Self self);
     void set_members(std::vector<Member> members);
-    void when_ended(std::function<void(const std::string&)> told) { ended_ = std::move(told); }
+    void when_ended(std::function<void(const Fencing&)> told) { ended_ = std::move(told); }
     void resolve(std::vector<std::string> addresses, Resolver::Reply reply);
     void ask(Question question, std::string bytes, Asking::Reply reply);
     [[nodiscard]] std::vector<LinkState> states() const;
@@ -69,6 +71,10 @@ class LinkCore {
     // What streams and calls tell and ask.
     [[nodiscard]] bool incoming_arrived(IncomingStream& stream);  // false: too many strangers
     void told_address(PeerId by, const std::string& address);     // in an accepted greeting
+    // From the greeting of a stream that is up. `source`: the host that a dialer came from.
+    void learn_source(const Hello& hello, const std::string& source);
+    void learn_neighbours(const Hello& hello);
+    [[nodiscard]] std::vector<Neighbour> neighbours() const;
     void incoming_up(IncomingStream& stream);
     void incoming_ended(IncomingStream& stream, LinkEnd reason);
     void outgoing_up(OutgoingStream& stream);
@@ -92,7 +98,7 @@ class LinkCore {
     void refused(LinkRefusal reason);
     void refused_by_peer(LinkRefusal reason);
     // This start of the node was refused for good, by whom it had dialed.
-    void told_to_end(NodeId by, const Proof& proof, const std::string& why);
+    void told_to_end(NodeId by, const Proof& proof, const Fencing& fencing);
 
     [[nodiscard]] const LinkOptions& options() const { return options_; }
     [[nodiscard]] std::size_t window_bytes(TrafficClass traffic) const;
@@ -104,6 +110,10 @@ class LinkCore {
     [[nodiscard]] bool stopping() const { return stopping_; }
 
   private:
+    // The class that nobody waits for: giving up its attempts early costs nothing on a slow
+    // network, where the other two go on until greeting_timeout.
+    static constexpr TrafficClass kProbeClass = TrafficClass::Bulk;
+
     // This node's way to a peer in one class.
     struct Line {
         Line(CompletionLoop& loop, QueueLimits limits) : queue(limits), writer(loop, queue) {}
@@ -119,12 +129,15 @@ class LinkCore {
         std::chrono::nanoseconds skew{0};
         uint64_t bytes_out = 0;
         uint64_t bytes_in = 0;
-        std::string logged_failure;  // repeated ones are not logged
     };
     struct Peer {
         Peer(CompletionLoop& loop, const LinkOptions& options);
         // Where it is looked for, the likeliest first.
         [[nodiscard]] std::vector<std::string> places() const;
+        // Only then are hints taken: a numeric address is what the operator means.
+        [[nodiscard]] bool known_by_name() const;
+        // Of an outgoing stream that is up; empty: there is none.
+        [[nodiscard]] std::string reached_at() const;
         Member member;
         std::string told_address;  // by itself, last
         bool named = false;        // by the last set_members()
@@ -136,7 +149,9 @@ class LinkCore {
         std::atomic<int64_t> contact_at{0};
         // The same by class and direction.
         std::array<std::array<std::atomic<int64_t>, 2>, kTrafficClasses> stream_at{};
-        std::vector<std::string> addresses;  // numeric
+        PeerAddresses addresses;
+        FailureLog failures;
+        uint64_t questions = 0;  // that found no stream up
         TimePoint resolve_at{};
         bool resolving = false;
         std::array<Line, kTrafficClasses> lines;
@@ -155,6 +170,10 @@ class LinkCore {
     void name_member(Member member, TimePoint now);
     void remove_unnamed();
     void dial_soon(Peer& peer, TimePoint now);
+    // Gives up attempts at other addresses than the likeliest, and begins with that.
+    void redial(Peer& peer, TimePoint now);
+    // Where to ask who goes by that address: a member may be elsewhere than DNS says.
+    [[nodiscard]] std::string question_address(const std::string& address);
     void dial(Peer& peer, TrafficClass traffic, TimePoint now);
     void resolve(Peer& peer, TimePoint now);
     void on_resolved(NodeId node, const std::vector<std::string>& asked,
@@ -173,7 +192,9 @@ class LinkCore {
     Self self_;
     bool stopping_ = false;
     bool server_closed_ = false;
-    std::function<void(const std::string&)> ended_;
+    std::function<void(const Fencing&)> ended_;
+    FailureLog unknown_names_{options_.warn_after};
+    FailureLog silent_connections_{options_.warn_after};
     StreamEpoch last_epoch_;
     std::size_t lookups_ = 0;  // questions whose address is looked up
     TimePoint metrics_at_{};

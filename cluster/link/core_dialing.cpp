@@ -8,7 +8,7 @@ namespace quorate::link {
 
 namespace {
 
-constexpr std::chrono::seconds kResolveInterval{5};  // at most so often for one peer
+constexpr std::chrono::seconds kResolveInterval{1};  // at most so often for one peer
 
 }  // namespace
 
@@ -20,6 +20,17 @@ std::vector<std::string> LinkCore::Peer::places() const {
     return out;
 }
 
+bool LinkCore::Peer::known_by_name() const {
+    return !member.addresses.empty() && !is_numeric(split_address(member.addresses.front()).host);
+}
+
+std::string LinkCore::Peer::reached_at() const {
+    for (const Line& line : lines) {
+        if (line.stream && line.stream->up()) return line.stream->route().address;
+    }
+    return "";
+}
+
 void LinkCore::told_address(PeerId by, const std::string& address) {
     Peer& peer = *find(by.node);
     const std::vector<std::string> before = peer.places();
@@ -29,10 +40,74 @@ void LinkCore::told_address(PeerId by, const std::string& address) {
         return;
     peer.told_address = address;
     if (peer.places() == before) return;
-    peer.addresses.clear();
+    peer.addresses.set_resolved({});
+    peer.resolve_at = {};
     for (Line& line : peer.lines)
         line.next_address = 0;
     dial_soon(peer, std::chrono::steady_clock::now());
+}
+
+void LinkCore::learn_source(const Hello& hello, const std::string& source) {
+    Peer& peer = *find(hello.peer.node);
+    // As in told_address(), only a start that a quorum has granted is believed.
+    if (hello.peer.incarnation == Incarnation() || !peer.known_by_name()) return;
+    const uint16_t port = split_address(hello.address).port;
+    if (port == 0 || !is_numeric(source) || !peer.reached_at().empty()) return;
+    if (peer.addresses.add_hint(join_address({source, port})))
+        redial(peer, std::chrono::steady_clock::now());
+}
+
+void LinkCore::learn_neighbours(const Hello& hello) {
+    for (const Neighbour& each : hello.neighbours) {
+        Peer* peer = find(each.node);
+        if (peer == nullptr || !peer->known_by_name() || !peer->reached_at().empty()) continue;
+        if (!is_numeric(split_address(each.address).host)) continue;
+        if (peer->addresses.add_hint(each.address)) redial(*peer, std::chrono::steady_clock::now());
+    }
+}
+
+std::vector<Neighbour> LinkCore::neighbours() const {
+    std::vector<Neighbour> out;
+    for (const auto& [node, peer] : peers_) {
+        if (!peer->known_by_name()) continue;
+        std::string address = peer->reached_at();
+        const bool calls = std::ranges::any_of(peer->incoming, [](const IncomingStream* each) {
+            return each != nullptr && each->id().peer.incarnation != Incarnation();
+        });
+        if (address.empty() && calls) address = peer->addresses.newest_hint();
+        if (!address.empty()) out.push_back({node, std::move(address)});
+    }
+    return out;
+}
+
+std::string LinkCore::question_address(const std::string& address) {
+    for (auto& [node, peer] : peers_) {
+        if (!peer->known_by_name() || peer->member.addresses.front() != address) continue;
+        if (std::string reached = peer->reached_at(); !reached.empty()) return reached;
+        // Either may be stale, and askers try again.
+        std::string hint = peer->addresses.newest_hint();
+        if (!hint.empty() && peer->questions++ % 2 == 0) return hint;
+    }
+    return address;
+}
+
+void LinkCore::redial(Peer& peer, TimePoint now) {
+    const std::vector<std::string> candidates = peer.addresses.candidates();
+    if (candidates.empty()) return;
+    const std::string reached = peer.reached_at();
+    for (std::size_t i = 0; i < kTrafficClasses; ++i) {
+        Line& line = peer.lines[i];
+        // Until one address has answered, each class tries another.
+        const auto known = std::ranges::find(candidates, reached);
+        line.next_address = known != candidates.end()
+                                ? static_cast<std::size_t>(known - candidates.begin())
+                                : i % candidates.size();
+        OutgoingStream* stream = line.stream.get();
+        if (stream == nullptr || !stream->dialing()) continue;
+        if (stream->hangs(now) || stream->route().address != candidates[line.next_address])
+            stream->end(LinkEnd::Replaced);
+    }
+    dial_soon(peer, now);
 }
 
 void LinkCore::dial_soon(Peer& peer, TimePoint now) {
@@ -47,25 +122,25 @@ void LinkCore::dial(Peer& peer, TrafficClass traffic, TimePoint now) {
     Line& line = peer.lines[index_of(traffic)];
     line.dial_at = now + options_.backoff_max;
     if (stopping_ || self_.node == NodeId() || self_.cluster_id.empty()) return;
-    if (peer.addresses.empty()) {
-        resolve(peer, now);
+    if (!peer.addresses.resolved() || line.backoff > options_.backoff_min) resolve(peer, now);
+    const std::vector<std::string> candidates = peer.addresses.candidates();
+    if (candidates.empty()) {
+        line.dial_at = now + options_.probe_interval;
         return;
     }
-    if (line.next_address > 0 && line.next_address % peer.addresses.size() == 0 &&
-        now >= peer.resolve_at) {
-        resolve(peer, now);  // all were tried; a name may have new ones
-    }
-    const std::string& address = peer.addresses[line.next_address++ % peer.addresses.size()];
+    const std::string& address = candidates[line.next_address++ % candidates.size()];
     ++last_epoch_;
     ++line.attempts;
     metrics_.add<Metric::LinkReconnects>(traffic);
     line.stream = std::make_unique<OutgoingStream>(
         *this, line.queue, line.writer,
         OutgoingStream::Route{peer.member.node, traffic, last_epoch_, address});
-    line.stream->start(now);
+    const bool probes = traffic == kProbeClass && peer.reached_at().empty();
+    line.stream->start(now, probes ? options_.probe_interval : options_.greeting_timeout);
 }
 
 void LinkCore::resolve(Peer& peer, TimePoint now) {
+    if (now < peer.resolve_at || peer.places().empty()) return;
     if (std::exchange(peer.resolving, true)) return;
     peer.resolve_at = now + kResolveInterval;
     resolver_.ask(peer.places(), [this, node = peer.member.node,
@@ -80,16 +155,20 @@ void LinkCore::on_resolved(NodeId node, const std::vector<std::string>& asked,
     if (peer == nullptr || stopping_) return;
     peer->resolving = false;
     const bool moved_meanwhile = peer->places() != asked;
-    if (moved_meanwhile) return resolve(*peer, std::chrono::steady_clock::now());
+    const TimePoint now = std::chrono::steady_clock::now();
+    if (moved_meanwhile) return resolve(*peer, now);
     if (addresses.empty()) {
         metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
-        log_.warn("no address of a member is known",
-                  {{"node", node.value()}, {"name", peer->member.name}});
+        if (!peer->reached_at().empty()) return;
+        log_at(log_, peer->failures.note("no address", false, now),
+               "no address of a member is known",
+               {{"node", node.value()}, {"name", peer->member.name}});
         return;
     }
-    if (peer->addresses == addresses) return;
-    peer->addresses = std::move(addresses);
-    dial_soon(*peer, std::chrono::steady_clock::now());
+    // A name server may rotate its answers; that is no change.
+    const std::vector<std::string> before = peer->addresses.candidates();
+    peer->addresses.set_resolved(std::move(addresses));
+    if (!std::ranges::is_permutation(before, peer->addresses.candidates())) redial(*peer, now);
 }
 
 }  // namespace quorate::link

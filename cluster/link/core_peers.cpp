@@ -36,7 +36,7 @@ bool LinkCore::is_member(NodeId node) const {
 
 Known LinkCore::known(const Peer& peer, TrafficClass traffic) const {
     return {peer.member.name, peer.heard, peer.epochs_heard[index_of(traffic)],
-            peer.member.first_up};
+            peer.member.first_up, peer.member.last_start};
 }
 
 Verdict LinkCore::judge_dialer(const Hello& hello, const Proof& proof) const {
@@ -101,18 +101,23 @@ void LinkCore::name_member(Member member, TimePoint now) {
     if (peer == nullptr) {
         auto fresh = std::make_unique<Peer>(loop_, options_);
         peer = fresh.get();
+        if (is_numeric(split_address(member.last_address).host))
+            peer->addresses.add_hint(member.last_address);
         const auto lock = own_peers();
         peers_.emplace(member.node, std::move(fresh));
     }
     peer->named = true;
     const std::vector<std::string> before = peer->places();
     member.first_up = std::max(member.first_up, peer->member.first_up);
+    member.last_start = std::max(member.last_start, peer->member.last_start);
     peer->member = std::move(member);
+    if (!peer->known_by_name()) peer->addresses.clear_hints();
     const bool teller_is_over = peer->heard != Incarnation() && peer->heard < peer->member.first_up;
     if (teller_is_over) peer->told_address.clear();
     end_starts(*peer, Incarnation(1), peer->member.first_up);
     if (peer->places() != before) {
-        peer->addresses.clear();
+        peer->addresses.set_resolved({});
+        peer->resolve_at = {};
         dial_soon(*peer, now);
     }
 }
@@ -160,12 +165,12 @@ void LinkCore::end_starts(Peer& peer, Incarnation first, Incarnation end) {
     }
 }
 
-void LinkCore::told_to_end(NodeId by, const Proof& proof, const std::string& why) {
+void LinkCore::told_to_end(NodeId by, const Proof& proof, const Fencing& fencing) {
     const Peer* peer = find(by);
     if (peer == nullptr || !ended_) return;
     const bool proven =
         !proof.tls || certifies(proof.uris, self_.cluster_id, by, peer->member.name);
-    if (proven) ended_(why);
+    if (proven) ended_(fencing);
 }
 
 void LinkCore::stream_began(Peer& peer, Incarnation incarnation) {
@@ -239,9 +244,11 @@ void LinkCore::incoming_up(IncomingStream& stream) {
     // It lives and reaches us: no reason to wait with the other direction, nor for an attempt that
     // was made while it was out of reach.
     const TimePoint now = std::chrono::steady_clock::now();
-    for (Line& line : peer.lines) {
+    for (std::size_t i = 0; i < kTrafficClasses; ++i) {
+        Line& line = peer.lines[i];
         if (line.stream && !line.stream->hangs(now)) continue;
         if (line.stream) line.stream->end(LinkEnd::Unreachable);
+        if (peer.reached_at().empty()) line.next_address = i;
         line.dial_at = now;
         line.backoff = std::chrono::milliseconds(0);
         loop_.schedule(now);
@@ -271,9 +278,10 @@ void LinkCore::incoming_ended(IncomingStream& stream, LinkEnd reason) {
 void LinkCore::outgoing_up(OutgoingStream& stream) {
     const StreamId id = stream.id();
     Peer& peer = *find(id.peer.node);
-    Line& line = peer.lines[index_of(id.traffic)];
-    line.logged_failure.clear();
+    peer.failures.clear();
     hear(peer, id.peer.incarnation);
+    if (peer.known_by_name()) peer.addresses.confirm(stream.route().address);
+    redial(peer, std::chrono::steady_clock::now());
     stream_began(peer, id.peer.incarnation);
     metrics_.add<Metric::LinkStreamsOut>(id.traffic);
     log_.info("link up", {{"node", id.peer.node.value()},
@@ -292,16 +300,18 @@ void LinkCore::outgoing_ended(OutgoingStream& stream, LinkEnd reason) {
     Line& line = peer->lines[index_of(stream.route().traffic)];
     // After a stream that was up the same address is tried first, at once after a restart.
     if (stream.was_up()) {
-        const auto same = std::ranges::find(peer->addresses, stream.route().address);
-        line.next_address = same == peer->addresses.end()
-                                ? 0
-                                : static_cast<std::size_t>(same - peer->addresses.begin());
+        const std::vector<std::string> candidates = peer->addresses.candidates();
+        const auto same = std::ranges::find(candidates, stream.route().address);
+        line.next_address =
+            same == candidates.end() ? 0 : static_cast<std::size_t>(same - candidates.begin());
         line.backoff = std::chrono::milliseconds(0);
     }
     line.backoff = std::clamp(2 * line.backoff, options_.backoff_min, options_.backoff_max);
     const auto all = static_cast<uint64_t>(line.backoff.count());
     const auto pause = std::chrono::milliseconds(all - random_.below(all / 2 + 1));
     line.dial_at = reason == LinkEnd::Replaced ? now : now + pause;
+    if (stream.route().traffic == kProbeClass && !stream.was_up())
+        line.dial_at = std::min(line.dial_at, stream.started() + options_.probe_interval);
     loop_.schedule(line.dial_at);
     if (!stream.was_up()) return;
     stream_ended(*peer, stream.incarnation(), reason);
@@ -317,13 +327,15 @@ void LinkCore::outgoing_done(OutgoingStream& stream) {
     loop_.schedule(std::chrono::steady_clock::now());
     Peer* peer = find(stream.route().node);
     if (peer == nullptr || stream.was_up() || stopping_) return;
-    Line& line = peer->lines[index_of(stream.route().traffic)];
-    if (stream.failure() == line.logged_failure) return;
-    line.logged_failure = stream.failure();
-    log_.warn("cannot open a link", {{"node", stream.route().node.value()},
-                                     {"class", to_string(stream.route().traffic)},
-                                     {"address", stream.route().address},
-                                     {"text", stream.failure()}});
+    if (stream.abandoned()) return;
+    log_at(log_,
+           peer->failures.note(stream.failure(), stream.misconfigured(),
+                               std::chrono::steady_clock::now()),
+           "cannot open a link",
+           {{"node", stream.route().node.value()},
+            {"class", to_string(stream.route().traffic)},
+            {"address", stream.route().address},
+            {"text", stream.failure()}});
 }
 
 }  // namespace quorate::link

@@ -135,12 +135,15 @@ void IncomingStream::on_greeting() {
     account_ = ReceiptAccount(core_.loop().door(), receipt_step_);
     Hello answer = core_.hello(hello.traffic, hello.epoch);
     answer.window_bytes = window;
+    answer.neighbours = core_.neighbours();
     encode(answer, *wire_->out.mutable_greeting());
     wire_->stream.Write(wire_->out, write_.tag());
     wire_->out.Clear();
     state_ = State::Up;
     core_.told_address(hello.peer, hello.address);
     core_.incoming_up(*this);
+    core_.learn_source(hello, BoundedPort::host_of(wire_->context.peer()));
+    core_.learn_neighbours(hello);
 }
 
 bool IncomingStream::on_message() {
@@ -184,10 +187,11 @@ void IncomingStream::pump() {
 
 void IncomingStream::refuse(const Verdict& verdict, const Hello& hello) {
     core_.refused(*verdict.refusal);
-    core_.log().warn("link refused", {{"from", wire_->context.peer()},
-                                      {"node", hello.peer.node.value()},
-                                      {"reason", to_string(*verdict.refusal)},
-                                      {"text", verdict.text}});
+    log_at(core_.log(), level_of(*verdict.refusal), "link refused",
+           {{"from", wire_->context.peer()},
+            {"node", hello.peer.node.value()},
+            {"reason", to_string(*verdict.refusal)},
+            {"text", verdict.text}});
     encode(verdict, *wire_->out.mutable_refusal());
     const grpc::Status status(grpc::StatusCode::FAILED_PRECONDITION, verdict.text);
     wire_->stream.WriteAndFinish(wire_->out, grpc::WriteOptions(), status, write_.tag());

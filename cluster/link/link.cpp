@@ -99,7 +99,7 @@ void LinkHost::set_members(std::vector<Member> members) {
     });
 }
 
-void LinkHost::when_ended(std::function<void(const std::string& why)> told) {
+void LinkHost::when_ended(std::function<void(const Fencing&)> told) {
     impl_->loop.door().post_reserved([core = &impl_->core, told = std::move(told)]() mutable {
         core->when_ended(std::move(told));
     });

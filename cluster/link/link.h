@@ -118,6 +118,10 @@ struct LinkOptions {
     std::chrono::milliseconds greeting_timeout{5000};  // from the connection to the greeting
     std::chrono::milliseconds backoff_min{100};   // between attempts, doubled up to backoff_max,
     std::chrono::milliseconds backoff_max{2000};  // each time less a random part up to half
+    // One class (kProbeClass) looks for a member that has no stream: an attempt to connect ends
+    // after this time, and the pause before the next is no longer.
+    std::chrono::milliseconds probe_interval{600};
+    std::chrono::milliseconds warn_after{60'000};  // failures that last so long get a warning
     uint32_t members_max = 1024;
     uint32_t strangers_max = 64;  // incoming streams that have not greeted yet
     uint32_t questions_max = 64;  // under way, in each direction
@@ -137,6 +141,13 @@ struct LinkState {
     std::chrono::nanoseconds skew{0};  // its time of day is ahead by so much at least, or behind
     uint64_t bytes_out = 0;
     uint64_t bytes_in = 0;
+    std::string address{};  // numeric, of the outgoing stream to a member known by name, when up
+};
+
+// Why this start of the node can have no stream again.
+struct Fencing {
+    std::string why;
+    bool superseded = false;  // another process has started as this node
 };
 
 // What the links know of one start of a node.
@@ -199,7 +210,7 @@ class LinkHost {
 
     // `told` is called, with the reason, when a member refuses this start of the node because it is
     // over or a later one was heard: it can never have a stream again. Perhaps several times.
-    void when_ended(std::function<void(const std::string& why)> told);
+    void when_ended(std::function<void(const Fencing&)> told);
 
     // All numeric addresses of host:port texts, for those that want to ask each of them; names that
     // are not known give none. As ask() otherwise.

@@ -49,12 +49,15 @@ StreamId OutgoingStream::id() const {
     return {{route_.node, peer_}, route_.traffic, Direction::Out, route_.epoch};
 }
 
-void OutgoingStream::start(TimePoint now) {
+void OutgoingStream::start(TimePoint now, std::chrono::milliseconds connect_within) {
+    started_ = now;
+    connect_by_ = now + std::min(connect_within, core_.options().greeting_timeout);
     since_ = now;
     heard_ = now;
     const auto channel = core_.transport().dial(route_.address);
     if (channel == nullptr) {
         failure_ = "a plain connection to another machine is not allowed: " + route_.address;
+        misconfigured_ = true;
         state_ = State::Done;
         core_.outgoing_ended(*this, LinkEnd::Unreachable);
         core_.outgoing_done(*this);
@@ -91,6 +94,7 @@ void OutgoingStream::on_started(bool ok) {
     Hello hello = core_.hello(route_.traffic, route_.epoch);
     hello.wanted = route_.node;
     hello.address = core_.options().advertise;
+    hello.neighbours = core_.neighbours();
     v1::FromDialer greeting;
     encode(hello, *greeting.mutable_greeting());
     writer_.open(*wire_->stream, greeting);
@@ -119,8 +123,9 @@ void OutgoingStream::on_greeting() {
         if (reason == LinkRefusal::OldIncarnation) {
             core_.told_to_end(route_.node,
                               core_.transport().proof_of(wire_->context.auth_context()),
-                              in.refusal().text().substr(0, 512));
+                              {in.refusal().text().substr(0, 512), in.refusal().superseded()});
         }
+        misconfigured_ = level_of(reason) == LogLevel::Warn;
         failure_ = "refused by the other node (" + std::string(to_string(reason)) +
                    "): " + in.refusal().text().substr(0, 512);
         ended_by_peer_ = true;
@@ -130,6 +135,7 @@ void OutgoingStream::on_greeting() {
     Hello hello;
     if (!in.has_greeting() || !decode(in.greeting(), hello) || hello.window_bytes == 0) {
         core_.refused(LinkRefusal::Malformed);
+        misconfigured_ = true;
         failure_ = "the answer to the greeting is not one";
         end(LinkEnd::Refused);
         return;
@@ -138,6 +144,7 @@ void OutgoingStream::on_greeting() {
     const Verdict verdict = core_.judge_acceptor(hello, route_.node, proof);
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
+        misconfigured_ = level_of(*verdict.refusal) == LogLevel::Warn;
         failure_ = "this node refused the other (" + std::string(to_string(*verdict.refusal)) +
                    "): " + verdict.text;
         end(LinkEnd::Refused);
@@ -153,6 +160,7 @@ void OutgoingStream::on_greeting() {
     next_ping_ = now;
     queue_.open(route_.epoch);
     core_.outgoing_up(*this);
+    core_.learn_neighbours(hello);
     core_.loop().schedule(now);
     pump();
 }
@@ -183,7 +191,7 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
     switch (state_) {
         case State::Dialing:
         case State::Greeting: {
-            const TimePoint limit = since_ + options.greeting_timeout;
+            const TimePoint limit = connected_ ? since_ + options.greeting_timeout : connect_by_;
             if (now < limit) return limit;
             failure_ = connected_ ? "no answer to the greeting" : "no connection";
             end(LinkEnd::Unreachable);
@@ -227,6 +235,7 @@ void OutgoingStream::end(LinkEnd reason) {
     if (state_ >= State::Ending) return;
     const bool was_up = state_ == State::Up;
     state_ = State::Ending;
+    abandoned_ = reason == LinkEnd::Replaced || reason == LinkEnd::Removed;
     writer_.close();
     if (was_up) core_.lost(route_.traffic, queue_.close());
     since_ = std::chrono::steady_clock::now();

@@ -35,7 +35,8 @@ class OutgoingStream final : public Completion {
     OutgoingStream(LinkCore& core, SendQueue& queue, StreamWriter& writer, Route route);
     ~OutgoingStream() override;
 
-    void start(TimePoint now);
+    // `connect_within`: the time for the connection, without the greeting.
+    void start(TimePoint now, std::chrono::milliseconds connect_within);
     // Goes on after a wake-up: writes what waits, or ends once the last write has.
     void pump();
     // Pings and time limits; returns when to be called next.
@@ -45,6 +46,12 @@ class OutgoingStream final : public Completion {
 
     [[nodiscard]] bool up() const { return state_ == State::Up; }
     [[nodiscard]] bool done() const { return state_ == State::Done; }
+    [[nodiscard]] bool dialing() const { return state_ == State::Dialing; }
+    [[nodiscard]] TimePoint started() const { return started_; }
+    // This node ended it in favour of another attempt.
+    [[nodiscard]] bool abandoned() const { return abandoned_; }
+    // It failed for a reason that an operator has to remove.
+    [[nodiscard]] bool misconfigured() const { return misconfigured_; }
     // Has no connection yet, for longer than one takes.
     [[nodiscard]] bool hangs(TimePoint now) const;
     [[nodiscard]] const Route& route() const { return route_; }
@@ -77,7 +84,11 @@ class OutgoingStream final : public Completion {
     bool was_up_ = false;
     bool connected_ = false;
     bool ended_by_peer_ = false;
+    bool abandoned_ = false;
+    bool misconfigured_ = false;
     Incarnation peer_;
+    TimePoint started_{};
+    TimePoint connect_by_{};
     TimePoint since_{};  // of the present state
     TimePoint heard_{};
     TimePoint next_ping_{};

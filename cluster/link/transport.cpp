@@ -2,11 +2,13 @@
 
 #include <atomic>
 #include <charconv>
+#include <mutex>
 #include <utility>
 
 #include <absl/synchronization/mutex.h>
 #include <arpa/inet.h>
 #include <google/protobuf/stubs/logging.h>
+#include <grpc/grpc.h>
 #include <grpc/grpc_security_constants.h>
 #include <grpc/support/log.h>
 #include <grpcpp/grpcpp.h>
@@ -24,6 +26,8 @@ namespace {
 // gRPC's message limit is on the whole envelope; an item and its envelope fit with room to spare.
 constexpr int kMessageMax = static_cast<int>(kMessageBytesMax);
 constexpr int kStreamsMax = 128;
+constexpr int kConnectMs = 5000;
+constexpr int kReconnectMs = 100;
 constexpr int kIdleConnectionMs = 10'000;
 constexpr unsigned kReloadSeconds = 1;
 constexpr int kIdentityOnly = 1;  // bit of "no compression" in the set of algorithms
@@ -47,6 +51,10 @@ grpc::ChannelArguments channel_arguments() {
     out.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     out.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
     out.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
+    // The time limit of a connect, which gRPC goes on with after its call was cancelled.
+    out.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMs);
+    // A call whose connection closes before it is sent waits for gRPC to connect again.
+    out.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMs);
     out.SetInt(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, kIdentityOnly);
     return out;
 }
@@ -61,9 +69,7 @@ void drop_line(gpr_log_func_args* line) {
 
 std::string target_of(const HostAndPort& address) {
     const bool six = address.host.find(':') != std::string::npos;
-    std::string out = six ? "ipv6:[" : "ipv4:";
-    out.append(address.host).append(six ? "]:" : ":").append(std::to_string(address.port));
-    return out;
+    return (six ? "ipv6:" : "ipv4:") + join_address(address);
 }
 
 }  // namespace
@@ -100,6 +106,9 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
                      "links: expected a numeric address and a port, got " + options.listen};
     }
     silence_grpc();
+    // Without this gRPC shuts down with its last object, and waits for connects that hang.
+    static std::once_flag initialized;
+    std::call_once(initialized, grpc_init);
     // Some distributions build Abseil so that each lock of gRPC's looks for cycles among locks.
     absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
     auto impl = std::make_unique<Impl>();
@@ -219,6 +228,11 @@ HostAndPort split_address(const std::string& address) {
         return {};
     }
     return out;
+}
+
+std::string join_address(const HostAndPort& address) {
+    const bool six = address.host.find(':') != std::string::npos;
+    return (six ? "[" + address.host + "]" : address.host) + ":" + std::to_string(address.port);
 }
 
 bool is_numeric(const std::string& host) {

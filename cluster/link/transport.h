@@ -88,6 +88,7 @@ struct HostAndPort {
     uint16_t port = 0;
 };
 [[nodiscard]] HostAndPort split_address(const std::string& address);
+[[nodiscard]] std::string join_address(const HostAndPort& address);
 // True for numeric addresses of this machine alone.
 [[nodiscard]] bool is_loopback(const std::string& host);
 [[nodiscard]] bool is_numeric(const std::string& host);

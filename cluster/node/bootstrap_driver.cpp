@@ -204,6 +204,7 @@ void BootstrapDriver::ask_admission() {
         // Another cluster would take it for a newcomer.
         const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
         admits_ = foreign ? foreign->own : seeds[admission_turn_++ % seeds.size()];
+        if (admits_ == options_.bootstrap.address && seeds.size() > 1) return;
         if (foreign && admits_.empty()) {
             admission_waits_ = "a seed of its own cluster: " + foreign->what;
             return;

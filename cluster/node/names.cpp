@@ -40,11 +40,20 @@ std::string link_cluster_id(uint64_t cluster_id) {
     return fmt::format("{:016x}", cluster_id);
 }
 
+Incarnation last_start(NodeId id, const MetaNode& node) {
+    return node.next_incarnation > 1 ? make_incarnation(id, node.next_incarnation - 1)
+                                     : Incarnation();
+}
+
 std::vector<link::Member> link_members(const MetaState& meta, NodeId self) {
     std::vector<link::Member> members;
     for (const auto& [id, node] : meta.nodes()) {
         if (id == self || node.state == NodeState::Gone || node.address.empty()) continue;
-        members.push_back({id, node.name, {node.address}, node.first_up});
+        members.push_back({id, node.name, {node.address}, node.first_up, last_start(id, node)});
+        // Only its replacement answers there.
+        const MetaNode* replacement = meta.node(node.replaced_by);
+        if (!node.up() && replacement != nullptr && replacement->address == node.address)
+            members.back().addresses.clear();
     }
     return members;
 }

@@ -30,6 +30,8 @@ struct DiskName {
 
 [[nodiscard]] std::string link_cluster_id(uint64_t cluster_id);
 
+// The newest incarnation that the node was given; 0: none.
+[[nodiscard]] Incarnation last_start(NodeId id, const MetaNode& node);
 // Every node but `self` that may still have something to say, with the address of its last start.
 [[nodiscard]] std::vector<link::Member> link_members(const MetaState& meta, NodeId self);
 // What a state that is further says of them and of others.

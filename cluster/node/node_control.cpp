@@ -47,9 +47,9 @@ NodeControl::NodeControl(NodeControlOptions options, GroupHost& host, link::Link
       view_(kSilenceMax) {
     meta_.watch([this](const MetaView&) { poke(); });
     meta_.set_answered([this](const MetaAnswer& answer) { asker_.answered(answer); });
-    links_.when_ended([this](const std::string& why) {
+    links_.when_ended([this](const link::Fencing& fencing) {
         const std::lock_guard lock(mutex_);
-        ended_ = why;
+        ended_ = fencing;
         poked_ = true;
         changed_.notify_all();
     });
@@ -65,6 +65,7 @@ Result<Identity> NodeControl::enter() {
     BootstrapDriver::Options options;
     options.bootstrap = options_.bootstrap;
     options.has_meta = on_disk(kMetaGroup);
+    if (options_.rejoins) options.settle = {};
     options.seed = options_.seed;
     options.feature_level = options_.feature_level;
     {
@@ -94,9 +95,8 @@ Result<Identity> NodeControl::enter() {
                                      {"founds", arrival_.founding.has_value()},
                                      {"joins", arrival_.admitted.has_value()}});
     // Early, or others would be refused while the groups are opened.
-    members_ = members_of(arrival_);
     links_.become({link_cluster_id(entered.cluster_id), entered.node, Incarnation()});
-    links_.set_members(members_);
+    set_members(members_of(arrival_));
     return identity_;
 }
 
@@ -200,7 +200,8 @@ Result<Incarnation> NodeControl::start_incarnation() {
     const std::string cluster = link_cluster_id(identity_.cluster_id);
     elsewhere_ = options_.bootstrap.seeds;
     for (const link::Member& member : members_) {
-        if (member.node != identity_.node) elsewhere_.push_back(member.addresses.front());
+        if (member.node != identity_.node && !member.addresses.empty())
+            elsewhere_.push_back(member.addresses.front());
     }
     std::erase(elsewhere_, options_.bootstrap.address);
     asker_.connect(links_, identity_.node, elsewhere_);
@@ -303,7 +304,10 @@ void NodeControl::stop() {
         stopped_ = true;
         changed_.notify_all();
     }
-    if (thread_.joinable()) thread_.join();
+    if (!thread_.joinable()) return;
+    thread_.join();
+    cache_at_ = {};
+    cache_addresses();
 }
 
 void NodeControl::poke() {

@@ -30,6 +30,7 @@
 #include "cluster/control/liveness.h"
 #include "cluster/group/group_host.h"
 #include "cluster/link/link.h"
+#include "cluster/node/address_cache.h"
 #include "cluster/node/bootstrap_driver.h"
 #include "cluster/node/copy_keeper.h"
 #include "cluster/node/meta_asker.h"
@@ -51,6 +52,7 @@ struct NodeControlOptions {
     uint64_t seed = 0;
     uint32_t feature_level = kFeatureLevel;
     std::optional<link::LinkTlsFiles> tls;  // of the links
+    bool rejoins = false;  // this process has been in the cluster, so its seeds were checked
 };
 
 // Which start of a node counts; also of this one.
@@ -68,8 +70,8 @@ struct NodeControlHooks {
     // Who takes part in `meta` besides those that its copy here names, as other nodes say: it has
     // to listen to them. Empty: nobody, from now on. Thread: as above.
     std::function<void(const std::vector<ReplicaId>&)> speakers;
-    // This incarnation is down: the process ends. Called once, with the reason. Thread: as above.
-    std::function<void(const std::string& why)> fenced;
+    // This incarnation is down. Called once. Thread: as above.
+    std::function<void(const link::Fencing&)> fenced;
     // The node has left the cluster for good, as it was asked to. As `fenced`, in its place.
     std::function<void(const std::string& why)> left;
     // What the leases of both tables say at this moment; empty: they are always valid. Thread: any.
@@ -136,7 +138,9 @@ class NodeControl {
     [[nodiscard]] std::vector<std::string> seeds_elsewhere() const;
     void look_at(const MetaState& meta);
     void check_fence(const MetaState& meta);
-    void fence(const std::string& why);
+    void fence(const link::Fencing& fencing);
+    void set_members(std::vector<link::Member> members);
+    void cache_addresses();
     [[nodiscard]] std::vector<std::string> other_addresses() const;
     // While nothing is heard, or it is on its way out: whether the others still know this node, and
     // who they are.
@@ -176,6 +180,8 @@ class NodeControl {
 
     // The thread's own.
     std::vector<link::Member> members_;
+    AddressCache address_cache_{options_.data_dir};
+    Time cache_at_{};  // not before
     std::vector<PeerState> peers_;
     std::vector<ReplicaId> speakers_;  // as hooks_ was told
     Time heard_at_{};                  // not in a minority, last
@@ -192,7 +198,7 @@ class NodeControl {
     bool poked_ = false;
     std::string waits_for_;
     NodeView view_;
-    std::string ended_;  // why, as the others say; empty: they do not
+    std::optional<link::Fencing> ended_;  // as the others say
     bool fenced_ = false;
     bool left_ = false;
     bool asking_standing_ = false;

@@ -21,13 +21,14 @@ void NodeControl::run() {
     std::unique_lock lock(mutex_);
     while (!stopped_) {
         poked_ = false;
-        const std::string ended = ended_;
+        const std::optional<link::Fencing> ended = ended_;
         lock.unlock();
         look();
         // Its own copy of `meta` may hear of it much later, or never.
-        if (!ended.empty() && incarnation_.load() != 0) fence(ended);
+        if (ended && incarnation_.load() != 0) fence(*ended);
         ask_whether_it_left();
         renew_meta();
+        cache_addresses();
         lock.lock();
         changed_.wait_for(lock, kLookEvery, [this] { return poked_ || stopped_; });
     }
@@ -64,15 +65,25 @@ void NodeControl::name_members(const MetaView& now) {
     std::vector<link::Member> members = link_members(*now.state, identity_.node);
     add_members(members, told, identity_.node);
     if (is_lost()) add_addresses(members, seeds_elsewhere());
-    if (members != members_) {
-        members_ = members;
-        links_.set_members(std::move(members));
-    }
+    if (members != members_) set_members(std::move(members));
     std::vector<ReplicaId> speakers;
     told.configuration.for_each([&](ReplicaId replica) { speakers.push_back(replica); });
     if (speakers == speakers_) return;
     speakers_ = speakers;
     if (hooks_.speakers) hooks_.speakers(speakers_);
+}
+
+void NodeControl::set_members(std::vector<link::Member> members) {
+    members_ = members;
+    address_cache_.fill_in(members);
+    links_.set_members(std::move(members));
+}
+
+void NodeControl::cache_addresses() {
+    if (clock_.now() < cache_at_) return;
+    cache_at_ = clock_.now() + kLookEvery;
+    if (const Status written = address_cache_.update(links_.states()); !written.ok())
+        log_.debug("peer addresses were not cached", {{"error", written.error().message}});
 }
 
 // For so long that the others have likely changed their addresses, all of them at once: none could
@@ -105,19 +116,19 @@ void NodeControl::check_fence(const MetaState& meta) {
     const MetaNode& self = *meta.node(identity_.node);
     if (own >= make_incarnation(identity_.node, self.next_incarnation)) return;
     if (self.state == NodeState::Gone) return tell_that_it_left();
-    fence(self.running > own
-              ? "another process was started as this node"
-              : "the cluster has ended this start of the node, which it did not hear in time");
+    const bool superseded = last_start(identity_.node, self) > own;
+    fence({superseded ? "another process was started as this node"
+                      : "the cluster did not hear from this node in time and ended its incarnation",
+           superseded});
 }
 
-void NodeControl::fence(const std::string& why) {
+void NodeControl::fence(const link::Fencing& fencing) {
     if (std::exchange(fence_told_, true)) return;
     {
         const std::lock_guard lock(mutex_);
         fenced_ = true;
     }
-    log_.error("this node is fenced", {{"why", why}});
-    if (hooks_.fenced) hooks_.fenced(why);
+    if (hooks_.fenced) hooks_.fenced(fencing);
 }
 
 void NodeControl::tell_that_it_left() {
@@ -136,7 +147,8 @@ void NodeControl::tell_that_it_left() {
 std::vector<std::string> NodeControl::other_addresses() const {
     std::vector<std::string> others = elsewhere_;
     for (const link::Member& member : members_) {
-        if (member.node != identity_.node) others.push_back(member.addresses.front());
+        if (member.node != identity_.node && !member.addresses.empty())
+            others.push_back(member.addresses.front());
     }
     return others;
 }

@@ -407,7 +407,8 @@ Status Cluster::start() {
 bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
     const SystemClock clock;
     const auto deadline = clock.now() + limit;
-    while (!not_ready().empty()) {
+    while (!not_ready().empty() ||
+           (impl_->nodes && !impl_->nodes->all_shards_led(impl_->options.layout))) {
         if (clock.now() > deadline) return false;
         std::this_thread::sleep_for(std::chrono::milliseconds(2));
     }

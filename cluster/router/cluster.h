@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "cluster/group/group_host.h"
+#include "cluster/link/link.h"
 #include "cluster/node/node_summary.h"
 #include "cluster/router/leader/will_judge.h"
 #include "cluster/router/loop_port.h"
@@ -43,8 +44,10 @@ struct NodeOptions {
 
     bool clustered = false;    // false: alone; it opens no link and reads nothing else here
     Logger* logger = nullptr;  // of the links; outlives the cluster
-    // This start of the node is at an end: the process has to stop. Once, on a thread of its own.
-    std::function<void(const std::string& why)> fenced;
+    // The cluster has ended this incarnation: stop() is all that is left. A new Cluster may take
+    // the next one, unless another process has. Once, on a thread of its own.
+    std::function<void(const link::Fencing&)> fenced;
+    bool rejoins = false;            // this process has had an incarnation before
     std::string name;                // unique in the cluster
     std::string listen;              // of the links: a numeric address and a port
     std::string advertise;           // host:port that others use to reach it
@@ -206,7 +209,8 @@ class Cluster {
     // What each user has; null: not counted. Thread: any.
     [[nodiscard]] const UserTally* tally() const;
     // Why this node should be sent no clients, for people; empty: it should. A group is unsound or
-    // not led, the disk is full, or among other nodes: no quorum, suspended. Thread: any.
+    // not led, the disk is full, or among other nodes: no quorum, suspended. There a shard without
+    // a leader does not count, since no other node could serve it either. Thread: any.
     [[nodiscard]] std::string not_ready() const;
     [[nodiscard]] std::vector<GroupReport> reports();
     [[nodiscard]] GroupHost& host();

@@ -16,6 +16,8 @@ namespace {
 
 constexpr std::chrono::seconds kReportFor{5};
 constexpr std::chrono::seconds kLeaveFor{3};
+// After that time the others have noticed the closed links anyway.
+constexpr std::chrono::milliseconds kFarewellFor{1500};
 constexpr std::chrono::milliseconds kLeavePoll{20};
 
 BootstrapOptions bootstrap_of(const ClusterOptions& options) {
@@ -151,6 +153,7 @@ Result<Identity> ClusterNodes::enter(GroupHost& host, Machine machine, Here here
     control.seed = options_.seed;
     control.feature_level = options_.node.feature_level;
     if (const auto& tls = options_.node.tls) control.tls = {tls->cert, tls->key, tls->ca};
+    control.rejoins = options_.node.rejoins;
     NodeControlHooks hooks;
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };
     hooks.groups.here = [this](GroupId id, Group* group) { group_here(id, group); };
@@ -160,9 +163,9 @@ Result<Identity> ClusterNodes::enter(GroupHost& host, Machine machine, Here here
             stewards_.at(kMetaGroup)->introduce(replicas);
         });
     };
-    hooks.fenced = [this](const std::string& why) {
+    hooks.fenced = [this](const link::Fencing& fencing) {
         // Of its own wish while it leaves.
-        if (!leaving_.load() && options_.node.fenced) options_.node.fenced(why);
+        if (!leaving_.load() && options_.node.fenced) options_.node.fenced(fencing);
     };
     hooks.left = [this](const std::string&) { left_.store(true); };
     hooks.meta_lease = [this] { return view_of(meta_lease_.get()); };
@@ -348,7 +351,9 @@ bool ClusterNodes::others_run() const {
 void ClusterNodes::leave() {
     hand_over();
     if (incarnation_.load() == Incarnation() || leaving_.exchange(true) || !others_run()) return;
-    if (left_.load()) return;
+    // Nobody listens to a fenced node, and without a quorum nothing can be handed over.
+    const NodeStanding now = standing();
+    if (left_.load() || now == NodeStanding::Fenced || now == NodeStanding::Minority) return;
     const auto deadline = clock_.now() + kLeaveFor;
     while (leads() > 0 && clock_.now() < deadline)
         std::this_thread::sleep_for(kLeavePoll);
@@ -356,7 +361,7 @@ void ClusterNodes::leave() {
         log_.warn("stops as the leader of groups that nobody took over", {{"groups", left}});
     }
     const auto told = control_->asker().ask_and_wait(
-        new_token(), IncarnationDown{incarnation_.load()}, kReportFor);
+        new_token(), IncarnationDown{incarnation_.load()}, kFarewellFor);
     if (!told.ok()) log_.warn("stops without the cluster having been told", {});
 }
 
@@ -367,7 +372,7 @@ void ClusterNodes::stop() {
     if (links_ != nullptr) links_->stop();
 }
 
-std::string ClusterNodes::not_ready(const ShardLayout& layout) const {
+std::string ClusterNodes::not_ready(const ShardLayout& /*layout*/) const {
     if (const std::string waiting = waits_for(); !waiting.empty()) return "waits for " + waiting;
     switch (control_->standing()) {
         case NodeStanding::Serving:
@@ -379,14 +384,14 @@ std::string ClusterNodes::not_ready(const ShardLayout& layout) const {
         case NodeStanding::Fenced:
             return "fenced: the cluster has ended this start of the node";
     }
-    uint32_t without = 0;
+    return leaders_.at(kWildcardsGroup).node == NodeId() ? "wildcards has no leader" : "";
+}
+
+bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
     for (uint32_t shard = 0; shard < layout.shards; ++shard) {
-        if (leaders_.at(group_of(ShardId(shard))).node == NodeId()) ++without;
+        if (leaders_.at(group_of(ShardId(shard))).node == NodeId()) return false;
     }
-    if (leaders_.at(kWildcardsGroup).node == NodeId()) return "wildcards has no leader";
-    if (without == 0) return "";
-    return std::to_string(without) + " of " + std::to_string(layout.shards) +
-           " shards have no leader";
+    return true;
 }
 
 std::string ClusterNodes::waits_for() const {

@@ -200,7 +200,9 @@
 
 #define QUORATE_METRICS(METRIC) \
     METRIC(StartTime, GaugeSet, Seconds, "quorate_start_time_seconds", NoLabel, \
-           "Start of this process, in seconds since the Unix epoch.") \
+           "Start of this process, or its last rejoin, in seconds since the Unix epoch.") \
+    METRIC(NodeRejoins, Counter, None, "quorate_node_rejoins_total", NoLabel, \
+           "Times that this process was fenced and rejoined its cluster.") \
     METRIC(ProcessStartTime, GaugeSet, Seconds, "process_start_time_seconds", NoLabel, \
            "Start of this process, in seconds since the Unix epoch.") \
     METRIC(ProcessCpu, CounterSet, Seconds, "process_cpu_seconds_total", NoLabel, \

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cluster/control/bootstrap_messages.h"
+#include "cluster/node/address_cache.h"
 #include "cluster/node/names.h"
 #include "cluster/node/node_file.h"
 #include "proto/base/assert.h"
@@ -81,7 +82,7 @@ bool is_sealed(std::string_view content) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
     if (size == 0) return 0;
     const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
-    switch (data[0] % 6) {
+    switch (data[0] % 7) {
         case 0:
             check_round_trip(decode_bootstrap_record(bytes), bytes);
             break;
@@ -99,6 +100,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
         case 4:
             read_file(bytes, is_sealed(bytes));
             break;
+        case 6: {
+            const CachedAddresses read = parse_address_cache(bytes);
+            ASSERT(parse_address_cache(format_address_cache(read)) == read, "addresses read back");
+            break;
+        }
         default:
             read_file(sealed(bytes), true);
             break;

@@ -87,6 +87,8 @@ int main(int argc, char** argv) {
         options.host.disk_probe = [] {
             return quorate::storage::DiskUse{100, disk.percent_used.load()};
         };
+        static bool reading = false;
+        if (std::exchange(reading, true)) return;
         // Open for both, so that no writer's end ends the reading.
         const int fifo = ::open(faults, O_RDWR | O_CLOEXEC);
         if (fifo >= 0) std::thread([fifo] { read_faults(disk, fifo); }).detach();

@@ -112,6 +112,11 @@ void BoundedPort::heard(std::string_view peer) {
     if (found != strangers_.end()) found->heard = true;
 }
 
+std::string BoundedPort::host_of(std::string_view peer) {
+    const std::string name = plain_name(peer);
+    return name.substr(0, name.rfind(':'));
+}
+
 BoundedPort::Ended BoundedPort::take_ended() {
     const std::lock_guard lock(mutex_);
     return std::exchange(ended_, {});

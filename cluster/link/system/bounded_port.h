@@ -53,6 +53,8 @@ class BoundedPort {
     void vouch_for(std::string_view peer);
     // It speaks the protocol, whoever it is. As vouch_for() otherwise.
     void heard(std::string_view peer);
+    // The numeric host of `peer`.
+    [[nodiscard]] static std::string host_of(std::string_view peer);
     // Since the last call. Thread: any.
     [[nodiscard]] Ended take_ended();
     // Accepts no more; its connections stay. Later calls do nothing.

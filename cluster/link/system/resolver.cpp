@@ -83,53 +83,70 @@ struct Resolver::Impl {
         });
     }
     void run() {
+        std::unique_lock lock(mutex);
         for (;;) {
-            Lookup lookup;
-            {
-                std::unique_lock lock(mutex);
-                changed.wait(lock, [this] { return stopping || !waiting.empty(); });
-                if (stopping) return;
-                lookup = std::move(waiting.front());
-                waiting.pop_front();
-            }
+            changed.wait(lock, [this] { return stopping || !waiting.empty(); });
+            if (stopping) return;
+            // It stays in `waiting`, where stop() finds it.
+            const std::vector<std::string> addresses = waiting.front().addresses;
+            busy = true;
+            lock.unlock();
             std::vector<std::string> found;
-            for (const std::string& each : lookup.addresses)
+            for (const std::string& each : addresses)
                 look_up(each, found);
-            give(std::move(lookup), std::move(found));
+            lock.lock();
+            busy = false;
+            if (stopping) return;
+            give(std::move(waiting.front()), std::move(found));
+            waiting.pop_front();
         }
     }
 
     const LoopDoor door;
-    std::mutex mutex{};  // guards the next three
+    std::mutex mutex{};  // guards the rest
     std::condition_variable changed{};
     std::deque<Lookup> waiting{};
     bool stopping = false;
-    std::thread thread{};
+    bool busy = false;
 };
 
-Resolver::Resolver(LoopDoor door) : impl_(std::make_unique<Impl>(std::move(door))) {}
+// style-exempt(shared_ptr): see the header.
+Resolver::Resolver(LoopDoor door) : impl_(std::make_shared<Impl>(std::move(door))) {}
 
 Resolver::~Resolver() {
-    {
-        const std::lock_guard lock(impl_->mutex);
-        impl_->stopping = true;
+    stop();
+    if (!thread_.joinable()) return;
+    std::unique_lock lock(impl_->mutex);
+    const bool busy = impl_->busy;
+    lock.unlock();
+    if (busy) {
+        thread_.detach();
+    } else {
+        thread_.join();
+    }
+}
+
+void Resolver::stop() {
+    const std::lock_guard lock(impl_->mutex);
+    impl_->stopping = true;
+    for (Impl::Lookup& lookup : std::exchange(impl_->waiting, {})) {
+        std::vector<std::string> found = only_numeric(lookup.addresses);
+        impl_->give(std::move(lookup), std::move(found));
     }
     impl_->changed.notify_all();
-    if (impl_->thread.joinable()) impl_->thread.join();
 }
 
 void Resolver::ask(std::vector<std::string> addresses, Reply reply) {
     Impl::Lookup lookup{std::move(addresses), std::move(reply)};
     const std::unique_lock lock(impl_->mutex);
-    if (all_numeric(lookup.addresses) || impl_->waiting.size() >= kQuestionsMax) {
+    if (impl_->stopping || all_numeric(lookup.addresses) ||
+        impl_->waiting.size() >= kQuestionsMax) {
         std::vector<std::string> found = only_numeric(lookup.addresses);
         impl_->give(std::move(lookup), std::move(found));
         return;
     }
     impl_->waiting.push_back(std::move(lookup));
-    if (!impl_->thread.joinable()) {
-        impl_->thread = std::thread([this] { impl_->run(); });
-    }
+    if (!thread_.joinable()) thread_ = std::thread([impl = impl_] { impl->run(); });
     impl_->changed.notify_one();
 }
 

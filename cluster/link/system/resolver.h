@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "cluster/link/completion.h"
@@ -15,7 +16,8 @@ namespace quorate::link {
 // question; DNS that is slow holds up only later questions.
 //
 // *Thread*: ask() and the reply: the link thread. A thread of its own is started by the first name
-// that is not numeric. *Owner*: LinkCore. The destructor waits for a lookup under way.
+// that is not numeric. *Owner*: LinkCore. Nothing waits for a lookup under way: getaddrinfo
+// cannot be cancelled, and takes as long as the name servers are silent.
 class Resolver {
   public:
     using Reply = std::function<void(std::vector<std::string>)>;
@@ -28,10 +30,14 @@ class Resolver {
     // Replies later, never within the call. More than 1,024 waiting questions are answered with
     // what was numeric.
     void ask(std::vector<std::string> addresses, Reply reply);
+    // Answers all open and later questions with what was numeric.
+    void stop();
 
   private:
     struct Impl;
-    const std::unique_ptr<Impl> impl_;
+    // style-exempt(shared_ptr): the thread may outlive this object.
+    const std::shared_ptr<Impl> impl_;
+    std::thread thread_;
 };
 
 }  // namespace quorate::link

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t kClusterIdBytesMax = 64;
 constexpr std::size_t kTextBytesMax = 512;
+constexpr int kNeighboursMax = 1024;
 
 Verdict refused(LinkRefusal refusal, std::string text) {
     Verdict verdict;
@@ -73,16 +74,19 @@ Verdict judge_member(const Hello& hello, const Self& self, const Known& known, c
     // Who starts has no incarnation before `meta` gives it one, and `meta` may have no quorum
     // without it: its streams are opened anew when it has.
     if (hello.peer.incarnation == Incarnation()) return verdict;
+    const Incarnation newest = std::max(known.heard, known.last_start);
+    if (hello.peer.incarnation < newest) {
+        Verdict old = refused(LinkRefusal::OldIncarnation,
+                              "incarnation " + std::to_string(hello.peer.incarnation.value()) +
+                                  " is older than " + std::to_string(newest.value()) +
+                                  ", which was heard of; another process has this node id");
+        old.superseded = true;
+        return old;
+    }
     if (hello.peer.incarnation < known.first_up) {
         return refused(LinkRefusal::OldIncarnation,
                        "the cluster has ended incarnation " +
                            std::to_string(hello.peer.incarnation.value()) + " of the node");
-    }
-    if (hello.peer.incarnation < known.heard) {
-        return refused(LinkRefusal::OldIncarnation,
-                       "incarnation " + std::to_string(hello.peer.incarnation.value()) +
-                           " is older than " + std::to_string(known.heard.value()) +
-                           ", which was heard of; another process has this node id");
     }
     return verdict;
 }
@@ -115,7 +119,7 @@ std::optional<NodeUri> parse_uri(std::string_view uri) {
 bool decode(const v1::Greeting& message, Hello& hello) {
     if (message.traffic_class() >= kTrafficClasses ||
         message.cluster_id().size() > kClusterIdBytesMax ||
-        message.address().size() > kTextBytesMax) {
+        message.address().size() > kTextBytesMax || message.neighbours_size() > kNeighboursMax) {
         return false;
     }
     hello.version_min = message.version_min();
@@ -127,6 +131,11 @@ bool decode(const v1::Greeting& message, Hello& hello) {
     hello.window_bytes = message.window_bytes();
     hello.wanted = NodeId(message.wanted());
     hello.address = message.address();
+    hello.neighbours.clear();
+    for (const v1::MemberAddress& each : message.neighbours()) {
+        if (each.address().size() > kTextBytesMax) return false;
+        hello.neighbours.push_back({NodeId(each.node()), each.address()});
+    }
     return true;
 }
 
@@ -141,12 +150,19 @@ void encode(const Hello& hello, v1::Greeting& message) {
     message.set_window_bytes(hello.window_bytes);
     message.set_wanted(hello.wanted.value());
     message.set_address(hello.address);
+    message.clear_neighbours();
+    for (const Neighbour& each : hello.neighbours) {
+        v1::MemberAddress& added = *message.add_neighbours();
+        added.set_node(each.node.value());
+        added.set_address(each.address);
+    }
 }
 
 void encode(const Verdict& verdict, v1::Refusal& message) {
     const LinkRefusal reason = verdict.refusal.value_or(LinkRefusal::Malformed);
     message.set_reason(static_cast<uint32_t>(reason) + 1);
     message.set_text(verdict.text.substr(0, kTextBytesMax));
+    message.set_superseded(verdict.superseded);
 }
 
 LinkRefusal reason_of(const v1::Refusal& message) {

@@ -31,6 +31,12 @@ namespace quorate::link {
 // Incarnations only rise: an older one than was heard is refused. A node that starts says 0 until
 // it has been given one, and has streams all the same.
 
+// Where a node finds another member.
+struct Neighbour {
+    NodeId node;
+    std::string address;  // numeric, if the sender is honest
+};
+
 // What one side says first.
 struct Hello {
     uint32_t version_min = 0;
@@ -42,6 +48,7 @@ struct Hello {
     uint64_t window_bytes = 0;
     NodeId wanted{};        // whom a dialer dials; 0: whoever answers
     std::string address{};  // at which a dialer is reached; empty: it does not say
+    std::vector<Neighbour> neighbours{};
 };
 
 // Who the other side proved to be.
@@ -53,15 +60,17 @@ struct Proof {
 // What this node knows of the node that greets, when it is a member.
 struct Known {
     std::string_view name;
-    Incarnation heard;        // the highest incarnation it has greeted with
-    StreamEpoch epoch_heard;  // of that incarnation, in the class of the greeting
-    Incarnation first_up{};   // earlier ones are over, whatever was heard
+    Incarnation heard;         // the highest incarnation it has greeted with
+    StreamEpoch epoch_heard;   // of that incarnation, in the class of the greeting
+    Incarnation first_up{};    // earlier ones are over, whatever was heard
+    Incarnation last_start{};  // the newest that the cluster has granted
 };
 
 struct Verdict {
     std::optional<LinkRefusal> refusal;
-    std::string text;      // of the refusal, for people on both sides
-    uint32_t version = 0;  // what will be spoken
+    std::string text;         // of the refusal, for people on both sides
+    uint32_t version = 0;     // what will be spoken
+    bool superseded = false;  // with OldIncarnation: another process has started as that node
 };
 
 // False where the message says what no node says, such as a class there is none of.

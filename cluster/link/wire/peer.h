@@ -61,6 +61,8 @@ struct Member {
         addresses;  // host:port, tried in turn; a host name is all its addresses
     // Its earlier starts are over: they get no stream, and are told why.
     Incarnation first_up{};
+    Incarnation last_start{};    // the newest that the cluster has granted it
+    std::string last_address{};  // numeric, where it was reached before this start; may be empty
     bool operator==(const Member&) const = default;
 };
 

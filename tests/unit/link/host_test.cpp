@@ -309,8 +309,9 @@ TEST_CASE("a start that the cluster has ended loses its streams, and is told so"
     TestNode one(1);
     TestNode two(2, 4);
     std::atomic<int> told{0};
-    two.host().when_ended([&told](const std::string& why) {
-        if (why.find("has ended incarnation") != std::string::npos) ++told;
+    two.host().when_ended([&told](const Fencing& fencing) {
+        if (fencing.why.find("has ended incarnation") != std::string::npos && !fencing.superseded)
+            ++told;
     });
     introduce(one, two);
     CHECK(told == 0);

@@ -319,7 +319,17 @@ TEST_CASE("of two processes that are the same node the later one goes on", "[nod
     CHECK(tell(nodes.one, StartNode{NodeId(2), nodes.two.address()}).code == MetaCode::Applied);
     // Its own copy of `meta` says so, or the others do when it reaches them.
     CHECK(eventually([&] { return !nodes.two.fenced().empty(); }));
+    CHECK(nodes.two.fenced().starts_with("superseded: "));
     CHECK(nodes.two.control().standing() == NodeStanding::Fenced);
+}
+
+TEST_CASE("a node whose incarnation was ended is told that it may rejoin", "[node]") {
+    Three nodes;
+    nodes.form();
+    const Incarnation ended = make_incarnation(NodeId(2), 1);
+    CHECK(tell(nodes.one, IncarnationDown{ended}).code == MetaCode::Applied);
+    CHECK(eventually([&] { return !nodes.two.fenced().empty(); }));
+    CHECK(nodes.two.fenced().starts_with("ended: "));
 }
 
 TEST_CASE("commands to meta are answered at nodes that do not lead it", "[node]") {

@@ -120,9 +120,9 @@ void NodeInWorld::start(std::vector<std::string> seeds, uint32_t expect) {
     hooks.groups.here = [this](GroupId id, Group* group) {
         if (group != nullptr) lead(id);
     };
-    hooks.fenced = [this](const std::string& why) {
+    hooks.fenced = [this](const link::Fencing& fencing) {
         const std::lock_guard lock(mutex_);
-        fenced_ = why;
+        fenced_ = (fencing.superseded ? "superseded: " : "ended: ") + fencing.why;
     };
     hooks.left = [this](const std::string& why) {
         const std::lock_guard lock(mutex_);
