@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs faults against real clusters under load.
 
-Without names the eight that run with each change; `all` is every one, `list` tells what they are.
+Without names those that run with each change; `all` is every one, `list` tells what they are.
 FIRST+SECOND is two at once, `pair` the two that the seed draws.
 QUORATE_CHAOS=all does the same from outside, QUORATE_SEED sets the seed: victims and moments follow
 from it. A line per fault, totals last; exit status 0 only if none failed. What a failed run leaves
@@ -31,8 +31,8 @@ from lab.faults import AMONG, FAULTS, STRICT
 
 PLACE = os.environ.get("QUORATE_CHAOS_DIR") or os.path.join(
     ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"), "chaos")
-ONE_SECONDS_MAX = 420
-COLUMNS = ("hit", "spared", "stranded", "clients late")
+ONE_SECONDS_MAX = 600
+COLUMNS = ("hit", "spared", "stranded", "back", "clients late")
 
 
 def play(name, seed, where, strict):

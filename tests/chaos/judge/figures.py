@@ -50,11 +50,12 @@ def window(run):
 def gaps(run):
     """probe -> its longest time without an acknowledgement."""
     start, end = window(run)
-    answers = {one.client: [start, end] for one in run.of("connect")
+    answers = {one.client.partition("@")[0]: [start, end] for one in run.of("connect")
                if one.client.startswith((PROBE, STRANDED))}
     for one in run.of("publish"):
-        if one.acknowledged and one.client in answers and start < one.end < end:
-            answers[one.client].append(one.end)
+        probe = one.client.partition("@")[0]
+        if one.acknowledged and probe in answers and start < one.end < end:
+            answers[probe].append(one.end)
     return {probe: max(after - before for before, after in pairwise(sorted(times)))
             for probe, times in answers.items()}
 
@@ -84,6 +85,12 @@ def judge_gaps(run, strict=False):
         if found[worst] > factor * bounds[kind]:
             problems.append(f"gap: {kind}: {worst} had no acknowledgement for "
                             f"{found[worst]:.3f} s, of {factor * bounds[kind]:g}")
+    for _, _, served in run.noted("serves", "fault"):
+        figures["back"] = max(figures.get("back", 0.0), served["seconds"])
+        limit = served["promised"] * (1.0 if strict else 2.0 * factor)
+        if served["seconds"] > limit:
+            problems.append(f"gap: node {served['node']} served again after "
+                            f"{served['seconds']:.3f} s, of {limit:g}")
     start, end = window(run)
     late = [each["seconds"] for when, _, each in run.noted("late", "load") if start < when < end]
     return problems, {**figures, "clients late": max(late, default=0.0),

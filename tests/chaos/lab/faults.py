@@ -1,7 +1,7 @@
 """Faults of processes, networks, disks and clocks: what each does, to whom, in which setting.
 Long, because it is one list.
 
-Each is one function of a scene. `AMONG` names the eight that run with each change.
+Each is one function of a scene. `AMONG` names those that run with each change.
 """
 
 import dataclasses
@@ -10,13 +10,14 @@ from typing import Callable
 
 from lab.network import ANY, NotInjected
 
-AMONG = ("kill", "pause", "cut-links", "cut-deaf", "power-all", "disk-full", "slow-disk",
-         "relay-stall")
+AMONG = ("kill", "pause", "hiccups", "dns-rolling", "cut-links", "cut-deaf", "power-all",
+         "disk-full", "slow-disk", "relay-stall")
 # What a strict run plays unless it is told otherwise.
 STRICT = ("kill", "pause", "cut-whole", "cut-links", "cut-deaf", "cut-bridge", "rolling")
 # Seconds without an acknowledged publish that are promised: what a strict run is judged by.
 FAIL_OVER = {"hit": 3.0, "spared": 0.2}
 HAND_OVER = {"hit": 1.0, "spared": 0.2}
+REJOIN_SECONDS = 3.0  # from being reachable again to being ready
 
 
 @dataclasses.dataclass
@@ -30,6 +31,7 @@ class Fault:
     relayed: bool = False
     named: bool = False      # nodes know each other by names
     certified: bool = False  # links have mutual TLS
+    roaming: bool = False    # it hits one node after the other, so probes use all of them
     joining: int = 0         # nodes that come later, and take the victims' place
     bounds: dict = dataclasses.field(default_factory=dict)
     promised: dict = dataclasses.field(default_factory=dict)
@@ -110,10 +112,10 @@ def pause_long(scene):
 def paused(scene, seconds):
     node, = scene.victims
     scene.begin()
-    node.expected = {-signal.SIGABRT}  # a loop that stood still for 10 s ends its process
     node.pause()
     scene.hold(seconds)
     node.resume()
+    scene.await_service(node, REJOIN_SECONDS)
     scene.end()
 
 
@@ -135,6 +137,8 @@ def pauses(scene):
 def healed(scene):
     scene.net.heal_all()
     scene.end()
+    if len(scene.victims) == 1:
+        scene.await_service(scene.victims[0], REJOIN_SECONDS)
 
 
 @fault("cut-whole", "one node reaches nobody, neither nodes nor clients, for 12 s",
@@ -167,6 +171,8 @@ def cut_off(scene, minority):
     ready = scene.ready_of(minority)
     scene.net.heal_all()
     scene.end(ready_in_minority=ready)
+    if len(minority) == 1:
+        scene.await_service(minority[0], REJOIN_SECONDS)
 
 
 @fault("cut-reset", "the links of one node are refused with a reset for 10 s", promised=FAIL_OVER)

@@ -1,9 +1,13 @@
 """Faults of names and addresses. Names are looked up when links begin, so each has a restart."""
 
+import re
+
 from lab import dns
 from lab.faults import fault, pull_the_plug
 from lab.network import NotInjected
 from lib.wait import wait_until
+
+MOVE_SECONDS = 5.0  # from the start at another address to being ready
 
 
 def await_line(nodes, text):
@@ -34,8 +38,8 @@ def dns_empty(scene):
     true, scene.dns.records = scene.dns.records, {}
     pull_the_plug(node)
     node.launch()
-    await_line([node], "no address of a member is known")
     await_count([node], "quorate_link_reset_total", reason="unreachable")
+    scene.await_service(node, MOVE_SECONDS)
     scene.hold(10.0)
     scene.dns.records = true
     scene.end()
@@ -51,22 +55,45 @@ def dns_silent(scene):
     scene.hold(10.0)
     if scene.dns.asked == asked:
         raise NotInjected("nobody asked the name server")
+    # A lookup that hangs does not hold up a stop.
+    node.terminate(timeout=8)
+    node.note_end(0)
+    node.launch()
     scene.dns.silent = False
     scene.end()
 
 
-@fault("dns-stale", "a node comes back with another address, its name follows 8 s later",
+@fault("dns-stale", "a node comes back with another address, its name keeps the old one",
        named=True)
 def dns_stale(scene):
-    node, = scene.victims
     scene.begin()
-    pull_the_plug(node)
+    pull_the_plug(scene.victims[0])
+    come_back_elsewhere(scene, scene.victims[0])
+    scene.end()
+
+
+@fault("dns-rolling", "each node in turn restarts at another address, no name follows", hits=3,
+       named=True, roaming=True)
+def dns_rolling(scene):
+    scene.begin()
+    for node in scene.victims:
+        node.terminate()
+        node.note_end(0)
+        come_back_elsewhere(scene, node)
+    scene.end()
+    warnings = [line for node in scene.members for line in node.lines
+                if re.search(r"Z warn +(link|node|broker):|no quorum", line)]
+    if warnings:
+        raise AssertionError(f"an ordinary restart logs warnings: {warnings[:3]}")
+
+
+def come_back_elsewhere(scene, node):
     node.move()
     node.launch()
-    scene.hold(8.0)
-    await_line(scene.rest, "cannot open a link")
-    scene.dns.records[dns.host(node.number)] = node.link_address
-    scene.end()
+    scene.await_service(node, MOVE_SECONDS)
+    scene.hold(4.0)  # it would be fenced after 2.7 s
+    if node.metric("quorate_node_rejoins_total"):
+        raise AssertionError(f"node {node.number} was fenced")
 
 
 @fault("dns-member", "the name of a node that restarts leads to another member", named=True)

@@ -3,7 +3,6 @@
 import errno
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -19,8 +18,6 @@ MQTT, LINK, METRICS = 1883, 7400, 9641
 VOLUME_BYTES = 256 << 20
 # Each node's clocks count from another moment: nothing may compare those of two nodes.
 CLOCK_OFFSETS = (0, 86400, 30 * 86400, 3600, 7)
-# What a node says that the others have ended, because it stood still or was cut off.
-FENCED = re.compile(r"fenced|has ended this start")
 
 
 class Member(Node):
@@ -120,8 +117,7 @@ class Member(Node):
         """The process has ended: by a fault, as it should after one, or by a failure."""
         self.join()
         status = self.process.returncode
-        fenced = any(FENCED.search(line) for line in self.lines[-40:])
-        explained = status in planned or (status == 1 and fenced) or status in self.expected
+        explained = status in planned or status in self.expected
         if not explained:
             self.failures.append(f"node {self.number} ended with {status}: " +
                                  " | ".join(self.lines[-4:]))

@@ -14,7 +14,7 @@ OPTIONS = {"cluster.shards": 8, "node.loops": 1, "node.workers": 1,
            "storage.flush_log_bytes": "16MiB", "storage.flush_interval": "10s",
            "mqtt.max_queued_messages": 1000000, "mqtt.max_queued_bytes": "1GiB",
            "node.drain_timeout": "5s"}
-BACK_DEADLINE = 60.0  # a node that was fenced, on a machine that others use
+BACK_DEADLINE = 60.0  # on a machine that others use
 LOOK_SECONDS = 0.2  # between two looks at the nodes, which take processor time from them
 FOREIGNER = 9
 

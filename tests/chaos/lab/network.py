@@ -109,6 +109,8 @@ class Network:
         """A further address for the node; at the old one that port is silent for good."""
         moved = address(100 + number)
         run("ip", "-n", f"n{number}", "address", "add", f"{moved}/24", "dev", "eth0")
+        run("ip", "-n", f"n{number}", "route", "replace", f"{SUBNET}.0/24", "dev", "eth0", "src",
+            moved)
         self.rules(number, "add chain inet chaos left { type filter hook input priority 0; }\n"
                            f"add rule inet chaos left ip daddr {address(number)} "
                            f"tcp dport {port} drop")

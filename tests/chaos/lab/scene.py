@@ -105,6 +105,7 @@ class Scene:
 
     def __init__(self, fault, seed, where):
         self.fault, self.where = fault, where
+        self.alone = True  # no other fault is played meanwhile
         self.rng = random.Random(f"{seed} {fault.name}")
         self.members = Members(fault)
         self.net = self.members.net
@@ -123,6 +124,7 @@ class Scene:
         """The scene as one fault of a pair sees it, which may be played on another thread."""
         part = copy.copy(self)
         part.fault, part.victims, part.rest = fault, [victim], self.members.others(victim)
+        part.alone = False
         part.rng = random.Random(self.rng.random())
         return part
 
@@ -130,6 +132,7 @@ class Scene:
         """What `load/main.py` has to know."""
         spared = [each for each in self.shards if each not in self.hit()]
         return {"seed": self.rng.randrange(1 << 30), "rate": RATE, "shards": len(self.shards),
+                "roaming": self.fault.roaming,
                 "stable": self.numbers(self.rest or self.members),
                 "lasting": self.numbers(self.rest if self.fault.joining else self.members),
                 "stranded": {"node": self.victims[0].number, "shard": (spared or self.shards)[0]},
@@ -176,6 +179,23 @@ class Scene:
     def ready_of(self, nodes):
         """Which of them say that they serve clients."""
         return [node.number for node in nodes if node.is_running() and node.readiness()[0]]
+
+    def await_service(self, node, promised):
+        """Until a node that has just become reachable is ready; the judge is told how long."""
+        began, reasons = time.monotonic(), {}
+
+        def ready():
+            if not node.is_running():
+                raise AssertionError(f"node {node.number} ended: {node.lines[-4:]}")
+            let_pass(0.02)
+            serves, reason = node.readiness()
+            reasons[reason] = round(time.monotonic() - began, 2)
+            return serves
+
+        if self.alone:
+            wait_until(ready, lambda: f"it serves: {self.members.why_not([node])}", READY_SECONDS)
+            self.note("serves", node=node.number, promised=promised, until=reasons,
+                      seconds=round(time.monotonic() - began, 3))
 
     def leader_changes(self):
         return [node.leader_changes() for node in self.members]

@@ -103,13 +103,17 @@ class World:
             topic = named_for(shard, shards, "g/{}")
             self.subscribers.append(Subscriber(
                 self, named_for(shard, shards, "taker{}"), [topic], qos=1, nodes=stable))
-            self.publishers.append(Probe(self, f"gap{shard}", [topic], 1, 0, durable=False,
-                                         window=1, nodes=stable))
+            self.add_probe(f"gap{shard}", topic, stable)
         stranded = self.plan["stranded"]
         topic = named_for(stranded["shard"], shards, "s/{}")
         self.subscribers.append(Stranded(self, "castaway", topic, stranded["node"]))
-        self.publishers.append(Probe(self, "stranded", [topic], 1, 0, durable=False, window=1,
-                                     nodes=stable))
+        self.add_probe("stranded", topic, stable)
+
+    def add_probe(self, name, topic, stable):
+        """Where no node is spared, each has one: NAME@NODE."""
+        homes = {f"{name}@{n}": [n] for n in stable} if self.plan["roaming"] else {name: stable}
+        self.publishers += [Probe(self, each, [topic], 1, 0, durable=False, window=1, nodes=nodes)
+                            for each, nodes in homes.items()]
 
     def start(self):
         self.loop.poll.register(sys.stdin, selectors.EVENT_READ, self.on_command)

@@ -37,6 +37,14 @@ class Node(Broker):
             return False, str(error)
         return status == 200, body.strip()
 
+    def knows_all_leaders(self):
+        """A node is ready also while some shards have no leader."""
+        try:
+            cluster = json.loads(self.http("/status.json", 5)[1]).get("cluster") or {}
+        except OSError:
+            return False
+        return all(group["leader"] for group in cluster.get("groups", []))
+
     def ctl_command(self):
         return [CTL, "--server", f"127.0.0.1:{self.admin_port}"]
 
@@ -111,7 +119,7 @@ class Nodes:
             for node in chosen:
                 if not node.is_running():
                     raise AssertionError(f"node {node.number} ended: {node.output()[-3000:]}")
-            return all(node.readiness()[0] for node in chosen)
+            return all(node.readiness()[0] and node.knows_all_leaders() for node in chosen)
 
         wait_until(ready, lambda: f"the nodes are ready: {self.why_not(chosen)}", deadline)
         return self

@@ -1,0 +1,134 @@
+"""A node that the cluster has fenced rejoins by itself, and an outage of some shards stays that."""
+
+import json
+import os
+import signal
+import unittest
+
+from lib import mqtt_wire as wire
+from lib.cluster_case import ClusterCase
+from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.wait import wait_until
+
+REJOINS = "quorate_node_rejoins_total"
+
+
+class Rejoin(ClusterCase):
+    own = True
+    # Shorter than the pause: loops that were paused with their process have not stalled.
+    options = {"limits.loop_stall": "2s"}
+
+    def fence(self, node):
+        """Pauses the node until the others have ended its incarnation, and waits for its return."""
+        witness, before = self.nodes.others(node)[0], node.metric(REJOINS)
+        number = node.listed()[f"n{node.number}"]["id"]
+        ended = f"the incarnation of a silent node ends node={number} "
+
+        def endings():
+            return sum(ended in line for each in self.nodes for line in each.lines)
+        earlier = endings()
+        node.process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: endings() > earlier, "its incarnation ends", MOVE_DEADLINE)
+        self.connect_when_possible(witness, self.new_id()).disconnect()
+        node.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: node.readiness()[0] and node.metric(REJOINS) > before,
+                   lambda: f"it rejoins: {self.nodes.why_not([node])}", MOVE_DEADLINE)
+        self.nodes.await_ready()
+
+    def test_each_node_in_turn_drops_its_clients_and_serves_them_again(self):
+        identity, topic = self.new_id("reader"), self.topic()
+        reader = self.durable(self.nodes[0], identity)
+        reader.subscribe(topic, qos=1)
+        reader.disconnect()
+        for node in self.nodes:
+            writer = self.client(node)
+            self.assertEqual(writer.publish(topic, f"before {node.number}", 1).code, 0)
+            self.fence(node)
+            writer.wait_closed()
+            reader = self.connect_when_possible(node, identity)
+            self.assertEqual(reader.message(MOVE_DEADLINE).payload.decode(),
+                             f"before {node.number}")
+            reader.disconnect()
+            self.assertEqual(node.output().count("quorate ready"), 1)
+        self.assertEqual(self.nodes.errors(), [])
+        for node in self.nodes:
+            self.assertEqual(node.terminate(), 0)
+
+    def test_a_rejoin_keeps_what_is_in_force(self):
+        node = self.nodes[0]
+        acl = os.path.join(node.home, "acl")
+        with open(acl, "w", encoding="ascii") as out:
+            out.write("topic readwrite open/#\n")
+        self.assertEqual(node.terminate(), 0)
+        node.options = {**node.options, "auth.acl": acl}
+        node.launch()
+        self.nodes.await_ready()
+        self.assertEqual(node.ctl("config", "set", "mqtt.server_keep_alive=7s")[0], 0)
+        os.remove(acl)
+        self.fence(node)
+        client = self.client(node, keep_alive=600)
+        self.assertEqual(client.connack.props["server_keep_alive"], 7)
+        self.assertLess(client.publish("open/t", "x", 1).code, 0x80)
+        self.assertEqual(client.publish("closed/t", "x", 1).code, 0x87)
+
+
+class PartialOutage(ClusterCase):
+    def setUp(self):
+        self.serial, self.names = 0, iter(range(1, 10_000))
+        self.nodes = Nodes(5, {"cluster.shards": 16, "node.loops": 1, "node.workers": 1})
+        self.addCleanup(self.nodes.stop)
+        self.nodes.start()
+
+    def tearDown(self):
+        pass
+
+    def pair_that_holds_a_shard(self):
+        """Two nodes without which some shards have no quorum, while both tables have one."""
+        view = json.loads(self.nodes[0].http("/status.json")[1])["cluster"]
+        names = {each["id"]: each["name"] for each in view["nodes"]}
+        for one in self.nodes:
+            for other in self.nodes.others(one):
+                gone = {f"n{one.number}", f"n{other.number}"}
+                lost = {group["name"] for group in view["groups"]
+                        if 2 * sum(names[each] in gone for each in group["voters"]) >
+                        len(group["voters"])}
+                if lost and not lost & {"meta", "wildcards"}:
+                    return (one, other), lost
+        raise AssertionError(f"no such pair: {view}")
+
+    def shard_of(self, node, topic):
+        code, out, err = node.ctl("-o", "json", "topic", "explain", topic)
+        self.assertEqual(code, 0, err)
+        return json.loads(out)["shard"]
+
+    def test_nodes_stay_ready_and_clients_of_other_shards_go_on(self):
+        pair, lost = self.pair_that_holds_a_shard()
+        rest = [node for node in self.nodes if node not in pair]
+        names = [f"name{n}" for n in range(60)]
+        shards = {name: self.shard_of(rest[0], name) for name in names}
+        healthy = [name for name in names if shards[name] not in lost]
+        stuck = next(name for name in names if shards[name] in lost)
+        for node in pair:
+            node.kill()
+        for node in rest:
+            wait_until(lambda node=node: node.metric("quorate_raft_leaderless_groups") > 0 and
+                       node.readiness()[0], "it is ready beside leaderless shards", MOVE_DEADLINE)
+        # A node that starts during the outage becomes ready as well.
+        rest[0].kill()
+        rest[0].launch()
+        wait_until(lambda: all(node.readiness()[0] for node in rest),
+                   lambda: self.nodes.why_not(rest), MOVE_DEADLINE)
+
+        waiting = self.connect_when_possible(rest[0], healthy[0])
+        waiting.send(wire.publish(stuck, "waits", qos=1, packet_id=1))
+        reader = self.connect_when_possible(rest[1], healthy[1])
+        reader.subscribe(healthy[2], qos=1)
+        writer = self.connect_when_possible(rest[0], healthy[3])
+        for number in range(50):
+            self.assertEqual(writer.publish(healthy[2], str(number), 1).code, 0)
+            self.assertEqual(reader.message(MOVE_DEADLINE).payload.decode(), str(number))
+        self.assertTrue(all(node.readiness()[0] for node in rest))
+
+
+if __name__ == "__main__":
+    unittest.main()
