@@ -13,7 +13,8 @@ from lab.network import ANY, NotInjected
 AMONG = ("kill", "pause", "hiccups", "dns-rolling", "cut-links", "cut-deaf", "power-all",
          "disk-full", "slow-disk", "relay-stall")
 # What a strict run plays unless it is told otherwise.
-STRICT = ("kill", "pause", "cut-whole", "cut-links", "cut-deaf", "cut-bridge", "rolling")
+STRICT = ("kill", "pause", "cut-whole", "cut-links", "cut-deaf", "cut-bridge", "rolling",
+          "hiccups", "dns-stale")
 # Seconds without an acknowledged publish that are promised: what a strict run is judged by.
 FAIL_OVER = {"hit": 3.0, "spared": 0.2}
 HAND_OVER = {"hit": 1.0, "spared": 0.2}
