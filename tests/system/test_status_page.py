@@ -10,6 +10,7 @@ import unittest
 
 from lib.broker import Broker
 from lib.nodes import Nodes
+from lib.wait import wait_until
 
 CHROMIUM = shutil.which("chromium")
 
@@ -49,6 +50,19 @@ class StatusPage(unittest.TestCase):
         self.assertEqual(len(re.findall(r'title="shard-\d: (leads|copy)"', page)), 3 * 8)
         self.assertRegex(page, r'title="shard-\d: leads"')
         self.assertRegex(page, r"<b>\d+</b><small>entries a follower lags")
+
+    def test_a_browser_names_the_unreachable_nodes_when_the_majority_is_lost(self):
+        nodes = Nodes(3, {"cluster.shards": 1})
+        self.addCleanup(nodes.stop)
+        first, *others = nodes.start()
+        for node in others:
+            node.process.kill()
+        wait_until(lambda: first.metric("quorate_cluster_view_stale") == 1 and
+                   first.metric("quorate_raft_leaderless_groups") == 3, "the node has noticed")
+        page = seen(f"http://127.0.0.1:{first.metrics_port}/")
+        self.assertRegex(page, r'class="bad">unreachable: n2, n3 · 3 of 3 groups have no leader'
+                               r" · this view is stale")
+        self.assertNotIn(': leads"', page)
 
 
 if __name__ == "__main__":
