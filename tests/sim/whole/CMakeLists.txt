@@ -2,7 +2,7 @@
 # that of broker/net: this library comes before quorate_net on the line of the linker.
 quorate_library(quorate_whole_sim
     SOURCES checkers/access.cpp checkers/conservation.cpp checkers/expiry.cpp checkers/ledger.cpp
-            checkers/flow.cpp checkers/order.cpp
+            checkers/flow.cpp checkers/full_disk.cpp checkers/order.cpp
             checkers/wrap.cpp changes.cpp node/process_copies.cpp
             clients/guest.cpp clients/lines.cpp clients/sim_client.cpp clients/sim_client_packets.cpp
             counters.cpp edge/disk.cpp edge/event_loop.cpp edge/links.cpp faults.cpp node/loops.cpp

@@ -96,6 +96,7 @@ struct Plan {
     FlowMistake flow_mistake = FlowMistake::None;
     bool ordered = false;      // the clients' topics are in mqtt.ordered_topics
     bool order_story = false;  // see checkers/order.h
+    bool full_disk = false;    // see checkers/full_disk.h
     Members members = Members::None;
 
     // Faults; 0: none of that kind.

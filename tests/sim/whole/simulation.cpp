@@ -15,6 +15,7 @@
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
 #include "tests/sim/whole/checkers/flow.h"
+#include "tests/sim/whole/checkers/full_disk.h"
 #include "tests/sim/whole/checkers/ledger.h"
 #include "tests/sim/whole/checkers/order.h"
 #include "tests/sim/whole/checkers/wrap.h"
@@ -230,6 +231,7 @@ void Simulation::play_epilogues() {
         check_flow(world);
         if (!stage_.broken()) conserve();
     }
+    if (stage_.plan.full_disk && !stage_.broken()) check_full_disk(world, links_, sites_);
     if (stage_.plan.order_story && !stage_.broken()) check_order(world);
     if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
     if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);

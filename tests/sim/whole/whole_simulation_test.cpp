@@ -48,6 +48,17 @@ TEST_CASE("the checker of G11 notices a server that drops in silence, or never p
               .starts_with("G11: a subscriber that makes progress"));
 }
 
+TEST_CASE("a retained write that a full disk refused is not written after a fail-over", "[M5]") {
+    for (uint64_t seed = 1; seed <= 6; ++seed) {
+        Plan plan;
+        plan.seed = seed;
+        plan.seconds = 1;
+        plan.full_disk = true;
+        INFO(seed);
+        CHECK(simulate(plan).violation == "");
+    }
+}
+
 TEST_CASE("a run of a whole cluster is the same each time") {
     for (const uint64_t seed : {2U, 7U}) {
         const Plan plan = draw_plan(seed, 10);

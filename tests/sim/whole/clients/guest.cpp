@@ -209,7 +209,8 @@ void Guest::on_answer(PacketId id, mqtt::ReasonCode reason) {
     if (request == requests_.end()) return stage_.violate("MQTT: an answer to nothing for " + id_);
     if (stage_.tracing())
         note(fmt::format("is told {:#04x} of {}", mqtt::number(reason), id.value()));
-    const bool denied = reason == mqtt::ReasonCode::NotAuthorized;
+    const bool denied =
+        reason == mqtt::ReasonCode::NotAuthorized || (mqtt::is_failure(reason) && !retrying_);
     if (mqtt::is_failure(reason) && !denied) {
         stage_.after(kAgain_us, [this, alive = alive_, line = line_, bytes = request->bytes] {
             if (*alive && line == line_) lines_.send(line, bytes);

@@ -55,6 +55,8 @@ class Guest final : private LineEnd {
     void vanish();
     // Whether it answers what comes from now on.
     void set_acknowledging(bool acknowledging) { acknowledging_ = acknowledging; }
+    // Whether it asks again for what is refused from now on.
+    void set_retrying(bool retrying) { retrying_ = retrying; }
 
     // Answers one that it has heard on this connection.
     void acknowledge(PacketId id);
@@ -67,7 +69,7 @@ class Guest final : private LineEnd {
     [[nodiscard]] const std::vector<Heard>& heard() const { return heard_; }
     // The first with that payload; null: none came.
     [[nodiscard]] const Heard* heard(std::string_view payload) const;
-    // How many SUBSCRIBE and PUBLISH were answered with success, and how many with 0x87.
+    // How many SUBSCRIBE and PUBLISH were answered with success, and how many were given up.
     [[nodiscard]] uint32_t granted() const { return granted_; }
     [[nodiscard]] uint32_t denied() const { return denied_; }
 
@@ -97,6 +99,7 @@ class Guest final : private LineEnd {
     bool wanted_ = false;     // a connection is
     bool connected_ = false;  // CONNACK was read
     bool acknowledging_ = true;
+    bool retrying_ = true;
     bool session_present_ = false;
     std::deque<Request> requests_;  // to be answered; sent again on each connection
     std::size_t sent_ = 0;          // the first of them, on this connection

@@ -10,8 +10,11 @@
 namespace quorate::sim::whole {
 
 NodeDisk::NodeDisk(Stage& stage, uint32_t node)
-    : stage_(stage), node_(node), random_(stage.random(fmt::format("disk {}", node))), watch_([] {
-          return storage::DiskUse{100, 10};
+    : stage_(stage),
+      node_(node),
+      random_(stage.random(fmt::format("disk {}", node))),
+      watch_([this] {
+          return storage::DiskUse{100, used_percent_};
       }) {}
 
 void NodeDisk::submit(storage::LogRequest request) {
