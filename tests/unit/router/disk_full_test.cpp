@@ -92,5 +92,38 @@ TEST_CASE("Above the second mark nothing is written until space returns") {
     CHECK(leader.code(behind) == AnswerCode::Applied);
 }
 
+TEST_CASE("Streams are refused while too much waits for a retained write that cannot commit",
+          "[R-9]") {
+    Others others;
+    others.peers.learn_feature_level(kFeatureLevel);
+    LedShard leader(&others.nodes);
+    leader.fill(98);
+    const std::string payload(std::size_t{2} << 20U, 'x');
+    mqtt::MessageView message;
+    message.topic = "t";
+    message.payload = payload;
+    message.qos = mqtt::QoS::AtLeastOnce;
+    message.retain = true;
+    std::string encoded;
+    mqtt::encode_message(encoded, message);
+    const SharedBytes bytes(as_bytes(encoded));
+    uint64_t sent = 0;
+    bool refused = false;
+    while (!refused && sent < 200) {
+        WorkerParcel parcel;
+        StreamParcel& stream = parcel.streams.emplace_back();
+        if (sent == 0) stream.begin = StreamBegin{1, leader.runner().term(), 1};
+        stream.items.push_back({1, sent + 1, sent, 0, bytes});
+        ++sent;
+        leader.node().router.receive(parcel);
+        leader.turn();
+        for (const auto& mail : leader.node().to_loop) {
+            for (const StreamAnswer& answer : mail->stream_answers)
+                refused = refused || answer.refused;
+        }
+    }
+    CHECK(sent == 129);  // the first after 256 MiB
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
