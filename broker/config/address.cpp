@@ -68,7 +68,9 @@ Result<HostPort> parse_host_port(std::string_view text) {
     const bool brackets = host.size() > 2 && host.front() == '[' && host.back() == ']';
     if (brackets) host = host.substr(1, host.size() - 2);
     if (host.empty() || host.size() > kHostBytesMax) return malformed;
-    if (!std::all_of(host.begin(), host.end(), brackets ? is_ipv6_character : is_host_character)) {
+    const bool dual_stack = !brackets && host == kDualStackHost;
+    if (!dual_stack &&
+        !std::all_of(host.begin(), host.end(), brackets ? is_ipv6_character : is_host_character)) {
         return malformed;
     }
     const std::string_view digits = text.substr(colon + 1);

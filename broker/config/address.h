@@ -10,7 +10,10 @@
 
 namespace quorate::broker {
 
-// Names, IPv4 and bracketed IPv6 addresses; port 0 lets the system choose.
+// The host of a socket that listens on every address of both IPv4 and IPv6.
+inline constexpr std::string_view kDualStackHost = "*";
+
+// Names, kDualStackHost, IPv4 and bracketed IPv6 addresses; port 0 lets the system choose.
 [[nodiscard]] Result<HostPort> parse_host_port(std::string_view text);
 [[nodiscard]] Result<ListenerUrl> parse_listener_url(std::string_view text);
 // What a browser sends as Origin: scheme://host with an optional port, or null (RFC 6454 §6.2).

@@ -18,10 +18,26 @@ bool can_listen(const HostPort& at) {
     return at.numeric() || at.host == "localhost";
 }
 
+// The same for MQTT and metrics, whose IPv6 sockets take IPv4 only when they are told to.
+bool can_serve(const HostPort& at) {
+    return can_listen(at) || at.host == kDualStackHost;
+}
+
+// A dual-stack socket holds its port on every address.
+void check_dual_stack(const Config& config, const ListenerConfig& listener,
+                      const std::string& option, std::vector<ConfigProblem>& problems) {
+    if (listener.url.host != kDualStackHost || listener.url.port == 0) return;
+    for (const ListenerConfig& other : config.listeners) {
+        if (other.url.port != listener.url.port || other.url.host == kDualStackHost) continue;
+        problems.push_back(
+            {option, "expected a port of its own, because * includes " + other.url.text()});
+    }
+}
+
 void check_listener(const ListenerConfig& listener, const std::string& option,
                     std::vector<ConfigProblem>& problems) {
     const ListenerUrl& url = listener.url;
-    if (url.transport != Transport::Unix && !can_listen({url.host, url.port})) {
+    if (url.transport != Transport::Unix && !can_serve({url.host, url.port})) {
         problems.push_back({option, "expected a numeric address or localhost, got " + url.text()});
     }
     const TlsFiles& tls = listener.tls;
@@ -56,6 +72,7 @@ void check_listeners(const Config& config, std::vector<ConfigProblem>& problems)
         const ListenerConfig& listener = config.listeners[i];
         const std::string option = "listeners[" + std::to_string(i) + "]";
         check_listener(listener, option, problems);
+        check_dual_stack(config, listener, option, problems);
         const ListenerUrl& url = listener.url;
         const bool chosen_by_system = url.transport != Transport::Unix && url.port == 0;
         const std::string place =
@@ -88,6 +105,8 @@ void check_links(const ClusterConfig& cluster, std::vector<ConfigProblem>& probl
                             "cluster.listen"});
     } else if (!cluster.advertise.empty() && cluster.advertise.port == 0) {
         problems.push_back({"cluster.advertise", "expected a port"});
+    } else if (cluster.advertise.host == kDualStackHost) {
+        problems.push_back({"cluster.advertise", "expected a name or an address, got *"});
     }
     const TlsFiles& tls = cluster.tls;
     const auto unset = std::ranges::count(std::array{tls.cert, tls.key, tls.ca}, std::string());
@@ -226,7 +245,7 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
         problems.push_back({"storage.disk_stop", "expected at least storage.disk_high_water",
                             "storage.disk_high_water"});
     }
-    if (!config.metrics.listen.empty() && !can_listen(config.metrics.listen)) {
+    if (!config.metrics.listen.empty() && !can_serve(config.metrics.listen)) {
         problems.push_back({"metrics.listen", "expected a numeric address and a port"});
     }
     if (!config.metrics.grpc_health.empty() && !can_listen(config.metrics.grpc_health)) {

@@ -137,7 +137,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "again with SIGHUP."),
 
     OPTION(metrics.listen, 0, 0, Restart,
-           "Address of /metrics, /healthz and /readyz, a numeric one; empty: none."),
+           "Address of /metrics, /healthz and /readyz, a numeric one, or `*:PORT` for all of IPv4 "
+           "and IPv6; empty: none."),
     OPTION(metrics.grpc_health, 0, 0, Restart,
            "Address of `grpc.health.v1.Health` without TLS, for probes: services `startup`, "
            "`liveness`, `readiness`; empty: it is at `admin.listen` alone."),

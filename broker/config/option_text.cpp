@@ -123,7 +123,8 @@ struct ListenerKey {
 constexpr std::array<ListenerKey, 14> kListenerKeys = {{
     {"`url`", "text", "required",
      "`tcp://host:port`, `tls://host:port`, `ws://host:port/path`, `wss://host:port/path`, "
-     "`unix:///path`; hosts are numeric addresses, IPv6 in brackets, or localhost; port 0 lets the "
+     "`unix:///path`; hosts are numeric addresses, IPv6 in brackets, or localhost; `[::]` is IPv6 "
+     "only, `*` is every address of IPv4 and IPv6; port 0 lets the "
      "system choose; the path of WebSocket is `/mqtt` if not given"},
     {"`tls.cert`, `tls.key`", "file name", "",
      "certificate with its chain and its key, PEM; required for `tls` and `wss`"},

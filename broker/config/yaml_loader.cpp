@@ -144,7 +144,8 @@ class Reader {
         }
         std::vector<std::string> out;
         for (const auto& item : node) {
-            if (item.IsScalar() && parse_host_port(item.Scalar())) {
+            const Result<HostPort> at = parse_host_port(item.IsScalar() ? item.Scalar() : "");
+            if (at.ok() && at->host != kDualStackHost) {
                 out.push_back(item.Scalar());
             } else {
                 wrong_value(item, row.path, "host:port");

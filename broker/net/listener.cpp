@@ -43,6 +43,7 @@ bool in_last_quarter(uint64_t used, uint64_t capacity) {
 struct SocketAddress {
     sockaddr_storage storage{};
     socklen_t size = 0;
+    bool dual_stack = false;  // an IPv6 socket that takes IPv4 as well
 
     [[nodiscard]] sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
     [[nodiscard]] const sockaddr* get() const {
@@ -57,9 +58,16 @@ Error failed(const ListenAddress& address, std::string_view what, int error) {
             fmt::format("{}: {}{}{}", address.text(), what, what.empty() ? "" : ": ", reason)};
 }
 
+// False on a kernel that was built or booted without IPv6.
+bool kernel_has_ipv6() {
+    const UniqueFd probe(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    return probe || errno != EAFNOSUPPORT;
+}
+
 Result<SocketAddress> resolve(const ListenAddress& address) {
     std::string host = address.host;
-    if (host.empty() || host == "*") host = "0.0.0.0";
+    const bool dual_stack = host == "*" && kernel_has_ipv6();
+    if (host.empty() || host == "*") host = dual_stack ? "::" : "0.0.0.0";
     if (host == "localhost") host = "127.0.0.1";
     addrinfo hints{};
     hints.ai_family = AF_UNSPEC;
@@ -73,6 +81,7 @@ Result<SocketAddress> resolve(const ListenAddress& address) {
     SocketAddress result;
     std::memcpy(&result.storage, found->ai_addr, found->ai_addrlen);
     result.size = found->ai_addrlen;
+    result.dual_stack = dual_stack;
     freeaddrinfo(found);
     return result;
 }
@@ -91,7 +100,8 @@ UniqueFd bind_socket(const SocketAddress& address, bool share, int& error) {
     }
     set_option(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
     if (share) set_option(fd.get(), SOL_SOCKET, SO_REUSEPORT, 1);
-    if (family == AF_INET6) set_option(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, 1);
+    if (family == AF_INET6)
+        set_option(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, address.dual_stack ? 0 : 1);
     if (::bind(fd.get(), address.get(), address.size) == 0) return fd;
     error = errno;
     return {};

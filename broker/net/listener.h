@@ -59,9 +59,9 @@ class ListenerGroup {
 
   public:
     ListenerGroup(Passkey, ListenerOptions options);
-    // Binds a socket per loop; an IPv6 one is for IPv6 only. A Unix socket has one, which loop 0
-    // accepts on. Binding fails also when another process of ours listens there, although
-    // SO_REUSEPORT would let us share.
+    // Binds a socket per loop; an IPv6 one is for IPv6 only, the host "*" for both families. A Unix
+    // socket has one, which loop 0 accepts on. Binding fails also when another process of ours
+    // listens there, although SO_REUSEPORT would let us share.
     [[nodiscard]] static Result<std::unique_ptr<ListenerGroup>> open(ListenerOptions options,
                                                                      std::size_t loops);
     ~ListenerGroup();
