@@ -21,9 +21,9 @@ groups:
     annotations:
       description: Publishes of QoS 1 and 2, durable sessions and retained messages are refused until
         a majority runs.
-      summary: A majority of the nodes is down
+      summary: A majority of the nodes is down or cut off
     expr: count(up{namespace="quorate",job="quorate-nodes"} == 1) < 2 or absent(up{namespace="quorate",job="quorate-nodes"}
-      == 1)
+      == 1) or min(quorate_cluster_view_stale{namespace="quorate",job="quorate-nodes"}) == 1
     for: 1m
     labels:
       severity: critical
@@ -85,6 +85,15 @@ groups:
     for: 1m
     labels:
       severity: critical
+  - alert: QuorateReplicasMissing
+    annotations:
+      description: A member is unreachable, perhaps one that has no pod, or new replicas are not being
+        built.
+      summary: '{{ $value }} groups have fewer replicas than they should'
+    expr: min(quorate_raft_under_replicated_groups{namespace="quorate",job="quorate-nodes"}) > 0
+    for: 30m
+    labels:
+      severity: warning
   - alert: QuorateLeadersFlap
     annotations:
       description: Each change delays acknowledgements by up to seconds.

@@ -36,6 +36,7 @@ auth:
 config: {}
 
 cluster:
+  seedServices: true
   tls:
     secretName: ""
     certManager: {issuer: "", issuerKind: Issuer, nodes: 16, duration: 2160h, renewBefore: 720h}
@@ -86,6 +87,7 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
+updateStrategy: RollingUpdate
 terminationGracePeriodSeconds: 600
 spreadOverHosts: true
 spreadOverZones: true

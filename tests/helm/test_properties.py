@@ -6,6 +6,8 @@ import unittest
 import chart
 from test_render import pod_of, values_of
 
+POD_NAME = "statefulset.kubernetes.io/pod-name"
+
 
 def nodes_of(values=None, **options):
     """(objects, StatefulSet, labels of its pods, specification of its pods)"""
@@ -84,6 +86,44 @@ class Ways(chart.ChartCase):
             service = chart.one(objects, "Service", name)["spec"]
             self.assertEqual(service["selector"].get("statefulset.kubernetes.io/pod-name"), pod)
             self.assertEqual(service["trafficDistribution"], "PreferClose")
+
+
+class Seeds(chart.ChartCase):
+    def seeds(self, values):
+        objects = nodes_of(values)[0]
+        pods = {each["metadata"]["name"]: each["spec"]["selector"][POD_NAME] for each in objects
+                if each["metadata"]["labels"].get("app.kubernetes.io/component") == "seed"}
+        return chart.server_files(objects)["seeds"].split(), pods
+
+    def test_each_founder_has_a_service_that_is_its_seed(self):
+        for replicas, founders in ((1, 1), (3, 3), (5, 3)):
+            self.assertEqual(self.seeds({"replicas": replicas}), (
+                [f"quorate-seed-{n}.mqtt.svc:7400" for n in range(founders)],
+                {f"quorate-seed-{n}": f"quorate-{n}" for n in range(founders)}))
+
+    def test_without_those_services_the_seeds_are_the_names_of_the_pods(self):
+        self.assertEqual(self.seeds({"cluster": {"seedServices": False}}),
+                         ([f"quorate-{n}.quorate-nodes.mqtt.svc:7400" for n in range(3)], {}))
+
+
+class Hooks(chart.ChartCase):
+    def hooks(self, values):
+        return {each["metadata"]["name"]: each["metadata"]["annotations"]["helm.sh/hook"]
+                for each in chart.render({"admin": {"secretName": "a"}, **values})
+                if "helm.sh/hook" in each["metadata"].get("annotations", {})}
+
+    def test_every_revision_has_a_job_for_a_rollback_to_it_and_no_password_in_its_manifest(self):
+        self.assertEqual(self.hooks({}), {"quorate-revert": "pre-rollback",
+                                          "quorate-users": "pre-install,pre-upgrade",
+                                          "quorate-check": "test"})
+
+    def test_the_jobs_can_be_turned_off(self):
+        self.assertEqual(set(self.hooks({"scaleIn": {"job": "never"}})),
+                         {"quorate-users", "quorate-check"})
+
+    def test_a_release_without_the_plain_listener_is_tested_too(self):
+        self.assertIn("quorate-check", self.hooks({
+            "listeners": {"mqtt": {"enabled": False}, "ws": {"enabled": True}}}))
 
 
 class Changes(chart.ChartCase):

@@ -23,7 +23,7 @@ POD_KINDS = {"StatefulSet", "Job", "CronJob", "Pod"}
 def values_of(name):
     with open(os.path.join(VALUES, name + ".yaml"), encoding="utf-8") as text:
         values = yaml.safe_load(text)
-    # Making certificates takes most of the time of a rendering; test_install.py has them made.
+    # Making certificates takes most of the time of a rendering; the scenarios have them made.
     values.setdefault("admin", {}).setdefault("secretName", "administrators")
     return values
 
@@ -164,6 +164,8 @@ class Matrix(chart.ChartCase):
             with self.subTest(version=version):
                 self.assertEqual("unhealthyPodEvictionPolicy" in
                                  chart.one(objects, "PodDisruptionBudget")["spec"], served)
+                spread = pod_of(chart.one(objects, "StatefulSet"))[1]["topologySpreadConstraints"]
+                self.assertEqual("nodeTaintsPolicy" in spread[0], version != "1.25.0")
                 self.assertEqual("persistentVolumeClaimRetentionPolicy" in
                                  chart.one(objects, "StatefulSet")["spec"], served)
 

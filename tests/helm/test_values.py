@@ -56,6 +56,8 @@ BAD = (
     ({"config": {"node": {"drain_timeout": "20m"}}}, "terminationGracePeriodSeconds: expected"),
     ({"terminationGracePeriodSeconds": 10}, "terminationGracePeriodSeconds"),
     ({"cluster": {"tls": {"certManager": {"nodes": 1}}}}, "nodes"),
+    ({"updateStrategy": "Recreate"}, "updateStrategy"),
+    ({"cluster": {"seedServices": "no"}}, "cluster.seedServices"),
     ({"scaleIn": {"job": True}}, "scaleIn.job"),
     ({"backup": {"schedule": "daily", "volumeClaim": "b"}}, "backup.schedule"),
     ({"backup": {"schedule": "@daily"}}, "backup.volumeClaim: expected the name of a claim"),

@@ -7,21 +7,32 @@
 # - The volume of such a node may return with a new pod. Nothing counts on it any more, so it is
 #   cleared.
 # - With backup.awaitRestore the first pod begins an empty disk only with a backup.
+# - After a forced deletion the previous pod may still hold the volume. The server waits for it.
 # - The server reads its configuration, certificates and users again when they have changed.
 set -uo pipefail
 
 config=/etc/quorate
 users=/etc/quorate-users # a file for each user, with the password; or one named password_file
 run=/run/quorate # as old as the pod, not as the container
-data=/var/lib/quorate/data
+volume=/var/lib/quorate
 name=$QUORATE_NODE__NAME
+options=$config/quorate.yaml
+
+# The data lies at the root of the volume. An image without QUORATE_NODE__DATA_DIR has put it into
+# data/ under earlier versions of this chart; there it stays.
+data=$volume
+if [ ! -e "$volume/FORMAT" ] && [ -e "$volume/data/FORMAT" ]; then data=$volume/data; fi
+export QUORATE_NODE__DATA_DIR=$data
 
 say() { printf '%s: %s\n' "$name" "$*"; }
 
-replicas=$(<"$config/replicas")
-founders=$((replicas < 3 ? replicas : 3))
-seeds=
-for ((k = 0; k < founders; ++k)); do seeds+="${seeds:+, }\"${name%-*}-$k.$NODES:7400\""; done
+# A line for each founder. A founder leaves itself out: not every network lets a pod reach itself
+# through a Service.
+founders=0 seeds=
+while read -r seed; do
+    [ "$founders" = "${name##*-}" ] || seeds+="${seeds:+, }\"$seed\""
+    founders=$((founders + 1))
+done <"$config/seeds"
 
 child= stopping=false interrupted=false
 trap 'stopping=true; interrupted=true; [ -z "$child" ] || kill -TERM "$child" 2>/dev/null' TERM INT
@@ -61,8 +72,18 @@ write_users() (
     printf '%s' "$lines" >"$run/users~" && mv "$run/users~" "$run/users"
 )
 
+# A server that does not know the dual-stack host `*` listens on IPv6 only.
+write_options() {
+    if grep -q '\*:9641' "$config/quorate.yaml" &&
+        ! quorate --print-config-reference | grep -F '*:PORT' >/dev/null; then
+        options=$run/quorate.yaml
+        sed 's/\*:\([0-9]\)/[::]:\1/' "$config/quorate.yaml" >"$options"
+    fi
+}
+
 contents() {
-    find -L "$config" "$users" -type f ! -path '*/..*' ! -name replicas -exec cksum {} + | sort
+    find -L "$config" "$users" -type f ! -path '*/..*' ! -name replicas ! -name seeds \
+        -exec cksum {} + | sort
 }
 
 reload_on_change() { # PID
@@ -72,30 +93,55 @@ reload_on_change() { # PID
         now=$(contents)
         if [ "$now" != "$before" ]; then
             write_users
+            write_options
             kill -HUP "$1" 2>/dev/null
         fi
         before=$now
     done
 }
 
-serve() {
-    quorate --config "$config/quorate.yaml" \
+run_server() {
+    if $stopping; then exit 0; fi
+    quorate --config "$options" \
         --set "cluster.seeds=[$seeds]" --set "cluster.bootstrap_expect=$founders" \
         2>"$run/refusal" &
     child=$!
+    if $stopping; then kill -TERM "$child"; fi
     reload_on_change "$child" &
     local watcher=$!
     await_child
     kill "$watcher" 2>/dev/null
-    cat "$run/refusal" >&2
+}
+
+refused() { # WORDS
+    [ "$status" -eq 3 ] && grep -q "$1" "$run/refusal"
+}
+
+serve() {
+    local end=$((SECONDS + 600))
+    run_server
+    while refused 'is used by another process' && ((SECONDS < end)); do
+        say "the previous pod still uses the volume; trying again"
+        sleep 1
+        run_server
+    done
+}
+
+# The marker makes the next start finish the job if this one is interrupted.
+clear_volume() {
+    touch "$volume/CLEARING" &&
+        find "$volume" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name CLEARING \
+            -exec rm -rf {} + &&
+        rm "$volume/CLEARING" || exit 3
+    data=$volume QUORATE_NODE__DATA_DIR=$volume
 }
 
 await_backup() {
-    local file=${data%/*}/restore.backup
+    local file=$volume/restore.backup
     [ -e "$data/FORMAT" ] || say "waits for $file"
     while [ -e "$config/await-restore" ] && ! $stopping; do
         if [ -e "$file" ]; then
-            quorate --config "$config/quorate.yaml" --restore "$file" || say "it is refused"
+            quorate --config "$options" --restore "$file" || say "it is refused"
             rm "$file"
         elif [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
             break
@@ -108,7 +154,7 @@ await_backup() {
 
 await_deletion() {
     touch "$run/left"
-    say "this node has left its cluster; its pod waits to be deleted"
+    say "this node has left its cluster; its pod waits to be deleted. A new pod joins as a new node"
     if ! $stopping; then
         sleep infinity &
         child=$!
@@ -119,13 +165,16 @@ await_deletion() {
 
 echo $$ >"$run/pid"
 if [ -e "$run/left" ]; then await_deletion; fi
+if [ -e "$volume/CLEARING" ]; then clear_volume; fi
 write_users
+write_options
 if [ -e "$config/await-restore" ] && [ "${name##*-}" = 0 ]; then await_backup; fi
 serve
-if [ "$status" -eq 3 ] && ! $stopping && grep -q 'was decommissioned' "$run/refusal"; then
+if ! $stopping && refused 'was decommissioned'; then
     say "this volume is that of a node which left its cluster; it is cleared, the node joins anew"
-    rm -rf "$data"
+    clear_volume
     serve
 fi
+cat "$run/refusal" >&2
 if [ "$status" -eq 0 ] && ! $stopping; then await_deletion; fi
 exit "$status"

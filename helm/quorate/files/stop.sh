@@ -3,8 +3,9 @@
 # cluster is like, and never fails: a pod that cannot do this in order has to stop all the same.
 #
 # - A pod beyond the wanted number takes its node out of the cluster: its replicas move away first.
-# - Any other only waits until no new connection is sent here. What else a stop needs (leaders go
-#   first, then clients, at a bearable rate) the server does by itself.
+# - Any other waits while a group would lose its quorum without it: a rolling update does not wait
+#   for a pod with a lower ordinal that is down. Then it waits until no new connection is sent here.
+#   The server does the rest by itself: leaders go first, then clients, at a bearable rate.
 set -uo pipefail
 
 config=/etc/quorate
@@ -15,9 +16,37 @@ name=$QUORATE_NODE__NAME
 exec >>"/proc/$(<"$run/pid")/fd/1" 2>&1 || true
 say() { printf '%s: preStop: %s\n' "$name" "$*"; }
 
+# Exit code 6 is the cluster's "no". Any other failure means that this node cannot tell.
+needed() { # OPTION...
+    why=$(quoratectl --timeout 5 node restart-safe "$name" "$@" 2>&1)
+    [ $? -eq 6 ]
+}
+
+has_majority() {
+    [[ $(quoratectl --timeout 5 -o 'jsonpath={.meta_leader}' cluster status) == [1-9]* ]]
+}
+
+# Waiting helps nobody once the majority is lost anyway, or the release is being uninstalled. One
+# round without a leader may be an election.
+await_spare() {
+    local leaderless=0
+    needed || return 0
+    say "waits up to $STOP_SECONDS s for the other nodes: ${why#quoratectl: }"
+    while ((SECONDS < STOP_SECONDS - 15 && leaderless < 2)) && getent hosts "$NODES" >/dev/null; do
+        if ! needed --wait; then
+            say "the other nodes can do without this one"
+            return
+        fi
+        if has_majority; then leaderless=0; else leaderless=$((leaderless + 1)); fi
+    done
+    say "stops without waiting any longer: ${why#quoratectl: }"
+}
+
 if [ -e "$run/left" ]; then exit 0; fi
 replicas=$(<"$config/replicas")
 if [ "${name##*-}" -lt "$replicas" ]; then
+    # With fewer than three copies no node is ever spare.
+    if ((replicas >= 3 && ${REPLICATION_FACTOR:-3} >= 3)); then await_spare; fi
     sleep 3
     exit 0
 fi

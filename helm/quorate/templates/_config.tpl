@@ -23,9 +23,18 @@
 {{- mulf (regexFind "^[0-9.]+" $memory | float64) (get $factors (regexFind "[A-Za-z]*$" $memory)) | int -}}
 {{- end -}}
 
+{{- define "quorate.replicationFactor" -}}
+{{- dig "cluster" "replication_factor" 3 .Values.config | int -}}
+{{- end -}}
+
+{{/* Copies of a shard where so many are allowed: the largest odd number that is not more. */}}
+{{- define "quorate.copies" -}}
+{{- sub . (mod (add1 .) 2) -}}
+{{- end -}}
+
 {{- define "quorate.listeners" -}}
 {{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" -}}
-{{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
+{{- $any := ternary "*" "0.0.0.0" .Values.ipv6 -}}
 {{- $out := list -}}
 {{- $taken := list 7400 7401 9641 9642 -}}
 {{- range $name, $listener := .Values.listeners -}}
@@ -62,6 +71,7 @@
 {{/* quorate.yaml. What differs from pod to pod comes by the environment, what depends on the number
      of pods by start.sh. */}}
 {{- define "quorate.config" -}}
+{{- /* On the gRPC ports [::] takes IPv4 as well; MQTT and metrics need * for that. */ -}}
 {{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
 {{- $cluster := dict "listen" (printf "%s:7400" $any) -}}
 {{- if include "quorate.linksSecret" . -}}
@@ -73,11 +83,11 @@
 {{- $_ := set $adminTls "verify_client" "require" -}}
 {{- $threads := include "quorate.threads" . | int -}}
 {{- $config := dict
-    "node" (dict "data_dir" "/var/lib/quorate/data")
+    "node" (dict "data_dir" "/var/lib/quorate")
     "listeners" (include "quorate.listeners" . | fromJsonArray)
     "cluster" $cluster
     "admin" (dict "listen" (printf "%s:7401" $any) "tls" $adminTls)
-    "metrics" (dict "listen" (printf "%s:9641" $any))
+    "metrics" (dict "listen" (ternary "*:9641" "0.0.0.0:9641" .Values.ipv6))
     "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_file" "/run/quorate/users") -}}
 {{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
 {{- if .Values.auth.acl -}}{{- $_ := set $config.auth "acl" "/etc/quorate/acl" -}}{{- end -}}

@@ -23,6 +23,16 @@
 {{ include "quorate.name" . }}-nodes
 {{- end -}}
 
+{{/* How many pods found the cluster; the others join it. */}}
+{{- define "quorate.founders" -}}
+{{- min 3 (int .Values.replicas) -}}
+{{- end -}}
+
+{{/* Not empty unless turned off. With --reuse-values, a release of an earlier chart has no such value. */}}
+{{- define "quorate.seedServices" -}}
+{{- if dig "seedServices" true .Values.cluster -}}true{{- end -}}
+{{- end -}}
+
 {{- define "quorate.selector" -}}
 app.kubernetes.io/name: {{ include "quorate.chartName" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -47,6 +57,18 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 
 {{- define "quorate.usersSecret" -}}
 {{- default (printf "%s-users" (include "quorate.name" .)) .Values.auth.usersSecret -}}
+{{- end -}}
+
+{{/* Not empty if the users' secret was made as a part of this release's manifest: see users-secret.yaml. */}}
+{{- define "quorate.usersInManifest" -}}
+{{- $notes := dig "metadata" "annotations" dict (lookup "v1" "Secret" .Release.Namespace (include "quorate.usersSecret" .)) -}}
+{{- if and (eq (get $notes "meta.helm.sh/release-name") .Release.Name) (not (hasKey $notes "helm.sh/hook")) -}}true{{- end -}}
+{{- end -}}
+
+{{- define "quorate.usersStayInManifest" -}}
+{{- if and .Release.IsUpgrade (semverCompare "<4.2.0-0" .Capabilities.HelmVersion.Version) -}}
+{{- include "quorate.usersInManifest" . -}}
+{{- end -}}
 {{- end -}}
 
 {{/* The secret with the certificate of listeners; empty: there is none. */}}

@@ -45,7 +45,8 @@ securityContext:
 {{- end -}}
 
 {{/* A pod beside the nodes that runs one of the chart's scripts once: (dict "root" $ "script" "x.sh"
-     "environment" (dict ...)), and "claim": a volume at /backups. */}}
+     "environment" (dict ...)), and "claim": a volume at /backups. With "early" it may start before the
+     release's objects exist, and sees the release's ConfigMap instead of its users. */}}
 {{- define "quorate.helperPod" -}}
 {{- $root := .root -}}
 restartPolicy: Never
@@ -55,9 +56,11 @@ containers:
     image: {{ include "quorate.image" $root }}
     imagePullPolicy: {{ $root.Values.image.pullPolicy }}
     {{- include "quorate.containerSecurity" $root | nindent 4 }}
+    terminationMessagePolicy: FallbackToLogsOnError
     command: [/bin/bash, -c]
     args:
-      - | {{- $root.Files.Get (printf "files/%s" .script) | nindent 8 }}
+      {{- $first := ternary "" ($root.Files.Get "files/await-names.sh") (not (empty .early)) }}
+      - | {{- print $first ($root.Files.Get (printf "files/%s" .script)) | nindent 8 }}
     env:
       {{- include "quorate.ctlEnvironment" $root | nindent 6 }}
       - {name: NAME, value: {{ include "quorate.name" $root | quote }}}
@@ -70,7 +73,11 @@ containers:
       limits: {memory: 128Mi}
     volumeMounts:
       - {name: admin, mountPath: /etc/quorate/admin, readOnly: true}
+      {{- if .early }}
+      - {name: release, mountPath: /etc/quorate-release, readOnly: true}
+      {{- else }}
       - {name: users, mountPath: /etc/quorate-users, readOnly: true}
+      {{- end }}
       {{- if .claim }}
       - {name: backups, mountPath: /backups}
       {{- end }}
@@ -79,8 +86,13 @@ volumes:
   - name: backups
     persistentVolumeClaim: {claimName: {{ . | quote }}}
   {{- end }}
+  {{- if .early }}
+  - name: release
+    configMap: {name: {{ include "quorate.name" $root | quote }}, optional: true}
+  {{- else }}
   - name: users
     secret: {secretName: {{ include "quorate.usersSecret" $root | quote }}, defaultMode: 0440}
+  {{- end }}
   - name: admin
-    secret: {secretName: {{ include "quorate.adminSecret" $root | quote }}, defaultMode: 0440}
+    secret: {secretName: {{ include "quorate.adminSecret" $root | quote }}, defaultMode: 0440, optional: {{ not (empty .early) }}}
 {{- end -}}

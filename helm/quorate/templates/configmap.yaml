@@ -12,6 +12,14 @@ data:
   await-restore: ""
   {{- end }}
   replicas: {{ .Values.replicas | int | toString | quote }}
+  seeds: |
+    {{- range include "quorate.founders" . | int | until }}
+    {{- if include "quorate.seedServices" $ }}
+    {{ include "quorate.name" $ }}-seed-{{ . }}.{{ $.Release.Namespace }}.svc:7400
+    {{- else }}
+    {{ include "quorate.name" $ }}-{{ . }}.{{ include "quorate.nodes" $ }}.{{ $.Release.Namespace }}.svc:7400
+    {{- end }}
+    {{- end }}
   quorate.yaml: | {{- include "quorate.config" . | nindent 4 }}
   {{- with .Values.auth.acl }}
   acl: | {{- . | nindent 4 }}

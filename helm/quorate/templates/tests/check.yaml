@@ -1,5 +1,4 @@
 {{- $name := include "quorate.name" . -}}
-{{- if .Values.listeners.mqtt.enabled }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -12,7 +11,9 @@ metadata:
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   {{- $environment := dict "PORT" (int .Values.listeners.mqtt.port) "QOS" (dig "mqtt" "max_qos" 2 .Values.config) "RETAIN" (dig "mqtt" "retain" true .Values.config) "SHARED" (dig "mqtt" "shared" true .Values.config) }}
+  {{- /* Messages are sent only over the plain listener; without a user the script checks the cluster alone. */}}
+  {{- if not .Values.listeners.mqtt.enabled }}{{ $_ := set $environment "USERS_FOLDER" "/nonexistent" }}{{ end }}
   {{- include "quorate.helperPod" (dict "root" . "script" "check.sh" "environment" $environment) | nindent 2 }}
-{{- end }}
