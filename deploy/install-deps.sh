@@ -4,6 +4,9 @@
 #   deploy/install-deps.sh            what a build and a first try need
 #   deploy/install-deps.sh --tests    also what tests/run.sh needs
 #
+# Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
+# containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS).
+#
 # Does nothing, and needs neither root nor network, where everything is installed already. Messages
 # go to standard error. Exit codes: 0 all is there, 1 something is missing and cannot be installed.
 set -euo pipefail
@@ -33,6 +36,13 @@ optional_requirements=(
     cmd:promtool=prometheus cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
     logrotate
 )
+
+# For the suite `kubernetes`, which is skipped without them.
+kubernetes_requirements=(cmd:runc=runc containernetworking-plugins iptables conntrack procps)
+kubernetes_from_conda=('kubernetes-'{server,node,client}'=1.34.3' 'kubernetes-helm=4.2' coredns)
+# Only unpacked: installed, they would run as services, and containerd would displace Docker's.
+kubernetes_unpacked=(containerd etcd-server)
+kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$(realpath "$(dirname "$0")/..")/build-kubernetes}
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
@@ -89,11 +99,31 @@ apt_install() {
         apt-get install -y -q --no-install-recommends "$@" >&2
 }
 
+has_kubernetes_tools() {
+    grep -qsxF "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" "$kubernetes_tools/installed"
+}
+
+install_kubernetes_tools() (
+    local archive
+    mkdir -p "$kubernetes_tools" && cd "$kubernetes_tools" && rm -rf installed conda debian &&
+        micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge \
+            "${kubernetes_from_conda[@]}" &&
+        mkdir debian && cd debian &&
+        apt-get download -q -o APT::Sandbox::User="$(id -un)" "${kubernetes_unpacked[@]}" || exit 1
+    for archive in *.deb; do dpkg-deb -x "$archive" . && rm "$archive" || exit 1; done
+    echo "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" >../installed
+)
+
+tools=()
 case "${1:-}" in
     '') required=("${build_requirements[@]}") optional=() ;;
     --tests)
         required=("${build_requirements[@]}" "${test_requirements[@]}")
         optional=("${optional_requirements[@]}")
+        if command -v micromamba >/dev/null; then
+            optional+=("${kubernetes_requirements[@]}")
+            has_kubernetes_tools || tools=(kubernetes)
+        fi
         ;;
     *) say "expected no argument or --tests, got $1"; exit 2 ;;
 esac
@@ -101,13 +131,13 @@ esac
 command -v dpkg-query >/dev/null || { say "expected a Debian or Ubuntu system"; exit 1; }
 mapfile -t missing < <(missing_packages "${required[@]}")
 mapfile -t wanted < <(missing_packages ${optional[@]+"${optional[@]}"})
-if [ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ]; then exit 0; fi
+if [ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ] && [ ${#tools[@]} -eq 0 ]; then exit 0; fi
 if [ ${#as_root[@]} -ne 0 ] && ! command -v sudo >/dev/null; then
-    say "missing: ${missing[*]} ${wanted[*]}; run this as root or install sudo"
+    say "missing: ${missing[*]} ${wanted[*]} ${tools[*]}; run this as root or install sudo"
     [ ${#missing[@]} -eq 0 ] && exit 0 || exit 1
 fi
 
-say "installing: ${missing[*]} ${wanted[*]}"
+say "installing: ${missing[*]} ${wanted[*]} ${tools[*]}"
 if ! "${as_root[@]}" apt-get update -q >&2; then say "apt-get update failed; using old lists"; fi
 # With fresh lists an alternative may have turned up.
 mapfile -t missing < <(missing_packages "${required[@]}")
@@ -118,3 +148,6 @@ fi
 for package in ${wanted[@]+"${wanted[@]}"}; do
     apt_install "$package" || say "could not install $package; tests that need it are skipped"
 done
+if [ ${#tools[@]} -gt 0 ] && ! install_kubernetes_tools >&2; then
+    say "could not install Kubernetes into $kubernetes_tools; tests that need it are skipped"
+fi

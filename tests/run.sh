@@ -3,7 +3,7 @@
 # `N passed, N failed, N skipped`. Exit code 0 only if none failed.
 #
 #   tests/run.sh                    every suite: style lint unit seeds sim compile asan tsan system
-#                                   cluster cluster-conformance interop helm chaos fuzz
+#                                   cluster cluster-conformance interop helm kubernetes chaos fuzz
 #   tests/run.sh unit system ...    only these
 #   tests/run.sh clean-root         both commands in a bare Debian 12 root; needs root and a mirror
 #   tests/run.sh search             every state of small Raft groups, in wider scopes than `sim` has
@@ -11,12 +11,13 @@
 #
 # Each suite's output is in build/test-logs/. FUZZ_SECONDS (default 10) is the time of one fuzz
 # target; QUORATE_BUILD_DIR (default build) is where the server and the unit tests are built.
-# QUORATE_SKIP names suites to leave out; each counts as one skipped.
+# QUORATE_SKIP names suites to leave out; each counts as one skipped. QUORATE_SCENARIOS names the
+# scenarios of `kubernetes` to run (tests/helm/README.md).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 case "${1:-}" in
     -h | --help)
-        sed -n '2,14s/^# \{0,1\}//p' "$0"
+        sed -n '2,15s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
 esac

@@ -40,8 +40,9 @@ CLEAN_ROOT_SECONDS_MAX = 3 * 3600
 CHAOS_SECONDS_MAX = 3 * 3600
 ATTACKS_SECONDS_MAX = 3 * 3600
 SEARCH_SECONDS_MAX = 3600
-# For the tests of the chart, where the machine has no helm. Later ones speak protobuf to the API
-# server, which the one of the tests does not know.
+# Includes building the previous release once.
+KUBERNETES_SECONDS_MAX = 2 * 3600
+# For the suite `helm`, where the machine has none. The suite `kubernetes` runs Helm 4.
 HELM_PACKAGE = "kubernetes-helm=3.15.4"
 # Folders of tests/unit whose code runs on more than one thread: what the thread sanitizer is for.
 THREADED = ("base", "storage", "link", "group", "node", "router", "net", "admin", "app")
@@ -364,13 +365,20 @@ def suite_helm(log):
     helm = helm_binary(log)
     if helm is None:
         return Tally(skipped=1, note="no helm on PATH, and no micromamba that could bring it")
-    # The installed chart takes as long as a chaos run, and is left out with it.
-    without = ["--without", "test_install"] if "chaos" in LEFT_OUT else []
-    tally = reported(log, ["env", f"HELM={helm}", "/usr/bin/python3", "tests/system/run.py",
-                           "--folder", "tests/helm", *without])
-    if without:
-        tally.skipped += 1
-        tally.note = tally.note or "test_install is left out with chaos"
+    return reported(log, ["env", f"HELM={helm}", "/usr/bin/python3", "tests/system/run.py",
+                          "--folder", "tests/helm"])
+
+
+def suite_kubernetes(log):
+    """The chart on a real Kubernetes. QUORATE_BIN names programs to use instead of building."""
+    if "QUORATE_BIN" not in os.environ and not build(log, BUILD, ["quorate", "quoratectl"],
+                                                     RELEASE_OPTIONS):
+        return Tally(failed=1, note="does not build")
+    tally = reported(log, ["/usr/bin/python3", "tests/helm/scenarios/run.py"],
+                     seconds=KUBERNETES_SECONDS_MAX)
+    with open(log.path, encoding="utf-8", errors="replace") as text:
+        reasons = re.findall(r"^SKIPPED (.*)$", text.read(), re.MULTILINE)
+    tally.note = tally.note or "; ".join(reasons)
     return tally
 
 
@@ -462,6 +470,7 @@ SUITES = {
     "attacks": suite_attacks,
     "interop": suite_interop,
     "helm": suite_helm,
+    "kubernetes": suite_kubernetes,
     "chaos": suite_chaos,
     "fuzz": suite_fuzz,
     "clean-root": suite_clean_root,

@@ -7,24 +7,23 @@ import urllib.parse
 import urllib.request
 
 from lib.wait import wait_until
-from pods import address
 
 URL = "http://127.0.0.1:9090"  # the network is the test's own
 
 
 class Prometheus:
-    """`rules` is the specification of a PrometheusRule."""
+    """`pods` maps names to host:port; `rules` is the specification of a PrometheusRule."""
 
-    def __init__(self, folder, pods, rules):
+    def __init__(self, folder, namespace, pods, rules):
         self.folder = os.path.join(folder, "prometheus")
         os.makedirs(self.folder)
-        targets = [{"targets": [f"{address(pod.number)}:9641"],
-                    "labels": {"namespace": "mqtt", "pod": pod.name}} for pod in pods]
+        targets = [{"targets": [address], "labels": {"namespace": namespace, "pod": name}}
+                   for name, address in pods.items()]
         self.write("rules", rules)
         self.write("config", {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
             "rule_files": ["rules.json"],
-            "scrape_configs": [{"job_name": "quorate-nodes", "static_configs": targets}]})
+            "scrape_configs": [{"job_name": "mqtt-quorate-nodes", "static_configs": targets}]})
         with open(os.path.join(self.folder, "log"), "wb") as log:
             self.process = subprocess.Popen(
                 ["prometheus", "--config.file=config.json", "--storage.tsdb.path=data",

@@ -1,0 +1,96 @@
+"""Images as a tree's deploy/Dockerfile describes them, without a container engine; and the tree
+and programs of the previous release."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+
+import yaml
+
+from chart import CHART, HERE, ROOT
+from lib.broker import BINARY
+
+BUILD = os.path.join(ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"))
+LOGS = os.path.join(BUILD, "test-logs", "kubernetes")
+PROGRAMS = os.path.dirname(os.path.abspath(BINARY))
+PREVIOUS = "cdd5ea1"
+PREVIOUS_TREE = os.path.join(BUILD, "previous", PREVIOUS)
+PREVIOUS_PROGRAMS = os.path.abspath(os.environ.get("QUORATE_PREVIOUS_BIN_DIR")
+                                    or os.path.join(PREVIOUS_TREE, "build", "bin"))
+PLAIN_FIELDS = {"USER": "User", "STOPSIGNAL": "StopSignal", "WORKDIR": "WorkingDir"}
+
+
+def stages(tree):
+    """For each stage of the Dockerfile, (word, text) of its instructions."""
+    with open(os.path.join(tree, "deploy", "Dockerfile"), encoding="utf-8") as text:
+        joined = re.sub(r"^#.*\n", "", text.read(), flags=re.MULTILINE).replace("\\\n", "")
+    found = []
+    for word, text in (line.split(None, 1) for line in joined.splitlines() if line.strip()):
+        if word == "FROM":
+            found.append([])
+        else:
+            found[-1].append((word, text))
+    return found
+
+
+def image_config(stage):
+    """The OCI configuration of the last stage. An instruction that is not known here fails."""
+    config = {"Env": [], "Volumes": {}, "ExposedPorts": {}}
+    for word, text in stage:
+        if word == "ENV":
+            config["Env"] += shlex.split(text)
+        elif word == "VOLUME":
+            config["Volumes"] |= {path: {} for path in text.split()}
+        elif word == "EXPOSE":
+            config["ExposedPorts"] |= {f"{port}/tcp": {} for port in text.split()}
+        elif word in ("ENTRYPOINT", "CMD"):
+            config[word.capitalize()] = json.loads(text)
+        elif (word, text) != ("COPY", "--from=build /image/ /"):
+            config[PLAIN_FIELDS[word]] = text
+    return config
+
+
+def default_name():
+    """The image that the chart's default values ask for."""
+    with open(os.path.join(CHART, "Chart.yaml"), encoding="utf-8") as text:
+        return "quorate:" + yaml.safe_load(text)["appVersion"]
+
+
+def install(lab, tree, programs, name):
+    """Gives every node of the lab the image of `tree` with these programs."""
+    build, final = stages(tree)
+    collect = next(text for word, text in build if word == "RUN" and "image-root.sh" in text)
+    with tempfile.TemporaryDirectory(dir=lab) as root:
+        os.chmod(root, 0o755)
+        command = collect.replace(" /image", " " + shlex.quote(root))
+        command = command.replace(" /build/bin", " " + shlex.quote(programs))
+        subprocess.run(["bash", "-ec", command], check=True, cwd=tree)
+        subprocess.run([os.path.join(HERE, "lab", "import.sh"), lab, root, name,
+                        json.dumps(image_config(final))], check=True)
+
+
+def prepare_previous():
+    """Unpacks the previous release from git and builds it, unless that is done or its programs
+    are named. Leaves no tree if this clone lacks the commit."""
+    if not os.path.exists(PREVIOUS_TREE):
+        archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True,
+                                 check=False)
+        if archive.returncode:
+            return
+        partial = PREVIOUS_TREE + ".partial"
+        shutil.rmtree(partial, ignore_errors=True)
+        os.makedirs(partial)
+        subprocess.run(["tar", "-x", "-C", partial], input=archive.stdout, check=True)
+        os.rename(partial, PREVIOUS_TREE)
+    if not os.environ.get("QUORATE_PREVIOUS_BIN_DIR"):
+        print(f"building {PREVIOUS}; QUORATE_PREVIOUS_BIN_DIR names programs to use instead",
+              flush=True)
+        jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 2))
+        for arguments in (["-S", ".", "-B", "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
+                           "-DQUORATE_TESTS=OFF"],
+                          ["--build", "build", "-j", jobs, "--target", "quorate", "quoratectl"]):
+            subprocess.run(["cmake", *arguments], cwd=PREVIOUS_TREE, check=True)

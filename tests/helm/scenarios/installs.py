@@ -1,0 +1,198 @@
+"""First installs: with the defaults, and in other surroundings."""
+
+import collections
+import os
+import shutil
+import socket
+import ssl
+import tempfile
+import time
+
+import yaml
+
+import chart
+from lib.certs import make_authority, make_leaf
+from lib.client import Client
+from lib.transport import WebSocket, open_tls
+from lib.wait import wait_until
+from prometheus import Prometheus
+from release import HELM, NAME, SERVER_NAME, poll, run, settings
+from restarts import http_status, replace
+from testbed import Skipped, check_start
+
+
+def install(testbed):
+    release = testbed.fresh()
+    started = time.monotonic()
+    notes = release.install()
+    release.await_ready()
+    check_start(release.pods(), started, "ready")
+    assert f"mqtt://{NAME}.{release.namespace}.svc:1883" in notes, notes
+    assert len({each.host for each in release.pods()}) == 3, "two pods share a host"
+    assert len(release.credentials["password"]) >= 20
+    with testbed.load():
+        release.await_settled()
+        with testbed.fault(), release.login("anybody") as anonymous:
+            assert anonymous.connack.code == 0x87, anonymous.connack
+            wait_until(lambda: any(each.logged("not authenticated") for each in release.pods()),
+                       "the refusal is logged")
+    testbed.share()
+
+
+def rendered(release, *values):
+    """The objects of a release as a tool without access to the cluster makes them."""
+    text = run([HELM, "template", "mqtt", chart.CHART, "--namespace", release.namespace,
+                "--kube-version", "1.34.0", *settings(values)])[1]
+    return [each for each in yaml.safe_load_all(text) if each]
+
+
+def prometheus(testbed):
+    """The targets are those that the operator would derive from the chart's ServiceMonitor."""
+    if not shutil.which("prometheus"):
+        raise Skipped("prometheus is not installed")
+    release = testbed.shared()
+    objects = rendered(release, "monitoring.rules.enabled=true",
+                       "monitoring.serviceMonitor.enabled=true")
+    monitor = chart.one(objects, "ServiceMonitor")["spec"]
+    selector = ",".join(f"{key}={value}"
+                        for key, value in monitor["selector"]["matchLabels"].items())
+    targets = {endpoint["targetRef"]["name"]: f"{endpoint['addresses'][0]}:{port['port']}"
+               for each in release.get(f"endpointslices?labelSelector={selector}",
+                                       "apis/discovery.k8s.io/v1")["items"]
+               for port in each["ports"] if port["name"] == monitor["endpoints"][0]["port"]
+               for endpoint in each["endpoints"]}
+    with testbed.load(), tempfile.TemporaryDirectory() as folder:
+        server = Prometheus(folder, release.namespace, targets,
+                            chart.one(objects, "PrometheusRule")["spec"])
+        try:
+            server.await_value("sum(quorate_ready)", 3)
+            server.await_value('sum(quorate_raft_groups{role="leader"})', 64 + 2)
+            server.await_value("count(count_over_time(up[1m]) > 5)", 3)
+            assert server.value('count(ALERTS{alertname="QuorateNodeDown"})') is None
+            assert not server.firing(), server.firing()
+            with testbed.fault():
+                release.take_down(2)
+                server.await_value('count(ALERTS{alertname="QuorateNodeDown"})', 1)
+                release.bring_back()
+                release.await_settled()
+        finally:
+            server.stop()
+
+
+def tainted_control_plane(testbed):
+    release = testbed.fresh()
+    taint = "node-role.kubernetes.io/control-plane:NoSchedule"
+    release.kubectl("taint", "node", "node1", taint)
+    try:
+        release.install()
+        release.await_settled()
+        with testbed.load():
+            hosts = collections.Counter(each.host for each in release.pods())
+            assert hosts.keys() == {"node2", "node3"}, hosts
+    finally:
+        release.kubectl("taint", "node", "node1", taint + "-")
+
+
+def dual_stack(testbed):
+    """The lab's pods have IPv4 first, so that is where the kubelet probes."""
+    release = testbed.fresh()
+    release.install("ipv6=true")
+    release.await_settled()
+    with testbed.load():
+        pod = release.pod(1).addresses
+        service = release.get(f"services/{NAME}")["spec"]["clusterIPs"]
+        assert [":" in each for each in pod + service] == [False, True] * 2, pod + service
+        for host in pod + service:
+            with release.client("either", host) as client:
+                assert client.publish("family", host, 1).code < 0x80
+        for host in pod:
+            assert http_status(host, "/metrics") == http_status(host, "/readyz") == 200, host
+
+
+def give_certificate(release, name, authority, leaf):
+    data = {}
+    for key, path in (("ca.crt", authority[0]), ("tls.crt", leaf[0]), ("tls.key", leaf[1])):
+        with open(path, encoding="ascii") as text:
+            data[key] = text.read()
+    release.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
+                   "stringData": data})
+
+
+def tls(testbed):
+    release = testbed.fresh()
+    with tempfile.TemporaryDirectory() as folder:
+        authority = make_authority(folder)
+        links = make_leaf(folder, "links", authority,
+                          ",".join(f"URI:quorate:///name/{NAME}-{n}" for n in range(3)))
+        first, second = (make_leaf(folder, name, authority, f"DNS:{SERVER_NAME}")
+                         for name in ("first", "second"))
+        give_certificate(release, "links", authority, links)
+        give_certificate(release, "listeners", authority, first)
+        release.tls = ssl.create_default_context(cafile=authority[0])
+        release.install("cluster.tls.secretName=links", "tls.secretName=listeners",
+                        "listeners.mqtts.enabled=true", "listeners.wss.enabled=true",
+                        "listeners.mqtt.enabled=false")
+        release.await_settled()
+        with testbed.load():
+            host = release.pod(0).addresses[0]
+            peer = ssl.create_default_context(cafile=authority[0])
+            peer.check_hostname = False
+            peer.load_cert_chain(*links)
+            peer.set_alpn_protocols(["h2"])
+            assert common_name(peer.wrap_socket(socket.create_connection((host, 7400)))) == "links"
+            with Client(WebSocket(open_tls(host, 8084, release.tls,
+                                           server_name=SERVER_NAME))) as browser:
+                assert browser.connect("browser", **release.credentials).code == 0
+            release.passes_test()
+            replace(release, 1)
+            with release.client("stays", host) as client:
+                give_certificate(release, "listeners", authority, second)
+                release.refresh_volumes()
+                poll(lambda: common_name(release.stream(host).sock) == "second",
+                     "the renewed certificate")
+                client.ping()
+
+
+def common_name(connection):
+    with connection:
+        return connection.getpeercert()["subject"][0][0][1]
+
+
+def sync(release, *values, hooks_only=False):
+    """As Argo CD: no lookups, and both pre-install and pre-upgrade hooks run before each sync."""
+    hooks, others = [], []
+    for each in rendered(release, "scaleIn.job=always", *values):
+        events = each["metadata"].get("annotations", {}).get("helm.sh/hook")
+        if events is None:
+            others.append(each)
+        elif {"pre-install", "pre-upgrade"} & set(events.split(",")):
+            hooks.append(each)
+    job = chart.one(hooks, "Job")["metadata"]["name"]
+    release.apply(*hooks)
+
+    def outcome():
+        status = release.get(f"jobs/{job}", "apis/batch/v1")["status"]
+        return status.keys() & {"succeeded", "failed"}
+    assert poll(outcome, "the hook's end") == {"succeeded"}, release.kubectl("logs", f"job/{job}")
+    release.kubectl("delete", "job", job)
+    if not hooks_only:
+        release.apply(*others)
+
+
+def argo_sync(testbed):
+    release = testbed.fresh()
+    # The hook must not need what the sync is yet to make, such as the generated certificates.
+    sync(release, hooks_only=True)
+    with tempfile.TemporaryDirectory() as folder:
+        authority = make_authority(folder)
+        give_certificate(release, "admin", authority,
+                         make_leaf(folder, "admin", authority, "DNS:quorate-admin"))
+    release.credentials = {"username": "app", "password": os.urandom(12).hex().encode()}
+    release.kubectl("create", "secret", "generic", "people",
+                    f"--from-literal=app={release.credentials['password'].decode()}")
+    own = ("admin.secretName=admin", "auth.usersSecret=people")
+    sync(release, *own, "replicas=4")
+    release.await_settled(4)
+    with testbed.load():
+        sync(release, *own, "replicas=3")
+        release.await_settled(3)

@@ -1,0 +1,94 @@
+"""The number of nodes changes, by upgrades and by rollbacks."""
+
+import time
+
+from lib.wait import wait_until
+from release import HELM, NAME, run
+from testbed import say
+
+
+def gone(release):
+    return sum(each["state"] == "gone" for each in release.nodes())
+
+
+def helm_major():
+    return int(run([HELM, "version", "--template", "{{.Version}}"])[1][1:].split(".")[0])
+
+
+def scale(testbed):
+    release = testbed.shared()
+    first = release.uids()
+    with testbed.load():
+        said = release.refused("replicas=1")
+        assert "1 of the 3 copies" in said and "scaleIn.force=true" in said, said
+        for replicas in (5, 3, 5):
+            started, last = time.monotonic(), release.pods()[-1]
+            release.scale(replicas)
+            say(f"{replicas} nodes are settled after {time.monotonic() - started:.1f} s")
+            assert replicas == 5 or last.logged("has left its cluster")
+        assert release.pod(4).logged("joins anew"), "the kept volume was not used"
+    assert release.uids()[:3] == first, "scaling replaced a pod"
+
+
+def rollback(testbed):
+    release = testbed.shared(replicas=None)
+    with testbed.load():
+        if len(release.pods()) != 5:
+            release.scale(5)
+        for replicas in (3, 5, 3):
+            release.helm("rollback")
+            release.await_settled(replicas)
+
+
+def atomic(testbed):
+    """An upgrade to five fails after the new nodes have joined: no load balancer ever comes."""
+    release = testbed.shared()
+    left = gone(release)
+    with testbed.load():
+        said = release.refused("replicas=5", "service.type=LoadBalancer",
+                               flags=("--atomic", "--timeout=50s"))
+        assert "has been rolled back" in said, said
+        release.await_settled()
+    assert gone(release) == left + 2, "the new nodes had not joined"
+
+
+def fails_test(release, words):
+    code, pod = release.test()
+    assert code != 0, "helm test passed:\n" + "\n".join(pod.lines)
+    wait_until(lambda: any("FAILED" in line and words in line for line in pod.lines),
+               lambda: f"{words} in {pod.lines}")
+
+
+def dead_member(testbed):
+    release = testbed.shared()
+    with testbed.load():
+        # A pod beyond `replicas` leaves by itself before it stops.
+        release.kubectl("scale", "statefulset", NAME, "--replicas=4")
+        release.await_settled(4)
+        extra = release.pod(3)
+        release.kubectl("scale", "statefulset", NAME, "--replicas=3")
+        release.await_settled(3)
+        assert extra.logged("preStop: leaves the cluster")
+        release.upgrade("replicas=4", flags=["--force-conflicts"] * (helm_major() >= 4))
+        release.await_settled(4)
+
+        with testbed.fault():
+            release.take_down(1)
+            fails_test(release, f"{NAME}-1")
+            said = release.refused("replicas=3")
+            job = next(each for each in reversed(release.watch.all()) if "scale-in" in each.name)
+            wait_until(lambda: job.logged("scaleIn.force=true"), lambda: job.lines)
+            assert helm_major() < 4 or "scaleIn.force=true" in said, said
+            release.bring_back()
+            release.await_settled(4)
+
+            # All pods run, but shards have a replica on a member that has no pod.
+            release.take_down(3)
+            release.upgrade("replicas=3", "scaleIn.job=never")
+            release.await_ready(3)
+            release.bring_back()
+            fails_test(release, "replicas")
+            release.upgrade("scaleIn.job=always")
+            release.await_settled(3)
+        release.passes_test()
+        release.upgrade("scaleIn.job=auto")

@@ -1,0 +1,165 @@
+"""Users and data outlast rollbacks, uninstalls, lost volumes and new versions."""
+
+import glob
+import os
+import re
+
+import images
+from lib.wait import wait_until
+from release import NAME, PATIENCE, poll
+from scaling import helm_major
+from testbed import Skipped
+
+QUEUED = 100
+DURABLE = {"clean": False, "props": {"session_expiry": 3600}}
+
+
+def set_password(release, user, password):
+    release.kubectl("patch", "secret", f"{NAME}-users", "-p",
+                    f'{{"stringData": {{"{user}": "{password}"}}}}')
+    release.refresh_volumes()
+
+
+def await_login(release, user, password):
+    """Until every pod takes this password."""
+    def taken(pod):
+        with release.login("probe", pod.addresses[0], username=user,
+                           password=password.encode()) as client:
+            return client.connack.code == 0
+    for pod in release.pods():
+        # A wrong password counts against the address, so first the server's own file is read.
+        poll(lambda pod=pod: release.kubectl("exec", pod.name, "--", "cat",
+                                             f"/run/quorate/passwords/{user}",
+                                             check=False) == password, f"{pod.name} knows {user}")
+        poll(lambda pod=pod: taken(pod), f"{pod.name} takes {user}")
+
+
+def passwords(testbed):
+    release = testbed.shared()
+    pods, admin = release.uids(), release.secret("admin")
+    with testbed.load():
+        set_password(release, "second", "earlier")
+        release.upgrade("config.limits.publish_rate=20000/s")
+        release.refresh_volumes()
+        await_login(release, "second", "earlier")
+        poll(lambda: "20000/s" in release.ctl("node", "config", f"{NAME}-0")[1], "the new option")
+        earlier = release.revision()
+
+        with release.login("mine", username="second", password=b"earlier") as client:
+            set_password(release, "second", "later")
+            assert client.wait_closed(PATIENCE).code == 0x87
+        release.upgrade("config.limits.publish_rate=30000/s")
+        for revision in (earlier, earlier - 1):
+            release.helm("rollback", str(revision))
+            assert release.secret("users") == {"quorate": release.credentials["password"],
+                                               "second": b"later"}
+        await_login(release, "second", "later")
+    assert release.uids() == pods, "a change of a live option restarted a pod"
+    assert release.secret("admin") == admin
+
+
+def queue_messages(release):
+    with release.client("away", **DURABLE) as away:
+        away.subscribe("queued", qos=1)
+        away.disconnect()
+    with release.client("writer") as writer:
+        for number in range(QUEUED):
+            assert writer.publish("queued", str(number), 1).code == 0
+
+
+def check_queue(release):
+    with release.client("away", **DURABLE) as back:
+        assert back.connack.session_present, "the session was lost"
+        assert [int(back.message().payload) for _ in range(QUEUED)] == list(range(QUEUED))
+    release.client("away").disconnect()
+
+
+def reinstall(testbed):
+    release = testbed.shared()
+    set_password(release, "third", "kept")
+    users = release.secret("users")
+    queue_messages(release)
+    with testbed.load(), testbed.fault():
+        release.helm("uninstall")
+        wait_until(lambda: not release.pods(), "the pods' end", 90)
+        assert not release.get("jobs", "apis/batch/v1")["items"], "a job outlived the release"
+        release.install()
+        release.await_settled()
+    assert release.secret("users") == users
+    await_login(release, "third", "kept")
+    check_queue(release)
+
+
+def make_backup(testbed, release):
+    """The bytes of a backup that the chart's CronJob has made."""
+    release.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
+                   "metadata": {"name": "backups"},
+                   "spec": {"accessModes": ["ReadWriteOnce"],
+                            "resources": {"requests": {"storage": "1Gi"}}}})
+    release.upgrade("backup.schedule=0 3 29 2 *", "backup.volumeClaim=backups")
+    release.kubectl("create", "job", "now", f"--from=cronjob/{NAME}-backup")
+    release.kubectl("wait", "job/now", "--for=condition=Complete", f"--timeout={PATIENCE}s")
+    volume = release.get("persistentvolumeclaims/backups")["spec"]["volumeName"]
+    made, = glob.glob(os.path.join(testbed.lab, "state", "volumes", volume, "*.backup"))
+    with open(made, "rb") as file:
+        return file.read()
+
+
+def restore(testbed):
+    old = testbed.shared()
+    queue_messages(old)
+    with testbed.load():
+        marker, backup = old.marker, make_backup(testbed, old)
+
+    release = testbed.fresh()
+    with testbed.fault():
+        typed = re.search(r"sh -c '(.*)' <FILE", release.install("backup.awaitRestore=true"))[1]
+        first = wait_until(lambda: release.pod(0), "the first pod", PATIENCE)
+        for words, content in ((f"{NAME}-0: waits for", backup[:-9]), ("it is refused", backup)):
+            wait_until(lambda words=words: first.logged(words), lambda: first.lines, PATIENCE)
+            poll(lambda: "restore.backup" not in release.kubectl(
+                "exec", first.name, "--", "find", "/var/lib/quorate", "-maxdepth", "1"), "room")
+            release.kubectl("exec", "-i", first.name, "--", "sh", "-c", typed, given=content)
+        release.await_settled()
+    release.upgrade("backup.awaitRestore=false")
+    release.marker = marker
+    release.check_markers()
+
+    lost = release.members()[0]["id"]
+    with testbed.load(), testbed.fault():
+        release.kubectl("delete", "pvc", f"data-{NAME}-0", "--wait=false")
+        release.delete_pods(0)
+        release.await_settled()
+        assert release.members()[0]["id"] != lost, "the volume was not lost"
+        release.passes_test()
+    check_queue(release)
+
+
+def upgrade_from_previous(testbed):
+    """The previous release has its data at the volume's root, and its users in the manifest."""
+    if not os.path.exists(images.PREVIOUS_TREE):
+        raise Skipped(f"this clone lacks the commit {images.PREVIOUS}")
+    release = testbed.fresh()
+    with testbed.fault():
+        release.install(f"image.tag={images.PREVIOUS}",
+                        chart=os.path.join(images.PREVIOUS_TREE, "helm", "quorate"))
+        release.await_settled()
+        set_password(release, "second", "earlier")
+        users, before = release.secret("users"), release.uids()
+        identities = [each["id"] for each in release.members()]
+        queue_messages(release)
+    with testbed.load(), testbed.fault():
+        release.upgrade("image.tag=")
+        release.await_settled()
+    assert not set(before) & set(release.uids()), "a pod was not replaced"
+    assert [each["id"] for each in release.members()] == identities
+    assert release.secret("users") == users
+    check_queue(release)
+    release.passes_test()
+    if helm_major() >= 4:
+        set_password(release, "second", "later")
+        release.upgrade("config.limits.publish_rate=10000/s")
+        release.helm("rollback")
+        assert release.secret("users")["second"] == b"later"
+    release.helm("uninstall")
+    assert "second" in release.secret("users")
