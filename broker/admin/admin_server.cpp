@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <fstream>
+#include <future>
 #include <utility>
 
 #include <grpcpp/grpcpp.h>
@@ -516,8 +517,12 @@ uint16_t AdminServer::port() const {
 
 void AdminServer::stop() {
     if (impl_->server == nullptr) return;
+    if (impl_->listener) impl_->listener->stop();
+    const auto deadline = std::chrono::system_clock::now() + kStopWithin;
+    const auto down = std::async(std::launch::async, [&] { impl_->server->Shutdown(deadline); });
+    down.wait_until(deadline);
     impl_->listener.reset();
-    impl_->server->Shutdown(std::chrono::system_clock::now() + kStopWithin);
+    down.wait();
     impl_->server.reset();
 }
 

@@ -154,6 +154,7 @@ void Broker::take_carried_state() {
 }
 
 CarryOver Broker::carry_over() {
+    follow_orders();  // or the stop would wait for their callers to give up
     const uint16_t metrics_port = http_ != nullptr ? http_->port() : uint16_t{0};
     stop();
     CarryOver out(config_);
@@ -161,6 +162,8 @@ CarryOver Broker::carry_over() {
     out.auth_seed = auth_seed_;
     out.rejoins = rejoins_ + 1;
     if (!opened_) {
+        for (std::size_t i = 0; carried_ && i < tls_.size(); ++i)
+            carried_->listeners[i].tls = std::move(tls_[i]);
         out.state = std::move(carried_);
         return out;
     }

@@ -32,7 +32,7 @@ Result<T> Broker::on_main(std::function<Result<T>()> work) {
     std::future<Result<T>> done = task->get_future();
     {
         const std::lock_guard lock(orders_mutex_);
-        if (orders_.size() == kOrdersMax || status_.draining.load()) {
+        if (orders_.size() == kOrdersMax || status_.draining.load() || fenced()) {
             return Error{ErrorCode::Unavailable, "it is busy with other changes, or stops"};
         }
         orders_.emplace_back([task = std::move(task)] { (*task)(); });

@@ -31,6 +31,7 @@ Asking::Asking(LinkCore& core, std::string address, Question question, std::stri
                Reply reply)
     : core_(core),
       address_(std::move(address)),
+      wanted_(question.node),
       wire_(std::make_unique<Wire>()),
       reply_(std::move(reply)),
       finish_(*this, kFinish) {
@@ -84,6 +85,8 @@ Result<std::string> Asking::judge() {
             {{"from", address_}, {"reason", to_string(*verdict.refusal)}, {"text", verdict.text}});
         return Error{ErrorCode::NotAuthorized, verdict.text};
     }
+    if (wanted_ != NodeId() && hello.peer.node != wanted_)
+        return Error{ErrorCode::Unavailable, "another node answers at " + address_};
     if (answer.error() != 0) {
         const uint32_t last = static_cast<uint32_t>(ErrorCode::Locked) + 1;
         const uint32_t code = answer.error() <= last ? answer.error() - 1 : 0;

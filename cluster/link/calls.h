@@ -33,6 +33,7 @@ class Asking final : public Completion {
     [[nodiscard]] Result<std::string> judge();
     LinkCore& core_;
     const std::string address_;  // numeric
+    const NodeId wanted_;
     const std::unique_ptr<Wire> wire_;
     Reply reply_;
     bool done_ = false;

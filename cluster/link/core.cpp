@@ -95,7 +95,7 @@ void LinkCore::ask(Question question, std::string bytes, Asking::Reply reply) {
         return;
     }
     ++lookups_;
-    std::vector<std::string> addresses{question_address(question.address)};
+    std::vector<std::string> addresses{question_address(question)};
     resolver_.ask(std::move(addresses), [this, question = std::move(question),
                                          bytes = std::move(bytes), reply = std::move(reply)](
                                             const std::vector<std::string>& found) mutable {

@@ -172,8 +172,8 @@ class LinkCore {
     void dial_soon(Peer& peer, TimePoint now);
     // Gives up attempts at other addresses than the likeliest, and begins with that.
     void redial(Peer& peer, TimePoint now);
-    // Where to ask who goes by that address: a member may be elsewhere than DNS says.
-    [[nodiscard]] std::string question_address(const std::string& address);
+    // Where to ask: a member may be elsewhere than DNS says. Then it sets who has to answer.
+    [[nodiscard]] std::string question_address(Question& question);
     void dial(Peer& peer, TrafficClass traffic, TimePoint now);
     void resolve(Peer& peer, TimePoint now);
     void on_resolved(NodeId node, const std::vector<std::string>& asked,

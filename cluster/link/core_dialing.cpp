@@ -80,15 +80,17 @@ std::vector<Neighbour> LinkCore::neighbours() const {
     return out;
 }
 
-std::string LinkCore::question_address(const std::string& address) {
+std::string LinkCore::question_address(Question& question) {
     for (auto& [node, peer] : peers_) {
-        if (!peer->known_by_name() || peer->member.addresses.front() != address) continue;
-        if (std::string reached = peer->reached_at(); !reached.empty()) return reached;
-        // Either may be stale, and askers try again.
-        std::string hint = peer->addresses.newest_hint();
-        if (!hint.empty() && peer->questions++ % 2 == 0) return hint;
+        if (!peer->known_by_name() || peer->member.addresses.front() != question.address) continue;
+        std::string address = peer->reached_at();
+        // The hint or DNS may be stale, and askers try again.
+        if (address.empty() && peer->questions++ % 2 == 0) address = peer->addresses.newest_hint();
+        if (address.empty()) continue;
+        question.node = node;
+        return address;
     }
-    return address;
+    return question.address;
 }
 
 void LinkCore::redial(Peer& peer, TimePoint now) {

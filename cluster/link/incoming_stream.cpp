@@ -143,7 +143,7 @@ void IncomingStream::on_greeting() {
     core_.told_address(hello.peer, hello.address);
     core_.incoming_up(*this);
     core_.learn_source(hello, BoundedPort::host_of(wire_->context.peer()));
-    core_.learn_neighbours(hello);
+    if (hello.peer.incarnation != Incarnation()) core_.learn_neighbours(hello);
 }
 
 bool IncomingStream::on_message() {

@@ -167,6 +167,7 @@ struct Question {
     std::string address;  // host:port; of a name the first address
     QuestionKind kind;
     std::chrono::milliseconds deadline{2000};
+    NodeId node{};  // who has to answer; 0: anybody
 };
 
 // All links of this node.

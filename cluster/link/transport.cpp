@@ -28,6 +28,8 @@ constexpr int kMessageMax = static_cast<int>(kMessageBytesMax);
 constexpr int kStreamsMax = 128;
 constexpr int kConnectMs = 5000;
 constexpr int kReconnectMs = 100;
+constexpr int kKeepaliveMs = 24 * 3600 * 1000;
+constexpr int kUnacknowledgedMs = 3000;  // as LinkOptions::silence_max
 constexpr int kIdleConnectionMs = 10'000;
 constexpr unsigned kReloadSeconds = 1;
 constexpr int kIdentityOnly = 1;  // bit of "no compression" in the set of algorithms
@@ -55,6 +57,11 @@ grpc::ChannelArguments channel_arguments() {
     out.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectMs);
     // A call whose connection closes before it is sent waits for gRPC to connect again.
     out.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMs);
+    // Cancelling a call does not end a write that waits for the socket, so a peer that has vanished
+    // would hold its stream, and a stop, until TCP gives up. With keepalive on, gRPC sets
+    // TCP_USER_TIMEOUT to the keepalive timeout; the pings themselves are not needed.
+    out.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
+    out.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kUnacknowledgedMs);
     out.SetInt(GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, kIdentityOnly);
     return out;
 }
@@ -177,7 +184,7 @@ BoundedPort& Transport::port() {
 }
 
 void Transport::close() {
-    impl_->port.stop();
+    impl_->port.sever();
     if (impl_->running != nullptr) impl_->running->Shutdown(std::chrono::system_clock::now());
 }
 

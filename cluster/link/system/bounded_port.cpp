@@ -54,7 +54,15 @@ std::string peer_of(int socket) {
 BoundedPort::BoundedPort(std::size_t connections_max) : connections_max_(connections_max) {}
 
 BoundedPort::~BoundedPort() {
+    sever();
+}
+
+void BoundedPort::sever() {
     stop();
+    for (const int connection : std::exchange(left_open_, {})) {
+        ::shutdown(connection, SHUT_RDWR);
+        ::close(connection);
+    }
 }
 
 void BoundedPort::stop() {
@@ -181,7 +189,7 @@ void BoundedPort::run() noexcept {
         }
     }
     for (std::size_t at = 1; at < watched.size(); ++at)
-        ::close(watched[at].fd);
+        left_open_.push_back(watched[at].fd);
 }
 
 }  // namespace quorate::link

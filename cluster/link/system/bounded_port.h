@@ -59,6 +59,9 @@ class BoundedPort {
     [[nodiscard]] Ended take_ended();
     // Accepts no more; its connections stay. Later calls do nothing.
     void stop();
+    // Stops, and ends its connections: a server does not shut down while a write waits for a peer
+    // that does not read.
+    void sever();
 
   private:
     struct Stranger {
@@ -78,6 +81,7 @@ class BoundedPort {
     std::mutex mutex_;
     std::vector<Stranger> strangers_;  // the oldest first; guarded by mutex_
     Ended ended_;                      // guarded by mutex_
+    std::vector<int> left_open_;       // by the thread when it ended
     std::thread thread_;
 };
 
