@@ -241,6 +241,7 @@ class RocksEngine::Impl {
   public:
     explicit Impl(StorageOptions options) : options_(std::move(options)) {}
     ~Impl() {
+        if (reserve_) reserve_->stop();
         // The state's flush may still ask the log to sync.
         state_.reset();
         log_.reset();
@@ -265,7 +266,9 @@ class RocksEngine::Impl {
         cache_ = rocksdb::NewLRUCache(options_.block_cache_bytes, 2);
         if (Status opened = open_log(); !opened) return opened;
         if (Status whole = check_restored(); !whole) return whole;
-        return open_state();
+        if (Status opened = open_state(); !opened) return opened;
+        reserve_->start();
+        return {};
     }
 
     RocksLogStore& log() { return *log_; }

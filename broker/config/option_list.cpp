@@ -72,9 +72,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
         node.server_reference, 0, 0, Restart,
         "What clients of version 5 are told to use instead (Server Reference, 0x9C or 0x9D) when "
         "this node drains, leaves its cluster or stops; empty: they are told 0x8B."),
-    OPTION(node.loops, 0, 64, Restart, "Front-end loops (threads); 0: one a core, 64 at most."),
+    OPTION(node.loops, 0, 64, Restart,
+           "Front-end loops (threads); 0: one per usable CPU (cpuset and CPU quota), 64 at most."),
     OPTION(node.workers, 0, 256, Restart,
-           "Shard workers (threads); 0: one a core, in a cluster one for two. More of them than "
+           "Shard workers (threads); 0: one per usable CPU, in a cluster one for two. More of them "
+           "than "
            "shards have nothing to do."),
     OPTION(listeners, 0, 64, Restart,
            "Where MQTT clients connect; see the table of listener keys. On SIGHUP the certificates "
@@ -296,7 +298,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "by `quorate --hash-password` or mosquitto_passwd. Read again on SIGHUP: whose line has "
            "changed or gone is disconnected."),
     OPTION(auth.password_workers, 0, 256, Restart,
-           "Threads that check passwords, each with up to 64 MiB; 0: one a core. Addresses take "
+           "Threads that check passwords, each with up to 64 MiB; 0: one per usable CPU. Addresses "
+           "take "
            "turns. When as many wait as `limits.max_unauthenticated`, CONNECT is refused (0x89)."),
     OPTION(
         auth.jwt.keys, 0, 0, Live,

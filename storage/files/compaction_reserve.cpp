@@ -1,9 +1,12 @@
 #include "storage/files/compaction_reserve.h"
 
 #include <atomic>
+#include <condition_variable>
+#include <map>
 #include <mutex>
 #include <set>
 #include <string>
+#include <thread>
 #include <unordered_map>
 #include <utility>
 
@@ -102,10 +105,54 @@ class CompactionReserve::Files final : public rocksdb::FileSystemWrapper {
     std::set<std::string> expected_;  // announced and not yet opened; guarded by mutex_
 };
 
+// SetOptions queues behind a stalled writer, which waits for the next compaction to end: on the
+// compaction's own thread that would be a deadlock.
+class CompactionReserve::StallSwitch {
+  public:
+    void set(rocksdb::DB* db, OptionValues values) {
+        const std::lock_guard lock(mutex_);
+        wanted_[db] = std::move(values);
+        changed_.notify_all();
+    }
+    void start() {
+        thread_ = std::thread([this] { run(); });
+    }
+    void stop() {
+        {
+            const std::lock_guard lock(mutex_);
+            stopped_ = true;
+        }
+        changed_.notify_all();
+        if (thread_.joinable()) thread_.join();
+    }
+
+  private:
+    void run() {
+        std::unique_lock lock(mutex_);
+        for (;;) {
+            changed_.wait(lock, [this] { return stopped_ || !wanted_.empty(); });
+            if (stopped_) return;
+            const auto change = wanted_.extract(wanted_.begin());
+            lock.unlock();
+            // It fails only to write the OPTIONS file, which nobody reads; the values hold.
+            change.key()->SetOptions(change.mapped()).PermitUncheckedError();
+            lock.lock();
+        }
+    }
+
+    std::mutex mutex_;  // guards the next two
+    std::map<rocksdb::DB*, OptionValues> wanted_;
+    bool stopped_ = false;
+    std::condition_variable changed_;
+    std::thread thread_;
+};
+
 class CompactionReserve::Events final : public rocksdb::EventListener {
   public:
-    Events(std::shared_ptr<Files> files, const rocksdb::Options& options)
+    Events(std::shared_ptr<Files> files, std::shared_ptr<StallSwitch> stalls,
+           const rocksdb::Options& options)
         : files_(std::move(files)),
+          switch_(std::move(stalls)),
           write_stalls_(stall_options(options.level0_slowdown_writes_trigger,
                                       options.level0_stop_writes_trigger,
                                       options.soft_pending_compaction_bytes_limit,
@@ -115,24 +162,33 @@ class CompactionReserve::Events final : public rocksdb::EventListener {
         if (info.reason == rocksdb::TableFileCreationReason::kCompaction)
             files_->expect_compaction_output(info.file_path);
     }
-    // A change that fails is repeated after the next compaction.
     void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override {
-        if (info.status.IsNoSpace() && !stalls_off_) {
-            stalls_off_ = db->SetOptions(no_write_stalls()).ok();
-        } else if (info.status.ok() && stalls_off_) {
-            stalls_off_ = !db->SetOptions(write_stalls_).ok();
+        if (info.status.IsNoSpace() && !stalls_off_.exchange(true)) {
+            switch_->set(db, no_write_stalls());
+        } else if (info.status.ok() && stalls_off_.exchange(false)) {
+            switch_->set(db, write_stalls_);
         }
     }
 
   private:
     const std::shared_ptr<Files> files_;
+    const std::shared_ptr<StallSwitch> switch_;
     const OptionValues write_stalls_;
     std::atomic<bool> stalls_off_{false};
 };
 
 CompactionReserve::CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files,
                                      uint64_t reserve_bytes)
-    : files_(std::make_shared<Files>(files, reserve_bytes)) {}
+    : files_(std::make_shared<Files>(files, reserve_bytes)),
+      switch_(std::make_shared<StallSwitch>()) {}
+
+void CompactionReserve::start() {
+    switch_->start();
+}
+
+void CompactionReserve::stop() {
+    switch_->stop();
+}
 
 std::shared_ptr<rocksdb::FileSystem> CompactionReserve::file_system() const {
     return files_;
@@ -140,7 +196,7 @@ std::shared_ptr<rocksdb::FileSystem> CompactionReserve::file_system() const {
 
 std::shared_ptr<rocksdb::EventListener> CompactionReserve::make_listener(
     const rocksdb::Options& options) const {
-    return std::make_shared<Events>(files_, options);
+    return std::make_shared<Events>(files_, switch_, options);
 }
 
 }  // namespace quorate::storage

@@ -34,12 +34,17 @@ class CompactionReserve {
     // Each database on that file system needs a listener of its own, made from its options.
     [[nodiscard]] std::shared_ptr<rocksdb::EventListener> make_listener(
         const rocksdb::Options& options) const;
+    // Write stalls are switched only between these two, while all databases have to be open.
+    void start();
+    void stop();
 
   private:
     class Files;
     class Events;
+    class StallSwitch;
 
     std::shared_ptr<Files> files_;
+    std::shared_ptr<StallSwitch> switch_;
 };
 
 }  // namespace quorate::storage
