@@ -120,6 +120,19 @@ CheckResult check_replicas(const std::vector<GroupView>& groups, const std::vect
     return out;
 }
 
+std::vector<GroupView> without_stopped(std::vector<GroupView> groups,
+                                       const std::set<std::pair<uint32_t, uint32_t>>& stopped) {
+    for (GroupView& group : groups) {
+        std::ranges::replace_if(
+            group.voters,
+            [&](uint32_t node) {
+                return stopped.contains({group.id, node});
+            },
+            0U);
+    }
+    return groups;
+}
+
 CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes) {
     std::vector<std::string> names;
     for (const NodeView& node : nodes) {

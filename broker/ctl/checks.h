@@ -50,6 +50,9 @@ struct Bounds {
                                          const std::vector<NodeView>& nodes,
                                          const std::set<std::pair<uint32_t, uint32_t>>& working,
                                          Bounds bounds);
+// The groups with node 0 in place of each voter whose replica has stopped, as group id and node.
+[[nodiscard]] std::vector<GroupView> without_stopped(
+    std::vector<GroupView> groups, const std::set<std::pair<uint32_t, uint32_t>>& stopped);
 // Adds the members that are not running to the text. A stale view is named too, and is never Ok.
 [[nodiscard]] CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes);
 

@@ -34,6 +34,23 @@ CheckResult ask_connection(AdminClient& client, const Request& request) {
                             bounds);
 }
 
+// A replica may have stopped on a node that runs. Without an answer in time none is known.
+CheckResult ask_quorum(AdminClient& client, const std::vector<GroupView>& groups,
+                       const std::vector<NodeView>& nodes, Bounds bounds) {
+    constexpr std::chrono::milliseconds kReplicasWithin{1500};
+    CheckResult of_nodes = check_quorum(groups, nodes, bounds);
+    v1::ReplicaListReply replicas;
+    if (of_nodes.status == CheckStatus::Critical ||
+        client.call({"Nodes.ReplicaList", kReplicasWithin}, v1::GroupRequest(), replicas)) {
+        return of_nodes;
+    }
+    std::set<std::pair<uint32_t, uint32_t>> stopped;
+    for (const v1::Replica& each : replicas.replicas()) {
+        if (each.role() == "stopped") stopped.emplace(each.group_id(), each.node());
+    }
+    return check_quorum(without_stopped(groups, stopped), nodes, bounds);
+}
+
 CheckResult ask_groups(AdminClient& client, const Request& request,
                        std::chrono::milliseconds limit) {
     // First, because it may take seconds in which nodes turn out to be unreachable.
@@ -52,7 +69,7 @@ CheckResult ask_groups(AdminClient& client, const Request& request,
     if (request.verb == Verb::CheckLeader)
         return with_evidence(check_leader(groups, bounds), nodes);
     if (request.verb == Verb::CheckQuorum)
-        return with_evidence(check_quorum(groups, nodes, bounds), nodes);
+        return with_evidence(ask_quorum(client, groups, nodes, bounds), nodes);
     std::set<std::pair<uint32_t, uint32_t>> working;
     for (const v1::Replica& each : replicas.replicas()) {
         if (each.role() == "leader" || each.role() == "follower")

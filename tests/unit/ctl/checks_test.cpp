@@ -51,6 +51,13 @@ TEST_CASE("a check of the quorum says how many more nodes may fail", "[ctl]") {
     CHECK(check_quorum({}, running({1}), Bounds{1, 0}).status == CheckStatus::Unknown);
 }
 
+TEST_CASE("a replica that has stopped on a running node is no spare voter", "[ctl]") {
+    const std::vector<GroupView> groups{group("shard-0", 1, {1, 2, 3})};
+    const auto left = without_stopped(groups, {{groups[0].id, 2}});
+    CHECK(check_quorum(left, running({1, 2, 3}), Bounds{1, 0}).status == CheckStatus::Warning);
+    CHECK(check_quorum(left, running({1, 2}), Bounds{1, 0}).status == CheckStatus::Critical);
+}
+
 TEST_CASE("a check of leaders counts the groups without one", "[ctl]") {
     const GroupView led = group("meta", 1, {1});
     const GroupView lost = group("shard-4", 0, {1});
