@@ -95,6 +95,7 @@ FAULTS = (
     ("QuorateDrainStuck", {"quorate_drain_remaining_leaders": level(3)}, 35),
     ("QuorateBudgetBlocks", {ALLOWED: level(0)}, 35),
     ("QuorateRestarts", {"process_start_time_seconds": "0x5 300x5 600x5 900x100"}, 20),
+    ("QuorateRejoins", {"quorate_node_rejoins_total": "0x5 1x5 2x5 3x100"}, 20),
     ("QuorateConfigurationsDiffer", {"quorate_config_hash": level(8)}, 35),
     ("QuorateVersionsDiffer", {'quorate_build_info{version="0.1.0"}': "1x5 stale",
                                'quorate_build_info{version="0.2.0"}': "_x5 1x100"}, 50),

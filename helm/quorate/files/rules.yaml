@@ -57,6 +57,12 @@
       labels: {severity: warning}
       annotations:
         summary: "Node {{ $labels.pod }} started {{ $value }} times in half an hour"
+    - alert: QuorateRejoins
+      expr: >-
+        increase(quorate_node_rejoins_total{SELF}[30m]) > 2
+      labels: {severity: warning}
+      annotations:
+        summary: "Node {{ $labels.pod }} is fenced again and again, and drops its clients each time"
     - alert: QuorateConfigurationsDiffer
       expr: >-
         count(count_values("hash", quorate_config_hash{SELF})) > 1
@@ -274,7 +280,7 @@
         summary: "{{ $labels.pod }} does not reach every other node"
     - alert: QuorateLinksRefused
       expr: >-
-        sum by (namespace, pod, reason) (increase(quorate_link_refused_total{SELF}[15m])) > 0
+        sum by (namespace, pod, reason) (increase(quorate_link_refused_total{SELF}[3m])) > 0
       for: 5m
       labels: {severity: warning}
       annotations:
