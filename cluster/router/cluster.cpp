@@ -631,7 +631,7 @@ std::string Cluster::Impl::not_ready() const {
             if (!report.healthy) return "a group has no leader here";
         }
     }
-    return nodes ? nodes->not_ready(options.layout) : "";
+    return nodes ? nodes->not_ready() : "";
 }
 
 std::string Cluster::not_ready() const {

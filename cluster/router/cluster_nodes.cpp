@@ -372,7 +372,7 @@ void ClusterNodes::stop() {
     if (links_ != nullptr) links_->stop();
 }
 
-std::string ClusterNodes::not_ready(const ShardLayout& /*layout*/) const {
+std::string ClusterNodes::not_ready() const {
     if (const std::string waiting = waits_for(); !waiting.empty()) return "waits for " + waiting;
     switch (control_->standing()) {
         case NodeStanding::Serving:

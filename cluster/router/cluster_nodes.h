@@ -71,7 +71,7 @@ class ClusterNodes final : private TableLeases {
     [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
     [[nodiscard]] std::string waits_for() const;
     // Empty: this node serves.
-    [[nodiscard]] std::string not_ready(const ShardLayout& layout) const;
+    [[nodiscard]] std::string not_ready() const;
     [[nodiscard]] bool all_shards_led(const ShardLayout& layout) const;
     // What the cluster wants of this node, and what operators see and ask of it. Thread: any but a
     // worker or the link thread; `order` blocks for some seconds at most.

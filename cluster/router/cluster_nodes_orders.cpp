@@ -64,7 +64,7 @@ ClusterSummary ClusterNodes::summary(const ShardLayout& layout) const {
         [this](NodeId node, Incarnation start) { return reaches(node, start); });
     out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
-    out.not_ready = not_ready(layout);
+    out.not_ready = not_ready();
     return out;
 }
 
