@@ -428,7 +428,7 @@ NodeWish Cluster::wish() const {
 }
 
 Result<ClusterSummary> Cluster::summary() const {
-    if (impl_->nodes) return impl_->nodes->summary(impl_->options.layout);
+    if (impl_->nodes) return impl_->nodes->summary();
     // A lone voter leads whatever it has.
     const NodeId self = node_of(impl_->incarnation);
     ClusterSummary out = summarize(*impl_->meta_view().state, [self](GroupId) { return self; });
@@ -439,7 +439,7 @@ Result<ClusterSummary> Cluster::summary() const {
 
 Result<ClusterSummary> Cluster::asked_summary() const {
     if (!impl_->nodes) return summary();
-    return impl_->nodes->asked_summary(impl_->options.layout);
+    return impl_->nodes->asked_summary();
 }
 
 Result<MetaCode> Cluster::order(const NodeOrder& order) {

@@ -76,10 +76,10 @@ class ClusterNodes final : private TableLeases {
     // What the cluster wants of this node, and what operators see and ask of it. Thread: any but a
     // worker or the link thread; `order` blocks for some seconds at most.
     [[nodiscard]] NodeWish wish() const;
-    [[nodiscard]] ClusterSummary summary(const ShardLayout& layout) const;
+    [[nodiscard]] ClusterSummary summary() const;
     // The same, but what nodes on their way out lead they say themselves. Blocks for a second or
     // two at most.
-    [[nodiscard]] ClusterSummary asked_summary(const ShardLayout& layout) const;
+    [[nodiscard]] ClusterSummary asked_summary() const;
     [[nodiscard]] Result<MetaCode> order(const NodeOrder& order);
     [[nodiscard]] MetaView view() const { return meta_.view(); }
     [[nodiscard]] MetaRunner& meta() { return meta_; }

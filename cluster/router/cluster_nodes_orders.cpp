@@ -58,7 +58,7 @@ NodeId ClusterNodes::current_leader(GroupId group) const {
     return leader == others_->self || recent ? leader : NodeId();
 }
 
-ClusterSummary ClusterNodes::summary(const ShardLayout& layout) const {
+ClusterSummary ClusterNodes::summary() const {
     ClusterSummary out = summarize(
         *meta_.view().state, [this](GroupId group) { return current_leader(group); },
         [this](NodeId node, Incarnation start) { return reaches(node, start); });
@@ -81,8 +81,8 @@ std::optional<uint32_t> ClusterNodes::ask_leads(const std::string& address) cons
     return groups.ok() ? std::optional(*groups) : std::nullopt;
 }
 
-ClusterSummary ClusterNodes::asked_summary(const ShardLayout& layout) const {
-    ClusterSummary out = summary(layout);
+ClusterSummary ClusterNodes::asked_summary() const {
+    ClusterSummary out = summary();
     for (NodeSummary& node : out.nodes) {
         const bool goes = node.state != NodeState::Active && node.running != Incarnation();
         if (goes && node.node != out.self)
@@ -97,7 +97,7 @@ void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerD
             return door.answer(Error{ErrorCode::Unavailable, "this node does not serve yet"});
         }
         uint32_t leads = 0;
-        for (const NodeSummary& node : summary(options_.layout).nodes) {
+        for (const NodeSummary& node : summary().nodes) {
             if (node.node == others_->self) leads = node.leads;
         }
         return door.answer(encode_leads(leads));
