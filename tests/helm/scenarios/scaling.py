@@ -1,5 +1,6 @@
 """The number of nodes changes, by upgrades and by rollbacks."""
 
+import os
 import time
 
 from lib.wait import wait_until
@@ -50,6 +51,27 @@ def atomic(testbed):
         assert "has been rolled back" in said, said
         release.await_settled()
     assert gone(release) == left + 2, "the new nodes had not joined"
+
+
+def single_node(testbed):
+    """One node grows to three and shrinks again. Its data lies in data/, as it does where an
+    earlier chart ran an image without QUORATE_NODE__DATA_DIR."""
+    release = testbed.fresh()
+    release.install("replicas=1")
+    release.await_settled(1)
+    with testbed.load():
+        release.take_down(0)
+        volume = testbed.volume(f"data-{NAME}-0")
+        files = os.listdir(volume)
+        os.mkdir(os.path.join(volume, "data"))
+        os.chown(os.path.join(volume, "data"), 10001, 10001)
+        for each in files:
+            os.rename(os.path.join(volume, each), os.path.join(volume, "data", each))
+        release.bring_back()
+        release.await_settled(1)
+        release.scale(3)
+        release.upgrade("replicas=1", "scaleIn.force=true")
+        release.await_settled(1)
 
 
 def fails_test(release, words):

@@ -99,8 +99,7 @@ def make_backup(testbed, release):
     release.upgrade("backup.schedule=0 3 29 2 *", "backup.volumeClaim=backups")
     release.kubectl("create", "job", "now", f"--from=cronjob/{NAME}-backup")
     release.kubectl("wait", "job/now", "--for=condition=Complete", f"--timeout={PATIENCE}s")
-    volume = release.get("persistentvolumeclaims/backups")["spec"]["volumeName"]
-    made, = glob.glob(os.path.join(testbed.lab, "state", "volumes", volume, "*.backup"))
+    made, = glob.glob(os.path.join(testbed.volume("backups"), "*.backup"))
     with open(made, "rb") as file:
         return file.read()
 

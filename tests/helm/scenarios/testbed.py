@@ -104,6 +104,11 @@ class Testbed:
                 f"{len(restarts)} pods with container restarts, {len(warnings)} warnings",
                 *restarts, *warnings[:WARNINGS_SHOWN]]))
 
+    def volume(self, claim):
+        """The directory behind a volume claim."""
+        name = self.release.get(f"persistentvolumeclaims/{claim}")["spec"]["volumeName"]
+        return os.path.join(self.lab, "state", "volumes", name)
+
     def save_logs(self):
         folder = os.path.join(LOGS, self.release.namespace)
         self.release.watch.save(folder)
