@@ -22,22 +22,18 @@ needed() { # OPTION...
     [ $? -eq 6 ]
 }
 
-has_majority() {
-    [[ $(quoratectl --timeout 5 -o 'jsonpath={.meta_leader}' cluster status) == [1-9]* ]]
-}
+# Whether a pod is ready and not being deleted. If none is, waiting helps nobody: the majority is
+# lost anyway, or all pods are to go, as at an uninstall or the deletion of the namespace.
+others_serve() { getent hosts "${name%-*}-ready.${NODES#*.}" >/dev/null; }
 
-# Waiting helps nobody once the majority is lost anyway, or the release is being uninstalled. One
-# round without a leader may be an election.
 await_spare() {
-    local leaderless=0
-    needed || return 0
+    needed && others_serve || return 0
     say "waits up to $STOP_SECONDS s for the other nodes: ${why#quoratectl: }"
-    while ((SECONDS < STOP_SECONDS - 15 && leaderless < 2)) && getent hosts "$NODES" >/dev/null; do
+    while ((SECONDS < STOP_SECONDS - 10)) && others_serve; do
         if ! needed --wait; then
             say "the other nodes can do without this one"
             return
         fi
-        if has_majority; then leaderless=0; else leaderless=$((leaderless + 1)); fi
     done
     say "stops without waiting any longer: ${why#quoratectl: }"
 }

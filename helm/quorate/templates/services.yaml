@@ -63,3 +63,18 @@ spec:
     - {name: links, port: 7400, targetPort: links}
     - {name: admin, port: 7401, targetPort: admin}
     - {name: metrics, port: 9641, targetPort: metrics}
+---
+# Has addresses while a pod is ready and not being deleted: stop.sh asks for them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "quorate.name" . }}-ready
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "quorate.commonLabels" . | nindent 4 }}
+    app.kubernetes.io/component: ready
+spec:
+  clusterIP: None
+  selector: {{- include "quorate.selector" . | nindent 4 }}
+  ports:
+    - {name: links, port: 7400, targetPort: links}

@@ -13,8 +13,8 @@ import urllib.request
 
 import yaml
 
-# A line of the server's log at these levels, or its last words on standard error.
-WARNING = re.compile(r"^\S+ (warn|error) |^quorate: ")
+# A line of the server's log at these levels, or the reason of a failure on standard error.
+WARNING = re.compile(r"^\S+ (warn|error) |^quorate: (?!.*has left its cluster)")
 
 
 class Api:

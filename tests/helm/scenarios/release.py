@@ -15,7 +15,7 @@ from lib.wait import let_pass, wait_until
 
 NAME = "mqtt-quorate"
 HELM = os.environ.get("HELM") or "helm"
-PATIENCE = 180
+PATIENCE = 150
 SERVER_NAME = "mqtt.example.org"
 # So many that each of the 64 shards has one, but for a chance of one in fifty.
 MARKERS = 512
@@ -59,6 +59,11 @@ class Release:
     def apply(self, *objects):
         listed = {"apiVersion": "v1", "kind": "List", "items": objects}
         self.kubectl("apply", "-f", "-", given=json.dumps(listed).encode())
+
+    def claim(self, name, **fields):
+        self.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
+                    "spec": {"accessModes": ["ReadWriteOnce"],
+                             "resources": {"requests": {"storage": "1Gi"}}, **fields}})
 
     def helm(self, verb, *arguments, check=True):
         return run([HELM, "--namespace", self.namespace, verb, "mqtt", *arguments], check=check)

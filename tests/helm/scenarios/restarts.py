@@ -77,13 +77,14 @@ def all_deleted(testbed):
 
 
 def no_majority(testbed):
-    """A node that starts alone is alive and not ready."""
+    """The last pods do not wait for each other. A node that starts alone is alive and not ready."""
     release = testbed.shared()
     with testbed.load(), testbed.fault():
-        release.take_down(1, 2)
-        # There is no quorum left to protect, so its stop is not held back.
-        old = release.delete_pods(0)[0]
-        wait_until(lambda: old.deleted, "the last pod's end", 60)
+        release.take_down(1)
+        # Each of the two is needed for the quorum, but no pod stays for which to keep it.
+        release.kubectl("cordon", release.pod(2).host)
+        old = release.delete_pods(0, 2)
+        wait_until(lambda: all(each.deleted for each in old), "the last pods' end", PATIENCE)
         alone = wait_until(lambda: release.pod(0) and release.pod(0).addresses and release.pod(0),
                            "its successor", PATIENCE)
         poll(lambda: http_status(alone.addresses[0], "/healthz") == 200, "it is alive")

@@ -1,15 +1,13 @@
 """The number of nodes changes, by upgrades and by rollbacks."""
 
 import os
+import subprocess
 import time
 
+from chart import CHART
 from lib.wait import wait_until
-from release import HELM, NAME, run
+from release import HELM, NAME, poll, run
 from testbed import say
-
-
-def gone(release):
-    return sum(each["state"] == "gone" for each in release.nodes())
 
 
 def helm_major():
@@ -42,15 +40,24 @@ def rollback(testbed):
 
 
 def atomic(testbed):
-    """An upgrade to five fails after the new nodes have joined: no load balancer ever comes."""
+    """An upgrade to six fails after two new nodes have got replicas: the sixth gets no volume."""
     release = testbed.shared()
-    left = gone(release)
-    with testbed.load():
-        said = release.refused("replicas=5", "service.type=LoadBalancer",
-                               flags=("--atomic", "--timeout=50s"))
-        assert "has been rolled back" in said, said
+    release.claim(f"data-{NAME}-5", storageClassName="missing")
+
+    def joined():
+        return sum(each["replicas"] > 2 for each in release.members()) == 5
+    with testbed.load(), subprocess.Popen(
+            [HELM, "--namespace", release.namespace, "upgrade", "mqtt", CHART, "--reuse-values",
+             "--set", "replicas=6", "--atomic"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as upgrade:
+        try:
+            poll(joined, "the new nodes hold replicas")
+        finally:
+            # Fails the upgrade as its timeout would, and leaves the whole timeout to the rollback.
+            upgrade.terminate()
+        said = upgrade.communicate()[0]
+        assert upgrade.returncode != 0 and "has been rolled back" in said, said
         release.await_settled()
-    assert gone(release) == left + 2, "the new nodes had not joined"
 
 
 def single_node(testbed):

@@ -92,10 +92,7 @@ def reinstall(testbed):
 
 def make_backup(testbed, release):
     """The bytes of a backup that the chart's CronJob has made."""
-    release.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
-                   "metadata": {"name": "backups"},
-                   "spec": {"accessModes": ["ReadWriteOnce"],
-                            "resources": {"requests": {"storage": "1Gi"}}}})
+    release.claim("backups")
     release.upgrade("backup.schedule=0 3 29 2 *", "backup.volumeClaim=backups")
     release.kubectl("create", "job", "now", f"--from=cronjob/{NAME}-backup")
     release.kubectl("wait", "job/now", "--for=condition=Complete", f"--timeout={PATIENCE}s")

@@ -115,9 +115,10 @@ class Testbed:
         say(f"the pods' logs are in {folder}")
 
     def close(self):
-        if self.release:
-            namespace = self.release.namespace
-            run(["kubectl", "delete", "namespace", namespace, "--wait=false"])
-            self.release.kubectl("delete", "statefulsets,pods", "--all", "--grace-period=1",
-                                 check=False)
-        self.release, self.is_shared = None, False
+        release, self.release, self.is_shared = self.release, None, False
+        if release:
+            release.watch.save(os.path.join(LOGS, release.namespace))
+            run(["kubectl", "delete", "namespace", release.namespace, "--wait=false"])
+            # Not waiting for clean stops keeps the suite short.
+            release.kubectl("delete", "statefulsets,pods", "--all", "--grace-period=0", "--force",
+                            "--wait=false", check=False)
