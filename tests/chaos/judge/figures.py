@@ -25,6 +25,8 @@ def check_minority(run):
         if not fault.minority:
             continue
         end = fault.end or run.end
+        # What was committed while the rules were being set may be answered late, in its order.
+        cut_at = fault.details.get("cut_at", fault.start)
         for one in run.operations.values():
             if not one.acknowledged or one.details.get("qos") == 0:
                 continue
@@ -33,7 +35,7 @@ def check_minority(run):
             connection = one.answer.get("connection", one.details["connection"])
             node = one.details.get("node") or node_of.get((one.client, connection))
             late = fault.start + MINORITY_GRACE
-            if node in fault.minority and one.start > fault.start and late < one.end < end:
+            if node in fault.minority and one.start > cut_at and late < one.end < end:
                 problems.append(f"M10: node {node} without a quorum answered "
                                 f"{one.end - fault.start:.1f} s after the cut: {one}")
         if fault.details.get("ready_in_minority"):

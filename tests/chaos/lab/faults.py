@@ -6,6 +6,7 @@ Each is one function of a scene. `AMONG` names those that run with each change.
 
 import dataclasses
 import signal
+import time
 from typing import Callable
 
 from lab.network import ANY, NotInjected
@@ -168,10 +169,11 @@ def cut_off(scene, minority):
     scene.begin(minority=minority)
     for node in minority:
         scene.net.cut(node.number, scene.numbers(scene.rest))
+    cut_at = time.monotonic()
     scene.hold(12.0)
     ready = scene.ready_of(minority)
     scene.net.heal_all()
-    scene.end(ready_in_minority=ready)
+    scene.end(ready_in_minority=ready, cut_at=cut_at)
     if len(minority) == 1:
         scene.await_service(minority[0], REJOIN_SECONDS)
 
