@@ -230,7 +230,11 @@ void FrontEnd::log_end(Client& client, const CloseCause& cause) {
     } else if (cause.kind == CloseKind::KeepAliveTimeout) {
         metrics_.add<Metric::KeepAliveTimeouts>();
     }
-    const bool usual = cause.kind == CloseKind::ClientDisconnect ||
+    const bool sent_away = cause.kind == CloseKind::ConnectRefused &&
+                           (cause.reason == mqtt::ReasonCode::ServerShuttingDown ||
+                            cause.reason == mqtt::ReasonCode::UseAnotherServer ||
+                            cause.reason == mqtt::ReasonCode::ServerMoved);
+    const bool usual = sent_away || cause.kind == CloseKind::ClientDisconnect ||
                        cause.kind == CloseKind::ClientDisconnectWithWill ||
                        cause.kind == CloseKind::TransportClosed ||
                        cause.kind == CloseKind::TakenOver ||

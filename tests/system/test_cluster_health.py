@@ -229,6 +229,8 @@ class Draining(HealthCase):
         code, _, err = nodes[0].ctl("node", "remove", "n3", "--yes")
         self.assertEqual(code, CONFLICT)
         self.assertIn("--force", err)
+        for node in nodes:
+            self.assertNotIn("warn  mqtt", node.output())
 
 
 class OneNode(HealthCase):
