@@ -58,6 +58,12 @@ groups:
     expr: changes(process_start_time_seconds{namespace="quorate",job="quorate-nodes"}[30m]) > 2
     labels:
       severity: warning
+  - alert: QuorateRejoins
+    annotations:
+      summary: Node {{ $labels.pod }} is fenced again and again, and drops its clients each time
+    expr: increase(quorate_node_rejoins_total{namespace="quorate",job="quorate-nodes"}[30m]) > 2
+    labels:
+      severity: warning
   - alert: QuorateConfigurationsDiffer
     annotations:
       summary: The nodes run {{ $value }} configurations
@@ -289,7 +295,7 @@ groups:
     annotations:
       description: A node with a wrong certificate or of another cluster, or somebody who is no node.
       summary: '{{ $labels.pod }} refuses greetings: {{ $labels.reason }}'
-    expr: sum by (namespace, pod, reason) (increase(quorate_link_refused_total{namespace="quorate",job="quorate-nodes"}[15m]))
+    expr: sum by (namespace, pod, reason) (increase(quorate_link_refused_total{namespace="quorate",job="quorate-nodes"}[3m]))
       > 0
     for: 5m
     labels:
