@@ -17,6 +17,8 @@ std::optional<LogLevel> FailureLog::note(const std::string& text, bool urgent, T
     if (!first_) first_ = now;
     last_ = now;
     const bool fresh = texts_.size() < kDistinctTextsMax && texts_.insert(text).second;
+    // Another cause, such as the next pod of a rollout, gets its own time to pass.
+    if (fresh) first_ = now;
     if (fresh && urgent) return LogLevel::Warn;
     if (now - *first_ >= warn_after_ && !std::exchange(warned_, true)) return LogLevel::Warn;
     return fresh ? std::optional(LogLevel::Info) : std::nullopt;

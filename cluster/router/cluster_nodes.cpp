@@ -362,7 +362,9 @@ void ClusterNodes::leave() {
     }
     const auto told = control_->asker().ask_and_wait(
         new_token(), IncarnationDown{incarnation_.load()}, kFarewellFor);
-    if (!told.ok()) log_.warn("stops without the cluster having been told", {});
+    // Nobody answers a node that has been removed meanwhile, and nobody waits for it.
+    const bool removed = left_.load() || wish() == NodeWish::Leave;
+    if (!told.ok() && !removed) log_.warn("stops without the cluster having been told", {});
 }
 
 void ClusterNodes::stop() {

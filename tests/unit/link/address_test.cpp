@@ -121,9 +121,11 @@ TEST_CASE("a link failure is information until it lasts", "[link]") {
     CHECK(log.note("refused", false, start) == LogLevel::Info);
     CHECK_FALSE(log.note("refused", false, start + seconds(20)));
     CHECK(log.note("no connection", false, start + seconds(40)) == LogLevel::Info);
-    CHECK(log.note("refused", false, start + seconds(60)) == LogLevel::Warn);
-    CHECK_FALSE(log.note("refused", false, start + seconds(61)));
-    CHECK(log.note("wrong certificate", true, start + seconds(62)) == LogLevel::Warn);
+    CHECK_FALSE(log.note("refused", false, start + seconds(60)));
+    CHECK_FALSE(log.note("refused", false, start + seconds(80)));
+    CHECK(log.note("refused", false, start + seconds(100)) == LogLevel::Warn);
+    CHECK_FALSE(log.note("refused", false, start + seconds(101)));
+    CHECK(log.note("wrong certificate", true, start + seconds(102)) == LogLevel::Warn);
     // After a quiet time, a failure is another one.
     CHECK(log.note("refused", false, start + seconds(600)) == LogLevel::Info);
 }
