@@ -1,7 +1,7 @@
 #!/bin/bash
 # Before an upgrade or a rollback to REPLICAS pods: takes the nodes out of the cluster that will
 # have no pod, and waits until their replicas have moved away. A refusal ends the upgrade or
-# rollback before anything is changed.
+# rollback before a pod is deleted.
 #
 # The hook of a rollback was rendered long before it runs, and Argo CD renders without a cluster. So
 # the present number of pods is read from the release's ConfigMap, or is PODS if that is more.
@@ -42,22 +42,26 @@ list_surplus() { # SECONDS-TO-TRY
 }
 
 # Marks all surplus nodes before it waits for any, so that no replica moves twice.
+begun=() # over all calls, with requests that got no answer; a refusal takes them back
 begin_removals() {
-    local ordinal id state code begun=() options=(--yes --note "scaled in to $REPLICAS")
+    local ordinal id state code options=(--yes --note "scaled in to $REPLICAS")
     if [ "$FORCE" = true ]; then options+=(--force); fi
     while read -r ordinal id state; do
         if [ "$state" = leaving ]; then continue; fi
         echo "removing $NAME-$ordinal"
         quoratectl --quiet node remove "$id" "${options[@]}" </dev/null
         code=$?
-        if ((code == 0)); then
+        if ((code == 0 || code == 5)); then
             begun+=("$id")
         elif ((code == 6)); then
-            for id in "${begun[@]}"; do quoratectl --quiet node undrain "$id" </dev/null; done
-            refuse 6 "Refused: the cluster cannot do without $NAME-$ordinal. Nothing was changed." \
+            for id in "${begun[@]}"; do
+                quoratectl --quiet node undrain "$id" </dev/null ||
+                    echo "the removal of node $id could not be taken back: see quoratectl node list"
+            done
+            refuse 6 "Refused: the cluster cannot do without $NAME-$ordinal. No pod was deleted." \
                 "If a pod is down, repair it first. To accept fewer copies of the shards, run" \
                 "helm upgrade with --set replicas=$REPLICAS --set scaleIn.force=true."
-        elif ((code != 5)); then
+        else
             exit "$code"
         fi
     done <<<"$surplus"
