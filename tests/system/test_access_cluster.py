@@ -79,9 +79,9 @@ class Lists(unittest.TestCase):
         try:
             self.assertEqual(client.expect_for(wire.PUBACK, 9).code, 0x87)
         except (AssertionError, Closed, ConnectionError):
-            # The cluster may have given it up meanwhile: then it ends, and has taken nothing.
-            self.assertIsNotNone(third.process.wait(30))
-            third.launch()
+            # The cluster may have given it up meanwhile: then it rejoins, and has taken nothing.
+            self.nodes.await_ready()
+            self.assertGreater(third.metric("quorate_node_rejoins_total"), 0)
         self.nodes.await_ready()
 
     def test_a_node_that_starts_serves_nobody_before_it_has_the_lists(self):
