@@ -51,7 +51,12 @@ class Subscriber:
 
     def stop(self, number=signal.SIGTERM):
         self.process.send_signal(number)
-        self.process.wait(DEADLINE)
+        try:
+            self.process.wait(5)
+        except subprocess.TimeoutExpired:
+            # It disconnects in its signal handler, which can block on a lock that it holds.
+            self.process.kill()
+            self.process.wait(DEADLINE)
 
 
 def publish(place, topic, payload, *arguments):
