@@ -1,6 +1,7 @@
 // A MetaState over a store in memory, and short words for its commands.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -37,8 +38,12 @@ struct Meta {
 inline FormCluster form_of(const std::vector<std::string>& names, uint32_t replication,
                            uint32_t shards, uint64_t cluster_id = 77) {
     FormCluster form{cluster_id, ShardLayout{shards, 0}, replication, {}, {}};
-    for (const std::string& name : names)
+    // The command holds views, and outlives the caller's temporary list.
+    static std::set<std::string> kept;
+    for (const std::string& given : names) {
+        const std::string& name = *kept.insert(given).first;
         form.nodes.push_back({name, name});
+    }
     std::vector<GroupId> groups{kMetaGroup, kWildcardsGroup};
     for (uint32_t shard = 0; shard < shards; ++shard)
         groups.push_back(group_of(ShardId(shard)));
