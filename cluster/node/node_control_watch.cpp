@@ -61,8 +61,10 @@ void NodeControl::name_members(const MetaView& now) {
         if (told_.as_of <= now.applied) told_ = StandingReply();
         told = told_.members;
     }
-    if (now.state->node(identity_.node) == nullptr && told.members.empty()) return;
-    std::vector<link::Member> members = link_members(*now.state, identity_.node);
+    // Before `meta` is formed, the founders are known from the bootstrap alone.
+    const bool unformed = now.state->node(identity_.node) == nullptr && told.members.empty();
+    std::vector<link::Member> members =
+        unformed ? members_ : link_members(*now.state, identity_.node);
     add_members(members, told, identity_.node);
     if (is_lost()) add_addresses(members, seeds_elsewhere());
     if (members != members_) set_members(std::move(members));

@@ -72,6 +72,20 @@ class Rejoin(ClusterCase):
         self.assertEqual(client.publish("closed/t", "x", 1).code, 0x87)
 
 
+class Founding(unittest.TestCase):
+    def test_founders_whose_names_do_not_resolve_meet_through_the_seeds(self):
+        nodes = Nodes(3)
+        self.addCleanup(nodes.stop)
+        for node in nodes:
+            # No name has an empty label, so no name server is asked.
+            node.options = {**node.options,
+                            "cluster.advertise": f"n{node.number}..x:{node.link_port}"}
+        nodes.start()
+        with nodes[0].client() as client:
+            self.assertEqual(client.connect("first").code, 0)
+            self.assertLess(client.publish("t", "x", 1).code, 0x80)
+
+
 class PartialOutage(ClusterCase):
     def setUp(self):
         self.serial, self.names = 0, iter(range(1, 10_000))
