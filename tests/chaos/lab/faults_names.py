@@ -38,8 +38,8 @@ def dns_empty(scene):
     true, scene.dns.records = scene.dns.records, {}
     pull_the_plug(node)
     node.launch()
-    await_count([node], "quorate_link_reset_total", reason="unreachable")
     scene.await_service(node, MOVE_SECONDS)
+    await_count([node], "quorate_link_reset_total", reason="unreachable")
     scene.hold(10.0)
     scene.dns.records = true
     scene.end()
