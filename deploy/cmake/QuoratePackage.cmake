@@ -3,7 +3,7 @@
 
 set(debian "${PROJECT_SOURCE_DIR}/deploy/debian")
 install(TARGETS quorate quoratectl quorate-bench RUNTIME DESTINATION bin)
-install(FILES "${PROJECT_SOURCE_DIR}/broker/config/REFERENCE.md" "${PROJECT_SOURCE_DIR}/README.md"
+install(FILES "${PROJECT_SOURCE_DIR}/docs/reference/options.md" "${PROJECT_SOURCE_DIR}/README.md"
         DESTINATION share/doc/quorate)
 install(FILES "${debian}/quorate.service" DESTINATION /lib/systemd/system)
 install(FILES "${debian}/quorate.yaml" DESTINATION /etc/quorate)

@@ -20,7 +20,7 @@ import yaml
 import chart
 
 ROOT, CHART = chart.ROOT, chart.CHART
-REFERENCE = os.path.join(ROOT, "broker", "config", "REFERENCE.md")
+REFERENCE = os.path.join(ROOT, "docs", "reference", "options.md")
 SCHEMA = os.path.join(CHART, "values.schema.json")
 LIVE = os.path.join(CHART, "files", "live-options.txt")
 README = os.path.join(CHART, "README.md")

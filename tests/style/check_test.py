@@ -86,7 +86,7 @@ class HeaderForm(Sample):
 
 class DocumentedOptions(Sample):
     def test_a_page_names_no_option_that_is_not_there(self):
-        reference = {"broker/config/REFERENCE.md": "| `mqtt.max_qos` | count |\n"}
+        reference = {"docs/reference/options.md": "| `mqtt.max_qos` | count |\n"}
         self.assert_good(rules.documented_options,
                          {**reference, "README.md": "`mqtt.max_qos: 1`, `mqtt/packets.h`\n"})
         self.assert_bad(rules.documented_options,

@@ -311,7 +311,7 @@ def one_definition(tree):
 
 def documented_options(tree):
     """An option that a page names, such as `mqtt.max_qos`, is one of the server's."""
-    made = "broker/config/REFERENCE.md"
+    made = "docs/reference/options.md"
     reference = tree.read(made)
     known = set(re.findall(r"^\| `([a-z_0-9.]+)`", reference, re.MULTILINE))
     known |= {path.rsplit(".", 1)[0] for path in known}

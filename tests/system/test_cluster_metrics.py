@@ -11,7 +11,7 @@ from lib.cluster_case import ClusterCase
 from lib.wait import wait_until
 
 PAGES = ("/metrics", "/metrics/groups")
-REFERENCE = os.path.join(ROOT, "broker", "admin", "METRICS.md")
+REFERENCE = os.path.join(ROOT, "docs", "reference", "metrics.md")
 
 
 class MetricsCase(ClusterCase):

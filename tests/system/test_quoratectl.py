@@ -58,9 +58,9 @@ class Alone(unittest.TestCase):
         self.assertRegex(json.loads(self.ctl("-o", "json", "version")[1])["version"], r"^\d+\.\d+")
 
     def test_the_reference_is_that_of_the_program(self):
-        with open(os.path.join(ROOT, "broker/ctl/REFERENCE.md"), encoding="utf-8") as page:
+        with open(os.path.join(ROOT, "docs/reference/quoratectl.md"), encoding="utf-8") as page:
             self.assertEqual(self.ctl("reference")[1], page.read(),
-                             "make it with: quoratectl reference > broker/ctl/REFERENCE.md")
+                             "make it with: quoratectl reference > docs/reference/quoratectl.md")
         page = self.ctl("reference", "--man")[1]
         shown = subprocess.run(["man", "-l", "-"], input=page, capture_output=True, text=True,
                                check=False) if shutil.which("man") else None

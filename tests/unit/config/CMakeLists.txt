@@ -3,4 +3,4 @@ quorate_test(config_test
             wrong_values_test.cpp yaml_loader_test.cpp
     DEPS quorate_config)
 target_compile_definitions(config_test PRIVATE
-    QUORATE_REFERENCE_PAGE="${PROJECT_SOURCE_DIR}/broker/config/REFERENCE.md")
+    QUORATE_REFERENCE_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/options.md")

@@ -109,7 +109,7 @@ TEST_CASE("the reference page in the repository is what the option list gives", 
     std::ifstream in(QUORATE_REFERENCE_PAGE);
     const std::string page((std::istreambuf_iterator<char>(in)), std::istreambuf_iterator<char>());
     const std::string expected = reference_page();
-    INFO("make it with: quorate --print-config-reference > broker/config/REFERENCE.md");
+    INFO("make it with: quorate --print-config-reference > docs/reference/options.md");
     CHECK(page == expected);
 }
 
