@@ -4,7 +4,7 @@
 Durable QoS 1 with three copies: 50 pairs, persistent sessions, the publisher and the subscriber of
 a pair at different nodes. And what QoS 0 costs through three nodes compared with one. CPU is that
 of all nodes of a cluster together. All is on loopback, each cluster is started afresh for each
-run. See bench/README.md for what the peers do about disks.
+run. See docs/performance.md for what the peers do about disks.
 
 usage: bench/compare_cluster.py [--only CELL,...] [--brokers NAME,...] [--runs N] [--seconds S]
                                 [--quorate BIN] [--bench BIN] [--baseline BIN]
