@@ -56,6 +56,11 @@ void AuditLog::note(AuditEntry entry, AuditSide side) {
             lost_.fetch_add(1, std::memory_order_relaxed);
             return;
         }
+        if (side == AuditSide::Client) {
+            // Here and not when the line is written, or it would count what came after it.
+            const uint64_t held_back = gate_.held_back();
+            entry.held_back = held_back - std::exchange(to.held_back_told, held_back);
+        }
         to.waiting_bytes += size;
         to.waiting.push_back(std::move(entry));
     }
@@ -104,9 +109,8 @@ void AuditLog::run() {
                 each.lost += std::exchange(each.lost_untold, 0);
             }
         }
-        const uint64_t held_back = gate_.held_back();
-        compose(chain(AuditSide::Operator), 0);
-        compose(chain(AuditSide::Client), held_back);
+        compose(chain(AuditSide::Operator));
+        compose(chain(AuditSide::Client));
         // Both, also when the first fails.
         const bool operators = write_out(chain(AuditSide::Operator));
         const bool clients = write_out(chain(AuditSide::Client));
@@ -114,10 +118,9 @@ void AuditLog::run() {
     }
 }
 
-void AuditLog::compose(Chain& chain, uint64_t held_back) {
+void AuditLog::compose(Chain& chain) {
     for (AuditEntry& entry : chain.taken) {
         entry.torn = std::exchange(chain.torn, 0);
-        entry.held_back = held_back - std::exchange(chain.held_back_told, held_back);
         entry.lost = std::exchange(chain.lost, 0);
         chain.unwritten += audit_line(entry, chain.mark) + "\n";
         lines_.fetch_add(1, std::memory_order_relaxed);

@@ -93,12 +93,12 @@ class AuditLog {
         std::vector<AuditEntry> waiting;
         std::size_t waiting_bytes = 0;
         uint64_t lost_untold = 0;
+        uint64_t held_back_told = 0;
 
         // Of the thread:
         std::vector<AuditEntry> taken;
-        uint64_t lost = 0;  // to be told by the next line, like the next two
+        uint64_t lost = 0;  // to be told by the next line, like the next
         uint64_t torn = 0;
-        uint64_t held_back_told = 0;
         std::unique_ptr<AuditFiles> files;
         AuditMark mark;
         std::string unwritten;
@@ -109,7 +109,7 @@ class AuditLog {
     [[nodiscard]] bool something_waits() const;
     void run();
     // Lines of what has come, behind those that are not written yet.
-    void compose(Chain& chain, uint64_t held_back);
+    void compose(Chain& chain);
     [[nodiscard]] bool write_out(Chain& chain);
     void tell_failing(bool failing);
 

@@ -121,6 +121,23 @@ TEST_CASE("an audit log goes on after a restart where it ended", "[audit]") {
     CHECK(rig.read().torn() == 1);
 }
 
+TEST_CASE("a line counts what was held back before it, however late it is written", "[audit]") {
+    Rig rig;
+    const auto log = rig.open();
+    REQUIRE(log->due(1));
+    constexpr int kLines = 200;
+    for (int line = 0; line < kLines; ++line) {
+        REQUIRE_FALSE(log->due(1));
+        log->note(act("denied"), AuditSide::Client);
+    }
+    log->stop();
+    std::ifstream in(rig.audit.client_files.file);
+    int counted = 0;
+    for (std::string line; std::getline(in, line);)
+        counted += line.find(R"("held_back":1,)") == std::string::npos ? 0 : 1;
+    CHECK(counted == kLines);
+}
+
 TEST_CASE("two processes never write one audit log, nor is another file taken for one", "[audit]") {
     Rig rig;
     const auto log = rig.open();
