@@ -327,13 +327,12 @@ void ClusterNodes::stop_waiting() {
     if (NodeControl* control = answers_.load(std::memory_order_acquire)) control->stop_waiting();
 }
 
-uint32_t ClusterNodes::leads() const {
+uint32_t ClusterNodes::pending_transfers() const {
     std::atomic<uint32_t> count{0};
     std::latch counted(static_cast<std::ptrdiff_t>(stewards_.size()));
     for (const auto& [id, steward] : stewards_) {
-        host_->worker_of(id).post_reserved([this, &count, &counted, id = id] {
-            const Group* group = host_->group(id);
-            if (group != nullptr && group->leading()) ++count;
+        host_->worker_of(id).post_reserved([&count, &counted, each = steward.get()] {
+            if (each->awaits_successor()) ++count;
             counted.count_down();
         });
     }
@@ -355,9 +354,9 @@ void ClusterNodes::leave() {
     const NodeStanding now = standing();
     if (left_.load() || now == NodeStanding::Fenced || now == NodeStanding::Minority) return;
     const auto deadline = clock_.now() + kLeaveFor;
-    while (leads() > 0 && clock_.now() < deadline)
+    while (pending_transfers() > 0 && clock_.now() < deadline)
         std::this_thread::sleep_for(kLeavePoll);
-    if (const uint32_t left = leads(); left > 0) {
+    if (const uint32_t left = pending_transfers(); left > 0) {
         log_.warn("stops as the leader of groups that nobody took over", {{"groups", left}});
     }
     const auto told = control_->asker().ask_and_wait(

@@ -124,7 +124,8 @@ class ClusterNodes final : private TableLeases {
     void tick(WorkerId worker);
     // How long the disk lets this worker wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay(WorkerId worker) const;
-    [[nodiscard]] uint32_t leads() const;
+    // Groups that this node leads and another could take over; none when all nodes stop at once.
+    [[nodiscard]] uint32_t pending_transfers() const;
     [[nodiscard]] bool others_run() const;
     [[nodiscard]] TableView view_of(const TableLease* lease) const;
 

@@ -83,6 +83,13 @@ void GroupSteward::tick(const MetaState& meta, LogIndex as_of) {
     std::visit([this](const auto& each) { carry_out(each); }, step);
 }
 
+bool GroupSteward::awaits_successor() const {
+    if (group_ == nullptr || !group_->leading()) return false;
+    return std::ranges::any_of(group_->followers(), [](const GroupFollower& follower) {
+        return fitness_of(follower.priority) != Fitness::Leaving;
+    });
+}
+
 // Nobody takes over from one who is no better off. Who leaves hands over to anybody that stays. A
 // disk is a node's own: when that of a table's leader is slow all others are soon in doubt, since
 // their leases are not renewed, and will be well when one of them leads.

@@ -68,6 +68,8 @@ class GroupSteward {
     // Of the disk the group may know more.
     void judge(const NodeCondition& condition) { condition_ = condition; }
     void tick(const MetaState& meta, LogIndex as_of);
+    // This replica leads, and another one that is not leaving could take over.
+    [[nodiscard]] bool awaits_successor() const;
 
   private:
     void learn(const MetaState& meta);

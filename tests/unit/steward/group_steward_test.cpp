@@ -176,6 +176,23 @@ TEST_CASE("who leaves hands over to anybody that stays, fit or not") {
     CHECK(world.pass_until([&] { return !world.node(1).group->leading(); }, 30));
 }
 
+TEST_CASE("a leader waits for a successor only while some other node stays") {
+    StewardWorld world(group_of(ShardId(0)));
+    world.leader();
+    world.stewards = true;
+    REQUIRE(world.pass_until([&] { return world.node(1).group->leading(); }));
+    NodeCondition leaving;
+    leaving.leaving = true;
+    world.node(2).steward.judge(leaving);
+    world.pass(20);
+    CHECK(world.node(1).steward.awaits_successor());
+    CHECK_FALSE(world.node(3).steward.awaits_successor());
+    world.node(3).steward.judge(leaving);
+    world.pass(20);
+    REQUIRE(world.node(1).group->leading());
+    CHECK_FALSE(world.node(1).steward.awaits_successor());
+}
+
 TEST_CASE(
     "a leader whose disk takes a second for a write hands over, and is not asked again soon") {
     StewardWorld world(group_of(ShardId(0)));
