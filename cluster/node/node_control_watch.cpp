@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::chrono::seconds kLookEvery{1};
 constexpr std::chrono::seconds kLostAfter{3};
+// A start that hears nobody is most often a start of all nodes, so waiting only prolongs the
+// outage.
+constexpr std::chrono::seconds kLostAtStartAfter{1};
 constexpr std::chrono::seconds kJoinFor{2};
 constexpr std::chrono::seconds kWidenFor{10};
 constexpr std::chrono::milliseconds kStandingWithin{2000};
@@ -93,7 +96,7 @@ void NodeControl::cache_addresses() {
 bool NodeControl::is_lost() {
     const Time now = clock_.now();
     if (heard_at_ == Time() || standing() != NodeStanding::Minority) heard_at_ = now;
-    return now >= heard_at_ + kLostAfter;
+    return now >= heard_at_ + (caught_up_ ? kLostAfter : kLostAtStartAfter);
 }
 
 std::vector<std::string> NodeControl::seeds_elsewhere() const {

@@ -43,7 +43,8 @@ replicas=$(<"$config/replicas")
 if [ "${name##*-}" -lt "$replicas" ]; then
     # With fewer than three copies no node is ever spare.
     if ((replicas >= 3 && ${REPLICATION_FACTOR:-3} >= 3)); then await_spare; fi
-    sleep 3
+    # New connections have nowhere else to go when no pod stays.
+    if others_serve; then sleep 3; fi
     exit 0
 fi
 

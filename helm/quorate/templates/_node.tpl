@@ -77,9 +77,9 @@ spec:
       # Does it serve clients?
       readinessProbe:
         {{ ternary "grpc: {port: 9642, service: readiness}" "httpGet: {path: /readyz, port: metrics}" .Values.grpcProbes }}
-        periodSeconds: 2
+        periodSeconds: 1
         timeoutSeconds: 3
-        failureThreshold: 3
+        failureThreshold: 6
       lifecycle:
         preStop: {exec: {command: [/bin/bash, /etc/quorate/stop.sh]}}
       resources: {{- toYaml .Values.resources | nindent 8 }}
