@@ -3,7 +3,8 @@ groups:
   rules:
   - alert: QuorateNodeDown
     annotations:
-      description: The others carry on while they are a majority. Nothing acknowledged is lost.
+      description: Prometheus cannot scrape it. The cluster keeps serving while a majority of the nodes
+        is up.
       summary: Node {{ $labels.pod }} is down
     expr: up{namespace="quorate",job="quorate-nodes"} == 0
     for: 2m
@@ -11,7 +12,8 @@ groups:
       severity: warning
   - alert: QuorateQuorumAtRisk
     annotations:
-      summary: One more lost node stops some shards
+      description: A node is down. Do not restart or drain another one until it is back.
+      summary: One more node failure will stop some shards
     expr: count(quorate_raft_spare_voters{namespace="quorate",job="quorate-nodes"} == 0 and on (pod) quorate_peers{namespace="quorate",job="quorate-nodes",state="down"}
       > 0)
     for: 10m
@@ -19,9 +21,9 @@ groups:
       severity: critical
   - alert: QuorateNoMajority
     annotations:
-      description: Publishes of QoS 1 and 2, durable sessions and retained messages are refused until
-        a majority runs.
-      summary: A majority of the nodes is down or cut off
+      description: QoS 1 and 2 publishes, durable sessions and retained messages are refused until a majority
+        is back.
+      summary: A majority of the nodes is down or partitioned
     expr: count(up{namespace="quorate",job="quorate-nodes"} == 1) < 2 or absent(up{namespace="quorate",job="quorate-nodes"}
       == 1) or min(quorate_cluster_view_stale{namespace="quorate",job="quorate-nodes"}) == 1
     for: 1m
@@ -29,15 +31,16 @@ groups:
       severity: critical
   - alert: QuorateNodeNotReady
     annotations:
-      description: Its clients are on other nodes.
-      summary: Node {{ $labels.pod }} runs and does not serve
+      description: The Service sends it no clients. Run quoratectl cluster status on it for the reason.
+      summary: Node {{ $labels.pod }} is running but not ready
     expr: quorate_ready{namespace="quorate",job="quorate-nodes"} == 0
     for: 5m
     labels:
       severity: warning
   - alert: QuorateDrainStuck
     annotations:
-      summary: Node {{ $labels.pod }} does not get rid of its work
+      description: It still has leaders, clients or replicas. Check that other nodes can take them.
+      summary: Node {{ $labels.pod }} has not finished draining after 30 minutes
     expr: quorate_drain_remaining_leaders{namespace="quorate",job="quorate-nodes"} + quorate_drain_remaining_sessions{namespace="quorate",job="quorate-nodes"}
       > 0 or on (pod) quorate_drain_state{namespace="quorate",job="quorate-nodes",state="leaving"} ==
       1
@@ -46,7 +49,8 @@ groups:
       severity: warning
   - alert: QuorateBudgetBlocks
     annotations:
-      summary: No host with a node can be drained
+      description: A pod is not ready, so no host that runs a node can be drained.
+      summary: The PodDisruptionBudget has blocked evictions for 30 minutes
     expr: kube_poddisruptionbudget_status_pod_disruptions_allowed{namespace="quorate",poddisruptionbudget="quorate"}
       == 0
     for: 30m
@@ -54,19 +58,22 @@ groups:
       severity: warning
   - alert: QuorateRestarts
     annotations:
-      summary: Node {{ $labels.pod }} started {{ $value }} times in half an hour
+      description: Check the exit code and the log of the previous container.
+      summary: Node {{ $labels.pod }} restarted {{ $value }} times in 30 minutes
     expr: changes(process_start_time_seconds{namespace="quorate",job="quorate-nodes"}[30m]) > 2
     labels:
       severity: warning
   - alert: QuorateRejoins
     annotations:
-      summary: Node {{ $labels.pod }} is fenced again and again, and drops its clients each time
+      description: It disconnects its clients each time. Check for CPU throttling and packet loss.
+      summary: Node {{ $labels.pod }} is being fenced repeatedly
     expr: increase(quorate_node_rejoins_total{namespace="quorate",job="quorate-nodes"}[30m]) > 2
     labels:
       severity: warning
   - alert: QuorateConfigurationsDiffer
     annotations:
-      summary: The nodes run {{ $value }} configurations
+      description: A rollout has stalled or a reload failed. Run quoratectl config diff.
+      summary: The nodes run {{ $value }} different configurations
     expr: count(count_values("hash", quorate_config_hash{namespace="quorate",job="quorate-nodes"})) >
       1
     for: 30m
@@ -74,8 +81,8 @@ groups:
       severity: warning
   - alert: QuorateVersionsDiffer
     annotations:
-      description: An upgrade has not finished.
-      summary: The nodes run {{ $value }} versions
+      description: An upgrade has not finished after 30 minutes.
+      summary: The nodes run {{ $value }} different versions
     expr: count(count by (version) (quorate_build_info{namespace="quorate",job="quorate-nodes"})) > 1
     for: 30m
     labels:
@@ -84,7 +91,8 @@ groups:
   rules:
   - alert: QuorateShardsWithoutLeader
     annotations:
-      description: Clients of these shards are refused or wait. Compared with the median of the last day.
+      description: Requests for these shards wait or are refused. Nodes report leaderless groups, or there
+        are fewer leaders than the median of the last day.
       summary: Some shards have no leader
     expr: min(quorate_raft_leaderless_groups{namespace="quorate",job="quorate-nodes"}) > 0 or sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"})
       < quantile_over_time(0.5, sum(quorate_raft_groups{namespace="quorate",job="quorate-nodes",role="leader"})[1d:5m])
@@ -93,17 +101,16 @@ groups:
       severity: critical
   - alert: QuorateReplicasMissing
     annotations:
-      description: A member is unreachable, perhaps one that has no pod, or new replicas are not being
-        built.
-      summary: '{{ $value }} groups have fewer replicas than they should'
+      description: A member is unreachable or has no pod, or new replicas are not being built.
+      summary: '{{ $value }} Raft groups are under-replicated'
     expr: min(quorate_raft_under_replicated_groups{namespace="quorate",job="quorate-nodes"}) > 0
     for: 30m
     labels:
       severity: warning
   - alert: QuorateLeadersFlap
     annotations:
-      description: Each change delays acknowledgements by up to seconds.
-      summary: Shards change their leaders again and again
+      description: Each change can delay acknowledgements by seconds. Look for a slow node.
+      summary: Shard leaders are changing repeatedly
     expr: sum by (namespace, pod) (increase(quorate_raft_leader_changes_total{namespace="quorate",job="quorate-nodes"}[30m]))
       > 5 * sum by (namespace, pod) (quorate_raft_groups{namespace="quorate",job="quorate-nodes"})
     for: 5m
@@ -111,31 +118,33 @@ groups:
       severity: warning
   - alert: QuorateReplicaStopped
     annotations:
-      description: They were damaged, or differ from their leader. Their shards bear one failure less.
-      summary: '{{ $value }} replicas of {{ $labels.pod }} take no part'
+      description: They are damaged or differ from the other replicas. Their shards tolerate one failure
+        fewer.
+      summary: '{{ $value }} replicas on {{ $labels.pod }} have stopped'
     expr: quorate_raft_replicas_stopped{namespace="quorate",job="quorate-nodes"} > 0
     for: 1m
     labels:
       severity: critical
   - alert: QuorateStatesDiffer
     annotations:
-      description: One that a majority outvotes was stopped. Where two voters differ both go on.
-      summary: A replica differs from others, says {{ $labels.pod }}
+      description: A replica that differs from the majority is stopped. If only two voters are available,
+        both keep running.
+      summary: Node {{ $labels.pod }} found replicas with different state
     expr: increase(quorate_raft_state_checks_total{namespace="quorate",job="quorate-nodes",result="failed"}[1h])
       > 0
     labels:
       severity: critical
   - alert: QuorateUnreplicated
     annotations:
-      description: This cannot happen while disks keep what they have said to hold.
-      summary: '{{ $labels.pod }} may have acknowledged {{ $value }} entries that no majority holds'
+      description: The cause is a bug or a disk that lost synced data. Save the logs of all nodes.
+      summary: Node {{ $labels.pod }} may have acknowledged {{ $value }} entries that no majority holds
     expr: quorate_raft_unreplicated{namespace="quorate",job="quorate-nodes"} > 0
     for: 1m
     labels:
       severity: critical
   - alert: QuorateFollowersBehind
     annotations:
-      description: Its shard bears one failure less until it has caught up.
+      description: Its shard tolerates one failure fewer until it catches up.
       summary: A replica is {{ $value | humanize }} entries behind its leader on {{ $labels.pod }}
     expr: quorate_raft_follower_lag{namespace="quorate",job="quorate-nodes"} > 100000
     for: 10m
@@ -143,7 +152,8 @@ groups:
       severity: warning
   - alert: QuorateSnapshotsFail
     annotations:
-      summary: '{{ $labels.pod }} does not get the snapshots that it needs'
+      description: Its replicas cannot catch up. Check its disk space and links.
+      summary: Snapshot transfers to {{ $labels.pod }} keep failing
     expr: increase(quorate_raft_snapshot_total{namespace="quorate",job="quorate-nodes",result="failed"}[30m])
       > 3 unless on (pod) increase(quorate_raft_snapshot_total{namespace="quorate",job="quorate-nodes",result="ok"}[30m])
       > 0
@@ -152,16 +162,16 @@ groups:
       severity: warning
   - alert: QuorateProposalsFail
     annotations:
-      summary: '{{ $labels.pod }} cannot commit {{ $value | humanize }} entries a second'
+      description: The node may be partitioned or losing its leadership repeatedly.
+      summary: '{{ $value | humanize }} Raft proposals a second fail on {{ $labels.pod }}'
     expr: rate(quorate_raft_proposals_failed_total{namespace="quorate",job="quorate-nodes"}[5m]) > 1
     for: 5m
     labels:
       severity: warning
   - alert: QuorateSlowCommit
     annotations:
-      description: Acknowledgements take at least as long.
-      summary: One commit in a hundred of {{ $labels.pod }} takes more than {{ $value | humanizeDuration
-        }}
+      description: Acknowledgements take at least as long. Check the fsync and round-trip times.
+      summary: The p99 commit latency on {{ $labels.pod }} is {{ $value | humanizeDuration }}
     expr: histogram_quantile(0.99, sum by (namespace, pod, le) (rate(quorate_raft_commit_seconds_bucket{namespace="quorate",job="quorate-nodes"}[5m])))
       > 0.25
     for: 10m
@@ -171,8 +181,8 @@ groups:
   rules:
   - alert: QuorateSlowDisk
     annotations:
-      summary: One sync in a hundred of {{ $labels.pod }} takes more than {{ $value | humanizeDuration
-        }}
+      description: The slow disk delays commits and acknowledgements.
+      summary: The p99 fsync time on {{ $labels.pod }} is {{ $value | humanizeDuration }}
     expr: histogram_quantile(0.99, sum by (namespace, pod, le) (rate(quorate_raft_fsync_seconds_bucket{namespace="quorate",job="quorate-nodes"}[5m])))
       > 0.1
     for: 10m
@@ -180,22 +190,23 @@ groups:
       severity: warning
   - alert: QuorateStorageErrors
     annotations:
-      summary: The storage of {{ $labels.pod }} failed to {{ $labels.op }}
+      description: The log has the file system error. The node exits after a failed write or sync.
+      summary: 'A storage operation failed on {{ $labels.pod }}: {{ $labels.op }}'
     expr: sum by (namespace, pod, op) (increase(quorate_storage_errors_total{namespace="quorate",job="quorate-nodes"}[15m]))
       > 0
     labels:
       severity: critical
   - alert: QuorateCorruption
     annotations:
-      description: They are not served.
-      summary: '{{ $labels.pod }} read records that fail their checksum'
+      description: The corrupted records are not served. Replace the volume.
+      summary: Node {{ $labels.pod }} read records with a wrong checksum
     expr: increase(quorate_corruption_detected_total{namespace="quorate",job="quorate-nodes"}[1h]) > 0
     labels:
       severity: critical
   - alert: QuorateDiskFilling
     annotations:
-      description: At 10 % what grows the data is refused.
-      summary: '{{ $value | humanizePercentage }} of the disk of {{ $labels.pod }} are free'
+      description: Below 10 %, writes that add data are refused.
+      summary: Only {{ $value | humanizePercentage }} of the disk on {{ $labels.pod }} is free
     expr: quorate_disk_free_bytes{namespace="quorate",job="quorate-nodes"} / (quorate_disk_free_bytes{namespace="quorate",job="quorate-nodes"}
       + quorate_disk_used_bytes{namespace="quorate",job="quorate-nodes"}) < 0.2
     for: 10m
@@ -203,9 +214,9 @@ groups:
       severity: warning
   - alert: QuorateDiskFull
     annotations:
-      description: Publishes that would be stored, new durable sessions and retained messages are refused
-        (0x97).
-      summary: The disk of {{ $labels.pod }} is full
+      description: Publishes that must be stored, new durable sessions and retained messages are refused
+        (0x97, Quota exceeded).
+      summary: The disk on {{ $labels.pod }} is more than 90 % full
     expr: quorate_disk_free_bytes{namespace="quorate",job="quorate-nodes"} / (quorate_disk_free_bytes{namespace="quorate",job="quorate-nodes"}
       + quorate_disk_used_bytes{namespace="quorate",job="quorate-nodes"}) < 0.1
     for: 1m
@@ -213,7 +224,8 @@ groups:
       severity: critical
   - alert: QuorateDiskFullTomorrow
     annotations:
-      summary: The disk of {{ $labels.pod }} is full within a day, if it goes on like this
+      description: The forecast is based on the last 6 hours. Look for growing queues.
+      summary: The disk on {{ $labels.pod }} will be full within 24 hours
     expr: predict_linear(quorate_disk_free_bytes{namespace="quorate",job="quorate-nodes"}[6h], 86400)
       < 0 and on (namespace, pod) time() - process_start_time_seconds{namespace="quorate",job="quorate-nodes"}
       > 21600
@@ -222,8 +234,8 @@ groups:
       severity: warning
   - alert: QuorateAppendsRefused
     annotations:
-      description: Its disk is above `storage.disk_stop`; its shards bear one failure less.
-      summary: '{{ $labels.pod }} does not store what its leaders send'
+      description: Disk usage is above storage.disk_stop. Its shards tolerate one failure fewer.
+      summary: Node {{ $labels.pod }} refuses Raft entries because its disk is full
     expr: increase(quorate_raft_appends_refused_total{namespace="quorate",job="quorate-nodes"}[5m]) >
       0
     labels:
@@ -232,8 +244,8 @@ groups:
   rules:
   - alert: QuorateMemoryHigh
     annotations:
-      description: At 70 % publishers are made to wait.
-      summary: '{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit'
+      description: At 70 % the node pauses publishers.
+      summary: Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit
     expr: process_resident_memory_bytes{namespace="quorate",job="quorate-nodes"} / (quorate_memory_limit_bytes{namespace="quorate",job="quorate-nodes"}
       > 0) > 0.65
     for: 15m
@@ -241,23 +253,24 @@ groups:
       severity: warning
   - alert: QuorateOverload
     annotations:
-      description: 'Level {{ $value }}: 1 publishers wait, 2 connects are refused, 3 buffers are closed.'
-      summary: '{{ $labels.pod }} makes publishers wait'
+      description: The overload level is {{ $value }}. Level 1 pauses publishers, 2 refuses connections,
+        and 3 disconnects the clients with the largest buffers.
+      summary: Node {{ $labels.pod }} is short of memory and is pausing publishers
     expr: quorate_overload_level{namespace="quorate",job="quorate-nodes"} >= 1
     for: 5m
     labels:
       severity: warning
   - alert: QuorateRefusesConnects
     annotations:
-      description: Its memory is used up.
-      summary: '{{ $labels.pod }} refuses new clients'
+      description: It uses more than 80 % of its memory limit.
+      summary: Node {{ $labels.pod }} refuses new connections
     expr: quorate_overload_level{namespace="quorate",job="quorate-nodes"} >= 2
     labels:
       severity: critical
   - alert: QuorateFileDescriptors
     annotations:
-      description: At the end of them no client is accepted.
-      summary: '{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its file descriptors'
+      description: It cannot accept connections once they run out.
+      summary: Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its file descriptors
     expr: process_open_fds{namespace="quorate",job="quorate-nodes"} / process_max_fds{namespace="quorate",job="quorate-nodes"}
       > 0.8
     for: 10m
@@ -265,7 +278,8 @@ groups:
       severity: warning
   - alert: QuorateConnectionLimit
     annotations:
-      summary: '{{ $labels.pod }} has {{ $value | humanizePercentage }} of the connections it may have'
+      description: At the limit it closes new connections.
+      summary: Node {{ $labels.pod }} is at {{ $value | humanizePercentage }} of its connection limit
     expr: sum by (namespace, pod) (quorate_sockets{namespace="quorate",job="quorate-nodes"}) / on (namespace,
       pod) quorate_connection_limit{namespace="quorate",job="quorate-nodes"} > 0.85
     for: 10m
@@ -273,8 +287,8 @@ groups:
       severity: warning
   - alert: QuorateLoopsLate
     annotations:
-      description: Every client of the node feels it.
-      summary: The front-end of {{ $labels.pod }} is {{ $value | humanizeDuration }} late
+      description: The node has too little CPU time, which delays all its clients.
+      summary: The p99 event loop delay on {{ $labels.pod }} is {{ $value | humanizeDuration }}
     expr: histogram_quantile(0.99, sum by (namespace, pod, le) (rate(quorate_event_loop_delay_seconds_bucket{namespace="quorate",job="quorate-nodes"}[5m])))
       > 0.1
     for: 10m
@@ -284,7 +298,8 @@ groups:
   rules:
   - alert: QuorateLinksMissing
     annotations:
-      summary: '{{ $labels.pod }} does not reach every other node'
+      description: Check DNS, network policies and the link certificates.
+      summary: Node {{ $labels.pod }} cannot reach all other nodes
     expr: sum by (namespace, pod) (quorate_link_streams_out{namespace="quorate",job="quorate-nodes",class="consensus"})
       < on (namespace) group_left () count by (namespace) (up{namespace="quorate",job="quorate-nodes"}
       == 1) - 1
@@ -293,8 +308,8 @@ groups:
       severity: warning
   - alert: QuorateLinksRefused
     annotations:
-      description: A node with a wrong certificate or of another cluster, or somebody who is no node.
-      summary: '{{ $labels.pod }} refuses greetings: {{ $labels.reason }}'
+      description: The peer has a wrong certificate, belongs to another cluster, or is not a node.
+      summary: 'Node {{ $labels.pod }} refuses link handshakes: {{ $labels.reason }}'
     expr: sum by (namespace, pod, reason) (increase(quorate_link_refused_total{namespace="quorate",job="quorate-nodes"}[3m]))
       > 0
     for: 5m
@@ -302,7 +317,8 @@ groups:
       severity: warning
   - alert: QuorateClocksDiffer
     annotations:
-      summary: The clock of {{ $labels.pod }} is {{ $value }} s from that of another node
+      description: This affects the expiry of tokens, bans and certificates. Check NTP.
+      summary: The clock on {{ $labels.pod }} differs from another node's by {{ $value }} s
     expr: max by (namespace, pod) (abs(quorate_clock_skew_seconds{namespace="quorate",job="quorate-nodes"}))
       > 0.5
     for: 5m
@@ -310,7 +326,9 @@ groups:
       severity: warning
   - alert: QuorateLinksSlow
     annotations:
-      summary: A round trip from {{ $labels.pod }} takes {{ $value | humanizeDuration }}
+      description: Slow links delay every commit.
+      summary: The p99 round-trip time from {{ $labels.pod }} to its peers is {{ $value | humanizeDuration
+        }}
     expr: histogram_quantile(0.99, sum by (namespace, pod, le) (rate(quorate_link_rtt_seconds_bucket{namespace="quorate",job="quorate-nodes",class="consensus"}[5m])))
       > 0.1
     for: 10m
@@ -320,7 +338,8 @@ groups:
   rules:
   - alert: QuorateMessagesWaitLong
     annotations:
-      summary: A message has waited for its subscriber for more than a day
+      description: Its durable session is offline, or the client does not acknowledge.
+      summary: A message has been queued for more than a day
     expr: max by (namespace) (quorate_oldest_queued_age_seconds{namespace="quorate",job="quorate-nodes"})
       > 86400
     for: 10m
@@ -330,7 +349,7 @@ groups:
     annotations:
       description: A queue reached its limit. Its session is offline, was evicted, or has a policy other
         than pace.
-      summary: '{{ $value | humanize }} stored messages were dropped: {{ $labels.reason }}'
+      summary: '{{ $value | humanize }} queued messages were dropped: {{ $labels.reason }}'
     expr: sum by (namespace, reason) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
       > 0
     labels:
@@ -364,8 +383,8 @@ groups:
       severity: warning
   - alert: QuorateQueueBudgetDrops
     annotations:
-      description: A node has no room for the queues, although they may be within their own limits.
-      summary: '{{ $value | humanize }} messages were dropped or refused to keep a queue budget'
+      description: A node has no space for its queues, even if each is within its own limit.
+      summary: '{{ $value | humanize }} messages were dropped or refused because a queue budget was exceeded'
     expr: sum by (namespace) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason="queue_budget"}[10m]))
       > 0
     labels:
@@ -381,8 +400,8 @@ groups:
       severity: warning
   - alert: QuoratePublishesUnanswered
     annotations:
-      description: Publishers are told 0x97 and have to send again.
-      summary: Publishes find no quorum in time
+      description: They are not acknowledged as successful, and the publishers must send them again.
+      summary: Publishes are failing for lack of a quorum or by timeout
     expr: sum by (namespace, reason) (increase(quorate_publish_dropped_total{namespace="quorate",job="quorate-nodes",reason=~"no_quorum|publish_timeout"}[5m]))
       > 0
     for: 2m
@@ -390,8 +409,8 @@ groups:
       severity: critical
   - alert: QuorateAcksSlowFast
     annotations:
-      description: At this rate a month's allowance of 1 % is used up in two days.
-      summary: '{{ $value | humanizePercentage }} of the publishes are acknowledged later than 250 ms'
+      description: At this rate a monthly error budget of 1 % lasts two days or less.
+      summary: '{{ $value | humanizePercentage }} of the acknowledgements take longer than 250 ms'
     expr: (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{namespace="quorate",job="quorate-nodes",le="0.25"}[5m]))
       / sum by (namespace) (rate(quorate_publish_ack_seconds_count{namespace="quorate",job="quorate-nodes"}[5m])))
       > 0.144 and (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{namespace="quorate",job="quorate-nodes",le="0.25"}[1h]))
@@ -402,7 +421,8 @@ groups:
       severity: critical
   - alert: QuorateAcksSlow
     annotations:
-      summary: More than 1 % of the publishes are acknowledged later than 250 ms, for days
+      description: Plan for faster disks or more nodes.
+      summary: More than 1 % of the acknowledgements took longer than 250 ms over 3 days
     expr: (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{namespace="quorate",job="quorate-nodes",le="0.25"}[6h]))
       / sum by (namespace) (rate(quorate_publish_ack_seconds_count{namespace="quorate",job="quorate-nodes"}[6h])))
       > 0.01 and (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{namespace="quorate",job="quorate-nodes",le="0.25"}[3d]))
@@ -415,8 +435,8 @@ groups:
   rules:
   - alert: QuorateLoginsFail
     annotations:
-      description: A fleet with old credentials, or somebody who guesses.
-      summary: '{{ $value | humanize }} logins a second are refused'
+      description: Devices use outdated credentials, or someone is guessing passwords.
+      summary: '{{ $value | humanize }} logins a second are failing'
     expr: sum by (namespace) (rate(quorate_auth_total{namespace="quorate",job="quorate-nodes",result="refused"}[5m]))
       > 5
     for: 10m
@@ -424,7 +444,8 @@ groups:
       severity: warning
   - alert: QuorateClientsReconnect
     annotations:
-      summary: '{{ $value | humanizePercentage }} of the clients connect anew each second'
+      description: Check quorate_disconnects_total by reason.
+      summary: '{{ $value | humanizePercentage }} of the clients reconnect every second'
     expr: sum by (namespace) (rate(quorate_connects_total{namespace="quorate",job="quorate-nodes",result="accepted"}[5m]))
       / sum by (namespace) (quorate_connections{namespace="quorate",job="quorate-nodes"}) > 0.1 and sum
       by (namespace) (quorate_connections{namespace="quorate",job="quorate-nodes"}) > 100
@@ -433,7 +454,8 @@ groups:
       severity: warning
   - alert: QuorateTlsFails
     annotations:
-      summary: '{{ $value | humanize }} TLS handshakes a second fail: {{ $labels.reason }}'
+      description: Clients may not trust the CA, or a scanner is probing the port.
+      summary: '{{ $value | humanize }} TLS handshakes a second are failing: {{ $labels.reason }}'
     expr: sum by (namespace, reason) (rate(quorate_tls_handshake_failures_total{namespace="quorate",job="quorate-nodes",reason=~"protocol|certificate"}[10m]))
       > 1
     for: 10m
@@ -443,8 +465,8 @@ groups:
   rules:
   - alert: QuorateCertificateEnds
     annotations:
-      description: Then clients, administrators or other nodes cannot connect to it.
-      summary: A certificate of {{ $labels.pod }} ends within 14 days
+      description: After that, clients, administrators or other nodes cannot connect.
+      summary: A certificate on {{ $labels.pod }} expires within 14 days
     expr: (quorate_tls_certificate_expiry_timestamp_seconds{namespace="quorate",job="quorate-nodes"} >
       0) - time() < 14 * 86400
     for: 10m
@@ -452,8 +474,8 @@ groups:
       severity: warning
   - alert: QuorateCertificateEndsSoon
     annotations:
-      description: Then clients, administrators or other nodes cannot connect to it.
-      summary: A certificate of {{ $labels.pod }} ends within 3 days
+      description: After that, clients, administrators or other nodes cannot connect.
+      summary: A certificate on {{ $labels.pod }} expires within 3 days
     expr: (quorate_tls_certificate_expiry_timestamp_seconds{namespace="quorate",job="quorate-nodes"} >
       0) - time() < 3 * 86400
     for: 10m
@@ -461,16 +483,16 @@ groups:
       severity: critical
   - alert: QuorateReloadFailed
     annotations:
-      description: It goes on with the old ones.
-      summary: '{{ $labels.pod }} did not take up its new configuration or certificates'
+      description: It keeps using the previous ones. The log gives the reason.
+      summary: Node {{ $labels.pod }} failed to reload its configuration or certificates
     expr: increase(quorate_config_reload_total{namespace="quorate",job="quorate-nodes",result="failed"}[1h])
       > 0
     labels:
       severity: warning
   - alert: QuorateErrorsLogged
     annotations:
-      description: An error is something that somebody has to act on.
-      summary: '{{ $labels.pod }} logged errors'
+      description: Errors need an operator's attention. Read the pod's log.
+      summary: Node {{ $labels.pod }} logged errors
     expr: increase(quorate_log_messages_total{namespace="quorate",job="quorate-nodes",level="error"}[10m])
       > 0
     labels:

@@ -1,6 +1,6 @@
-# Every key with its type, default and meaning: README.md. What is not listed there is refused.
+# README.md describes every value. The chart rejects unknown values.
 
-# 1, or 3 and more. Nodes are added and removed by changing this and running `helm upgrade`.
+# Number of nodes: 1, or at least 3. To add or remove nodes, change this and run `helm upgrade`.
 replicas: 3
 
 image:
@@ -11,7 +11,7 @@ image:
 nameOverride: ""
 fullnameOverride: ""
 
-# What MQTT clients connect to. Those with `tls: true` need a certificate: see `tls`.
+# MQTT listeners. `mqtts` and `wss` need a certificate; see `tls`.
 listeners:
   mqtt: {enabled: true, port: 1883, maxConnections: 100000, proxyProtocol: false}
   mqtts: {enabled: false, port: 8883, maxConnections: 100000, proxyProtocol: false}
@@ -20,19 +20,19 @@ listeners:
 ipv6: false
 grpcProbes: false
 
-# The certificate of `mqtts` and `wss`.
+# The certificate for `mqtts` and `wss`.
 tls:
   secretName: ""
   clientCertificates: none
   certManager: {issuer: "", issuerKind: Issuer, dnsNames: [], duration: 2160h, renewBefore: 720h}
 
-# Clients are users. Without a secret of yours there is one, `quorate`, with a password of its own.
+# Without `usersSecret`, the chart creates the user `quorate` with a random password.
 auth:
   usersSecret: ""
   allowAnonymous: false
   acl: ""
 
-# Any other option of quorate.yaml, by its own name.
+# Broker options, as in quorate.yaml. See docs/reference/options.md.
 config: {}
 
 cluster:

@@ -80,8 +80,8 @@ def config_schema():
         if made and path.count(".") == 1:
             section, name = path.split(".")
             sections.setdefault(section, {})[name] = made
-    return {"description": "Options of quorate.yaml by their own names, as far as the chart does "
-                           "not set them itself: `mqtt.max_qos`, `limits.publish_rate`, ...",
+    return {"description": "Broker options, such as `mqtt.max_qos` or `limits.publish_rate`. "
+                           "Options that the chart sets itself are rejected.",
             "type": "object", "additionalProperties": False,
             "properties": {section: {"type": "object", "additionalProperties": False,
                                      "properties": found}
@@ -107,7 +107,7 @@ def rows(schema, defaults, path=""):
 def table(schema):
     with open(os.path.join(CHART, "values.yaml"), encoding="utf-8") as text:
         defaults = yaml.safe_load(text)
-    lines = ["| value | default | meaning |", "|---|---|---|"]
+    lines = ["| Value | Default | Description |", "|---|---|---|"]
     lines += [f"| `{path}` | `{default}` | {meaning} |"
               for path, default, meaning in rows(schema, defaults)]
     return "\n".join(lines) + "\n"

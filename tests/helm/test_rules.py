@@ -229,7 +229,7 @@ class Rules(chart.ChartCase):
                 self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 13)])[1])
 
     def test_each_has_a_section_in_the_runbook(self):
-        with open(os.path.join(chart.CHART, "RUNBOOK.md"), encoding="utf-8") as text:
+        with open(os.path.join(chart.ROOT, "docs", "runbook.md"), encoding="utf-8") as text:
             sections = re.findall(r"^## (\w+)$", text.read(), re.MULTILINE)
         self.assertEqual(sorted(sections), sorted(self.names()))
         self.assertGreaterEqual(len(sections), 25)

@@ -10,7 +10,7 @@ from lib.broker import ROOT
 from lib.cluster_case import ClusterCase
 from lib.nodes import CTL
 
-RUNBOOK = os.path.join(ROOT, "helm", "quorate", "RUNBOOK.md")
+RUNBOOK = os.path.join(ROOT, "docs", "runbook.md")
 
 
 def sections():

@@ -1,6 +1,6 @@
-# Alerts, each with a section in RUNBOOK.md. SELF stands for the labels of the release's nodes,
-# MAJORITY for more than half of them, BUDGET for the labels of their disruption budget; they are
-# filled in when the chart is rendered.
+# Alerts, each with a section in docs/runbook.md. SELF stands for the labels of the release's
+# nodes, MAJORITY for more than half of them, BUDGET for the labels of their disruption budget;
+# they are filled in when the chart is rendered.
 - name: quorate-availability
   rules:
     - alert: QuorateNodeDown
@@ -10,7 +10,7 @@
       labels: {severity: warning}
       annotations:
         summary: "Node {{ $labels.pod }} is down"
-        description: "The others carry on while they are a majority. Nothing acknowledged is lost."
+        description: "Prometheus cannot scrape it. The cluster keeps serving while a majority of the nodes is up."
     - alert: QuorateQuorumAtRisk
       expr: >-
         count(quorate_raft_spare_voters{SELF} == 0 and on (pod) quorate_peers{SELF,state="down"} >
@@ -18,7 +18,8 @@
       for: 10m
       labels: {severity: critical}
       annotations:
-        summary: "One more lost node stops some shards"
+        summary: "One more node failure will stop some shards"
+        description: "A node is down. Do not restart or drain another one until it is back."
     - alert: QuorateNoMajority
       expr: >-
         count(up{SELF} == 1) < MAJORITY or absent(up{SELF} == 1) or
@@ -26,16 +27,16 @@
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "A majority of the nodes is down or cut off"
-        description: "Publishes of QoS 1 and 2, durable sessions and retained messages are refused until a majority runs."
+        summary: "A majority of the nodes is down or partitioned"
+        description: "QoS 1 and 2 publishes, durable sessions and retained messages are refused until a majority is back."
     - alert: QuorateNodeNotReady
       expr: >-
         quorate_ready{SELF} == 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} runs and does not serve"
-        description: "Its clients are on other nodes."
+        summary: "Node {{ $labels.pod }} is running but not ready"
+        description: "The Service sends it no clients. Run quoratectl cluster status on it for the reason."
     - alert: QuorateDrainStuck
       expr: >-
         quorate_drain_remaining_leaders{SELF} + quorate_drain_remaining_sessions{SELF} > 0 or on
@@ -43,41 +44,46 @@
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} does not get rid of its work"
+        summary: "Node {{ $labels.pod }} has not finished draining after 30 minutes"
+        description: "It still has leaders, clients or replicas. Check that other nodes can take them."
     - alert: QuorateBudgetBlocks
       expr: >-
         kube_poddisruptionbudget_status_pod_disruptions_allowed{BUDGET} == 0
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "No host with a node can be drained"
+        summary: "The PodDisruptionBudget has blocked evictions for 30 minutes"
+        description: "A pod is not ready, so no host that runs a node can be drained."
     - alert: QuorateRestarts
       expr: >-
         changes(process_start_time_seconds{SELF}[30m]) > 2
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} started {{ $value }} times in half an hour"
+        summary: "Node {{ $labels.pod }} restarted {{ $value }} times in 30 minutes"
+        description: "Check the exit code and the log of the previous container."
     - alert: QuorateRejoins
       expr: >-
         increase(quorate_node_rejoins_total{SELF}[30m]) > 2
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is fenced again and again, and drops its clients each time"
+        summary: "Node {{ $labels.pod }} is being fenced repeatedly"
+        description: "It disconnects its clients each time. Check for CPU throttling and packet loss."
     - alert: QuorateConfigurationsDiffer
       expr: >-
         count(count_values("hash", quorate_config_hash{SELF})) > 1
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "The nodes run {{ $value }} configurations"
+        summary: "The nodes run {{ $value }} different configurations"
+        description: "A rollout has stalled or a reload failed. Run quoratectl config diff."
     - alert: QuorateVersionsDiffer
       expr: >-
         count(count by (version) (quorate_build_info{SELF})) > 1
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "The nodes run {{ $value }} versions"
-        description: "An upgrade has not finished."
+        summary: "The nodes run {{ $value }} different versions"
+        description: "An upgrade has not finished after 30 minutes."
 - name: quorate-consensus
   rules:
     - alert: QuorateShardsWithoutLeader
@@ -89,15 +95,15 @@
       labels: {severity: critical}
       annotations:
         summary: "Some shards have no leader"
-        description: "Clients of these shards are refused or wait. Compared with the median of the last day."
+        description: "Requests for these shards wait or are refused. Nodes report leaderless groups, or there are fewer leaders than the median of the last day."
     - alert: QuorateReplicasMissing
       expr: >-
         min(quorate_raft_under_replicated_groups{SELF}) > 0
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value }} groups have fewer replicas than they should"
-        description: "A member is unreachable, perhaps one that has no pod, or new replicas are not being built."
+        summary: "{{ $value }} Raft groups are under-replicated"
+        description: "A member is unreachable or has no pod, or new replicas are not being built."
     - alert: QuorateLeadersFlap
       expr: >-
         sum by (namespace, pod) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum
@@ -105,31 +111,31 @@
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Shards change their leaders again and again"
-        description: "Each change delays acknowledgements by up to seconds."
+        summary: "Shard leaders are changing repeatedly"
+        description: "Each change can delay acknowledgements by seconds. Look for a slow node."
     - alert: QuorateReplicaStopped
       expr: >-
         quorate_raft_replicas_stopped{SELF} > 0
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ $value }} replicas of {{ $labels.pod }} take no part"
-        description: "They were damaged, or differ from their leader. Their shards bear one failure less."
+        summary: "{{ $value }} replicas on {{ $labels.pod }} have stopped"
+        description: "They are damaged or differ from the other replicas. Their shards tolerate one failure fewer."
     - alert: QuorateStatesDiffer
       expr: >-
         increase(quorate_raft_state_checks_total{SELF,result="failed"}[1h]) > 0
       labels: {severity: critical}
       annotations:
-        summary: "A replica differs from others, says {{ $labels.pod }}"
-        description: "One that a majority outvotes was stopped. Where two voters differ both go on."
+        summary: "Node {{ $labels.pod }} found replicas with different state"
+        description: "A replica that differs from the majority is stopped. If only two voters are available, both keep running."
     - alert: QuorateUnreplicated
       expr: >-
         quorate_raft_unreplicated{SELF} > 0
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ $labels.pod }} may have acknowledged {{ $value }} entries that no majority holds"
-        description: "This cannot happen while disks keep what they have said to hold."
+        summary: "Node {{ $labels.pod }} may have acknowledged {{ $value }} entries that no majority holds"
+        description: "The cause is a bug or a disk that lost synced data. Save the logs of all nodes."
     - alert: QuorateFollowersBehind
       expr: >-
         quorate_raft_follower_lag{SELF} > 100000
@@ -137,7 +143,7 @@
       labels: {severity: warning}
       annotations:
         summary: "A replica is {{ $value | humanize }} entries behind its leader on {{ $labels.pod }}"
-        description: "Its shard bears one failure less until it has caught up."
+        description: "Its shard tolerates one failure fewer until it catches up."
     - alert: QuorateSnapshotsFail
       expr: >-
         increase(quorate_raft_snapshot_total{SELF,result="failed"}[30m]) > 3 unless on (pod)
@@ -145,14 +151,16 @@
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} does not get the snapshots that it needs"
+        summary: "Snapshot transfers to {{ $labels.pod }} keep failing"
+        description: "Its replicas cannot catch up. Check its disk space and links."
     - alert: QuorateProposalsFail
       expr: >-
         rate(quorate_raft_proposals_failed_total{SELF}[5m]) > 1
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} cannot commit {{ $value | humanize }} entries a second"
+        summary: "{{ $value | humanize }} Raft proposals a second fail on {{ $labels.pod }}"
+        description: "The node may be partitioned or losing its leadership repeatedly."
     - alert: QuorateSlowCommit
       expr: >-
         histogram_quantile(0.99, sum by (namespace, pod, le)
@@ -160,8 +168,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "One commit in a hundred of {{ $labels.pod }} takes more than {{ $value | humanizeDuration }}"
-        description: "Acknowledgements take at least as long."
+        summary: "The p99 commit latency on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        description: "Acknowledgements take at least as long. Check the fsync and round-trip times."
 - name: quorate-storage
   rules:
     - alert: QuorateSlowDisk
@@ -171,20 +179,22 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "One sync in a hundred of {{ $labels.pod }} takes more than {{ $value | humanizeDuration }}"
+        summary: "The p99 fsync time on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        description: "The slow disk delays commits and acknowledgements."
     - alert: QuorateStorageErrors
       expr: >-
         sum by (namespace, pod, op) (increase(quorate_storage_errors_total{SELF}[15m])) > 0
       labels: {severity: critical}
       annotations:
-        summary: "The storage of {{ $labels.pod }} failed to {{ $labels.op }}"
+        summary: "A storage operation failed on {{ $labels.pod }}: {{ $labels.op }}"
+        description: "The log has the file system error. The node exits after a failed write or sync."
     - alert: QuorateCorruption
       expr: >-
         increase(quorate_corruption_detected_total{SELF}[1h]) > 0
       labels: {severity: critical}
       annotations:
-        summary: "{{ $labels.pod }} read records that fail their checksum"
-        description: "They are not served."
+        summary: "Node {{ $labels.pod }} read records with a wrong checksum"
+        description: "The corrupted records are not served. Replace the volume."
     - alert: QuorateDiskFilling
       expr: >-
         quorate_disk_free_bytes{SELF} / (quorate_disk_free_bytes{SELF} +
@@ -192,8 +202,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.pod }} are free"
-        description: "At 10 % what grows the data is refused."
+        summary: "Only {{ $value | humanizePercentage }} of the disk on {{ $labels.pod }} is free"
+        description: "Below 10 %, writes that add data are refused."
     - alert: QuorateDiskFull
       expr: >-
         quorate_disk_free_bytes{SELF} / (quorate_disk_free_bytes{SELF} +
@@ -201,8 +211,8 @@
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "The disk of {{ $labels.pod }} is full"
-        description: "Publishes that would be stored, new durable sessions and retained messages are refused (0x97)."
+        summary: "The disk on {{ $labels.pod }} is more than 90 % full"
+        description: "Publishes that must be stored, new durable sessions and retained messages are refused (0x97, Quota exceeded)."
     - alert: QuorateDiskFullTomorrow
       expr: >-
         predict_linear(quorate_disk_free_bytes{SELF}[6h], 86400) < 0 and on (namespace, pod) time()
@@ -210,14 +220,15 @@
       for: 1h
       labels: {severity: warning}
       annotations:
-        summary: "The disk of {{ $labels.pod }} is full within a day, if it goes on like this"
+        summary: "The disk on {{ $labels.pod }} will be full within 24 hours"
+        description: "The forecast is based on the last 6 hours. Look for growing queues."
     - alert: QuorateAppendsRefused
       expr: >-
         increase(quorate_raft_appends_refused_total{SELF}[5m]) > 0
       labels: {severity: critical}
       annotations:
-        summary: "{{ $labels.pod }} does not store what its leaders send"
-        description: "Its disk is above `storage.disk_stop`; its shards bear one failure less."
+        summary: "Node {{ $labels.pod }} refuses Raft entries because its disk is full"
+        description: "Disk usage is above storage.disk_stop. Its shards tolerate one failure fewer."
 - name: quorate-resources
   rules:
     - alert: QuorateMemoryHigh
@@ -226,31 +237,31 @@
       for: 15m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit"
-        description: "At 70 % publishers are made to wait."
+        summary: "Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit"
+        description: "At 70 % the node pauses publishers."
     - alert: QuorateOverload
       expr: >-
         quorate_overload_level{SELF} >= 1
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} makes publishers wait"
-        description: "Level {{ $value }}: 1 publishers wait, 2 connects are refused, 3 buffers are closed."
+        summary: "Node {{ $labels.pod }} is short of memory and is pausing publishers"
+        description: "The overload level is {{ $value }}. Level 1 pauses publishers, 2 refuses connections, and 3 disconnects the clients with the largest buffers."
     - alert: QuorateRefusesConnects
       expr: >-
         quorate_overload_level{SELF} >= 2
       labels: {severity: critical}
       annotations:
-        summary: "{{ $labels.pod }} refuses new clients"
-        description: "Its memory is used up."
+        summary: "Node {{ $labels.pod }} refuses new connections"
+        description: "It uses more than 80 % of its memory limit."
     - alert: QuorateFileDescriptors
       expr: >-
         process_open_fds{SELF} / process_max_fds{SELF} > 0.8
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} uses {{ $value | humanizePercentage }} of its file descriptors"
-        description: "At the end of them no client is accepted."
+        summary: "Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its file descriptors"
+        description: "It cannot accept connections once they run out."
     - alert: QuorateConnectionLimit
       expr: >-
         sum by (namespace, pod) (quorate_sockets{SELF}) / on (namespace, pod)
@@ -258,7 +269,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} has {{ $value | humanizePercentage }} of the connections it may have"
+        summary: "Node {{ $labels.pod }} is at {{ $value | humanizePercentage }} of its connection limit"
+        description: "At the limit it closes new connections."
     - alert: QuorateLoopsLate
       expr: >-
         histogram_quantile(0.99, sum by (namespace, pod, le)
@@ -266,8 +278,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The front-end of {{ $labels.pod }} is {{ $value | humanizeDuration }} late"
-        description: "Every client of the node feels it."
+        summary: "The p99 event loop delay on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        description: "The node has too little CPU time, which delays all its clients."
 - name: quorate-links
   rules:
     - alert: QuorateLinksMissing
@@ -277,22 +289,24 @@
       for: 2m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} does not reach every other node"
+        summary: "Node {{ $labels.pod }} cannot reach all other nodes"
+        description: "Check DNS, network policies and the link certificates."
     - alert: QuorateLinksRefused
       expr: >-
         sum by (namespace, pod, reason) (increase(quorate_link_refused_total{SELF}[3m])) > 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} refuses greetings: {{ $labels.reason }}"
-        description: "A node with a wrong certificate or of another cluster, or somebody who is no node."
+        summary: "Node {{ $labels.pod }} refuses link handshakes: {{ $labels.reason }}"
+        description: "The peer has a wrong certificate, belongs to another cluster, or is not a node."
     - alert: QuorateClocksDiffer
       expr: >-
         max by (namespace, pod) (abs(quorate_clock_skew_seconds{SELF})) > 0.5
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "The clock of {{ $labels.pod }} is {{ $value }} s from that of another node"
+        summary: "The clock on {{ $labels.pod }} differs from another node's by {{ $value }} s"
+        description: "This affects the expiry of tokens, bans and certificates. Check NTP."
     - alert: QuorateLinksSlow
       expr: >-
         histogram_quantile(0.99, sum by (namespace, pod, le)
@@ -300,7 +314,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "A round trip from {{ $labels.pod }} takes {{ $value | humanizeDuration }}"
+        summary: "The p99 round-trip time from {{ $labels.pod }} to its peers is {{ $value | humanizeDuration }}"
+        description: "Slow links delay every commit."
 - name: quorate-messages
   rules:
     - alert: QuorateMessagesWaitLong
@@ -309,7 +324,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "A message has waited for its subscriber for more than a day"
+        summary: "A message has been queued for more than a day"
+        description: "Its durable session is offline, or the client does not acknowledge."
     - alert: QuorateMessagesDropped
       expr: >-
         sum by (namespace, reason)
@@ -317,7 +333,7 @@
         > 0
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanize }} stored messages were dropped: {{ $labels.reason }}"
+        summary: "{{ $value | humanize }} queued messages were dropped: {{ $labels.reason }}"
         description: "A queue reached its limit. Its session is offline, was evicted, or has a policy other than pace."
     - alert: QuoratePublishersPaced
       expr: >-
@@ -348,8 +364,8 @@
         (increase(quorate_publish_dropped_total{SELF,reason="queue_budget"}[10m])) > 0
       labels: {severity: critical}
       annotations:
-        summary: "{{ $value | humanize }} messages were dropped or refused to keep a queue budget"
-        description: "A node has no room for the queues, although they may be within their own limits."
+        summary: "{{ $value | humanize }} messages were dropped or refused because a queue budget was exceeded"
+        description: "A node has no space for its queues, even if each is within its own limit."
     - alert: QuorateSessionsAbandoned
       expr: >-
         max by (namespace) (quorate_oldest_offline_session_age_seconds{SELF}) > 30 * 86400
@@ -365,8 +381,8 @@
       for: 2m
       labels: {severity: critical}
       annotations:
-        summary: "Publishes find no quorum in time"
-        description: "Publishers are told 0x97 and have to send again."
+        summary: "Publishes are failing for lack of a quorum or by timeout"
+        description: "They are not acknowledged as successful, and the publishers must send them again."
     - alert: QuorateAcksSlowFast
       expr: >-
         (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[5m])) / sum
@@ -376,8 +392,8 @@
       for: 2m
       labels: {severity: critical}
       annotations:
-        summary: "{{ $value | humanizePercentage }} of the publishes are acknowledged later than 250 ms"
-        description: "At this rate a month's allowance of 1 % is used up in two days."
+        summary: "{{ $value | humanizePercentage }} of the acknowledgements take longer than 250 ms"
+        description: "At this rate a monthly error budget of 1 % lasts two days or less."
     - alert: QuorateAcksSlow
       expr: >-
         (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[6h])) / sum
@@ -387,7 +403,8 @@
       for: 1h
       labels: {severity: warning}
       annotations:
-        summary: "More than 1 % of the publishes are acknowledged later than 250 ms, for days"
+        summary: "More than 1 % of the acknowledgements took longer than 250 ms over 3 days"
+        description: "Plan for faster disks or more nodes."
 - name: quorate-clients
   rules:
     - alert: QuorateLoginsFail
@@ -396,8 +413,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanize }} logins a second are refused"
-        description: "A fleet with old credentials, or somebody who guesses."
+        summary: "{{ $value | humanize }} logins a second are failing"
+        description: "Devices use outdated credentials, or someone is guessing passwords."
     - alert: QuorateClientsReconnect
       expr: >-
         sum by (namespace) (rate(quorate_connects_total{SELF,result="accepted"}[5m])) / sum by
@@ -406,7 +423,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanizePercentage }} of the clients connect anew each second"
+        summary: "{{ $value | humanizePercentage }} of the clients reconnect every second"
+        description: "Check quorate_disconnects_total by reason."
     - alert: QuorateTlsFails
       expr: >-
         sum by (namespace, reason)
@@ -414,7 +432,8 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanize }} TLS handshakes a second fail: {{ $labels.reason }}"
+        summary: "{{ $value | humanize }} TLS handshakes a second are failing: {{ $labels.reason }}"
+        description: "Clients may not trust the CA, or a scanner is probing the port."
 - name: quorate-operation
   rules:
     - alert: QuorateCertificateEnds
@@ -423,27 +442,27 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "A certificate of {{ $labels.pod }} ends within 14 days"
-        description: "Then clients, administrators or other nodes cannot connect to it."
+        summary: "A certificate on {{ $labels.pod }} expires within 14 days"
+        description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateCertificateEndsSoon
       expr: >-
         (quorate_tls_certificate_expiry_timestamp_seconds{SELF} > 0) - time() < 3 * 86400
       for: 10m
       labels: {severity: critical}
       annotations:
-        summary: "A certificate of {{ $labels.pod }} ends within 3 days"
-        description: "Then clients, administrators or other nodes cannot connect to it."
+        summary: "A certificate on {{ $labels.pod }} expires within 3 days"
+        description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateReloadFailed
       expr: >-
         increase(quorate_config_reload_total{SELF,result="failed"}[1h]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} did not take up its new configuration or certificates"
-        description: "It goes on with the old ones."
+        summary: "Node {{ $labels.pod }} failed to reload its configuration or certificates"
+        description: "It keeps using the previous ones. The log gives the reason."
     - alert: QuorateErrorsLogged
       expr: >-
         increase(quorate_log_messages_total{SELF,level="error"}[10m]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.pod }} logged errors"
-        description: "An error is something that somebody has to act on."
+        summary: "Node {{ $labels.pod }} logged errors"
+        description: "Errors need an operator's attention. Read the pod's log."

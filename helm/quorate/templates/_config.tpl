@@ -40,7 +40,7 @@
 {{- range $name, $listener := .Values.listeners -}}
 {{- if $listener.enabled -}}
 {{- if has (int $listener.port) $taken -}}
-{{- fail (printf "listeners.%s.port: %d is taken by another listener, or by links, administration or metrics" $name (int $listener.port)) -}}
+{{- fail (printf "listeners.%s.port: %d is already used by another listener, or by the link, admin or metrics port" $name (int $listener.port)) -}}
 {{- end -}}
 {{- $taken = append $taken (int $listener.port) -}}
 {{- $url := printf "%s://%s:%d%s" (get $schemes $name) $any (int $listener.port) (default "" $listener.path) -}}
@@ -48,7 +48,7 @@
 {{- with $listener.origins -}}{{- $_ := set $each "origins" . -}}{{- end -}}
 {{- if has $name (list "mqtts" "wss") -}}
 {{- if not (include "quorate.tlsSecret" $) -}}
-{{- fail (printf "listeners.%s: expected a certificate; set tls.secretName or tls.certManager.issuer" $name) -}}
+{{- fail (printf "listeners.%s: this listener needs a TLS certificate; set tls.secretName or tls.certManager.issuer" $name) -}}
 {{- end -}}
 {{- $tls := dict "cert" "/etc/quorate/tls/tls.crt" "key" "/etc/quorate/tls/tls.key" -}}
 {{- if ne $.Values.tls.clientCertificates "none" -}}
@@ -60,7 +60,7 @@
 {{- $out = append $out $each -}}
 {{- end -}}
 {{- end -}}
-{{- if not $out -}}{{- fail "listeners: expected at least one that is enabled" -}}{{- end -}}
+{{- if not $out -}}{{- fail "listeners: enable at least one listener" -}}{{- end -}}
 {{- toJson $out -}}
 {{- end -}}
 

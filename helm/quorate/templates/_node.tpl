@@ -4,7 +4,7 @@
 {{- $grace := .Values.terminationGracePeriodSeconds | int -}}
 {{- $drain := dig "node" "drain_timeout" "30s" .Values.config | toString -}}
 {{- if lt $grace (add (include "quorate.seconds" $drain) 30 | int) -}}
-{{- fail (printf "terminationGracePeriodSeconds: expected at least 30 seconds more than config.node.drain_timeout, %s, got %d" $drain $grace) -}}
+{{- fail (printf "terminationGracePeriodSeconds: must be at least 30 seconds longer than config.node.drain_timeout (%s); got %d" $drain $grace) -}}
 {{- end -}}
 {{- $taints := semverCompare ">=1.26.0-0" .Capabilities.KubeVersion.Version -}}
 metadata:

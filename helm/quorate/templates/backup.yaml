@@ -1,6 +1,6 @@
 {{- if .Values.backup.schedule }}
 {{- if not .Values.backup.volumeClaim }}
-{{- fail "backup.volumeClaim: expected the name of a claim, because a backup on a node's volume is lost with it" -}}
+{{- fail "backup.volumeClaim: required with backup.schedule; name an existing PersistentVolumeClaim to store the backups" -}}
 {{- end }}
 {{- $name := include "quorate.name" . -}}
 apiVersion: batch/v1

@@ -7,7 +7,7 @@ metadata:
 data:
   {{- if .Values.backup.awaitRestore }}
   {{- if gt (int .Values.replicas) 3 }}
-  {{- fail "backup.awaitRestore: expected 3 replicas at most, because more could form a cluster without the first; add them afterwards" }}
+  {{- fail "backup.awaitRestore: replicas must be at most 3 during a restore, or the other pods could form an empty cluster; scale out afterwards" }}
   {{- end }}
   await-restore: ""
   {{- end }}

@@ -4,7 +4,7 @@
 {{- /* A single node has no others that could serve meanwhile: a budget would only block drains. */ -}}
 {{- if and .Values.podDisruptionBudget.enabled (gt $replicas 1) }}
 {{- if gt $wanted $bearable }}
-{{- fail (printf "podDisruptionBudget.maxUnavailable: expected at most %d of %d nodes, because the others have to be a majority, got %d" $bearable $replicas $wanted) }}
+{{- fail (printf "podDisruptionBudget.maxUnavailable: must be at most %d with %d nodes, so that a majority stays up; got %d" $bearable $replicas $wanted) }}
 {{- end }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

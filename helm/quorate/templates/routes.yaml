@@ -2,10 +2,10 @@
 {{- range $name, $route := .Values.routes }}
 {{- $listener := get $.Values.listeners $name }}
 {{- if not $listener.enabled }}
-{{- fail (printf "routes.%s: expected listeners.%s.enabled" $name $name) }}
+{{- fail (printf "routes.%s: the listener is disabled; set listeners.%s.enabled=true or remove the route" $name $name) }}
 {{- end }}
 {{- if and $route.hostnames (has $name (list "mqtt" "ws")) }}
-{{- fail (printf "routes.%s.hostnames: expected none, because only TLS tells a gateway the name" $name) }}
+{{- fail (printf "routes.%s.hostnames: remove this value; a gateway can route by host name only for TLS listeners" $name) }}
 {{- end }}
 {{- $kind := ternary "TCPRoute" "TLSRoute" (empty $route.hostnames) }}
 {{- $stable := $.Capabilities.APIVersions.Has (print "gateway.networking.k8s.io/v1/" $kind) }}

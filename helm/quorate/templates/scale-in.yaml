@@ -15,7 +15,7 @@
 {{- $now := include "quorate.copies" (min $factor $before) | int -}}
 {{- $then := include "quorate.copies" (min $factor $wanted) | int -}}
 {{- if and $lowered (lt $then $now) (not .Values.scaleIn.force) -}}
-{{- fail (printf "replicas: going from %d to %d nodes leaves %d of the %d copies of each shard. Nothing was changed. Set scaleIn.force=true to accept that" $before $wanted $then $now) -}}
+{{- fail (printf "replicas: going from %d to %d nodes leaves %d of the %d replicas of each shard. Nothing was changed. Set scaleIn.force=true to accept fewer replicas" $before $wanted $then $now) -}}
 {{- end -}}
 {{- end -}}
 {{- range $suffix, $hook := $hooks }}

@@ -1,6 +1,6 @@
 {{- $name := include "quorate.name" . -}}
 {{- if eq (int .Values.replicas) 2 -}}
-{{- fail "replicas: expected 1, or 3 and more, because two nodes bear no more failures than one, got 2" -}}
+{{- fail "replicas: must be 1, or at least 3; two nodes tolerate no more failures than one" -}}
 {{- end -}}
 {{- $pod := include "quorate.nodePod" . -}}
 {{- /* With --reuse-values, a release of an earlier chart has no such value. */ -}}

@@ -19,7 +19,7 @@ def scale(testbed):
     first = release.uids()
     with testbed.load():
         said = release.refused("replicas=1")
-        assert "1 of the 3 copies" in said and "scaleIn.force=true" in said, said
+        assert "1 of the 3 replicas" in said and "scaleIn.force=true" in said, said
         for replicas in (5, 3, 5):
             started, last = time.monotonic(), release.pods()[-1]
             release.scale(replicas)
