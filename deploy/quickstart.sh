@@ -10,7 +10,7 @@
 #
 # A second run skips what is done. For tests and for machines where a port is taken:
 #   QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_DATA_DIR
-#   QUICKSTART_LINK_PORT QUICKSTART_BUILD_DIR
+#   QUICKSTART_LINK_PORT QUICKSTART_ADMIN_PORT QUICKSTART_BUILD_DIR
 # Exit codes: those of the broker; 1 when something cannot be installed or built.
 set -euo pipefail
 cd "$(dirname "$0")/.."

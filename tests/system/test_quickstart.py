@@ -63,7 +63,7 @@ class Quickstart(unittest.TestCase):
 
     def test_three_nodes_serve_clients_and_stop_by_their_pids(self):
         self.need_binary()
-        for name in ("MQTT", "WS", "METRICS", "LINK"):
+        for name in ("MQTT", "WS", "METRICS", "LINK", "ADMIN"):
             self.environment[f"QUICKSTART_{name}_PORT"] = str(free_range(3))
         done = self.run_script("--cluster", "3", "--detach")
         self.assertEqual(done.returncode, 0, done.stderr)
