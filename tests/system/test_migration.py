@@ -1,4 +1,4 @@
-"""The way from mosquitto to here, as broker/config/MIGRATION.md has it."""
+"""The way from mosquitto to here, as docs/migration.md has it."""
 
 import os
 import re
@@ -14,7 +14,7 @@ from lib.mosquitto import Mosquitto
 
 def bridge_of_the_page(port):
     """The lines that an operator copies."""
-    with open(os.path.join(ROOT, "broker/config/MIGRATION.md"), encoding="utf-8") as page:
+    with open(os.path.join(ROOT, "docs/migration.md"), encoding="utf-8") as page:
         lines = re.search(r"```\n(.*?)```", page.read(), re.DOTALL).group(1)
     return "".join(line.strip() + "\n" for line in
                    lines.replace("NEW-HOST:1883", f"127.0.0.1:{port}").splitlines())
