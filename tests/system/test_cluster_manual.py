@@ -1,0 +1,70 @@
+"""The commands of the README and the manual run as written, on the default ports."""
+
+import re
+import unittest
+
+from lib.case import quorate_only
+from lib.manual import Terminal, commands, why_not
+
+QUICKSTART = "./deploy/quickstart.sh"
+FASTER = {
+    "QUORATE_CLUSTER__SHARDS": "4",
+    # gRPC notices that a closed port has opened only at this poll, by default every 5 s.
+    "GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS": "100",
+}
+
+
+@quorate_only
+class Manual(unittest.TestCase):
+    def setUp(self):
+        if reason := why_not():
+            self.skipTest(reason)
+        self.terminal = Terminal(FASTER)
+        self.addCleanup(self.terminal.close)
+        self.follow(["ip link set lo up"])
+
+    def follow(self, steps):
+        for command in steps:
+            result = self.terminal.run(command)
+            report = f"\n$ {command}\n{result.output}{result.errors}"
+            status = re.search(r"# exits with (\d+)$", command)
+            self.assertEqual(result.status, int(status.group(1)) if status else 0, report)
+            if printed := re.search(r"# prints: (.*)$", command):
+                self.assertIn(printed.group(1), result.output, report)
+            # A reader types the next command after the signalled processes have exited.
+            if killed := re.fullmatch(r"kill (?:-9 )?([^;]*)", command):
+                self.terminal.wait_for(f"! kill -0 {killed.group(1)}")
+
+    def assert_no_broker_is_left(self):
+        self.follow(["grep -x quorate /proc/[0-9]*/comm  # exits with 1"])
+
+    def test_readme(self):
+        start, tests, *steps = commands("README.md")
+        # The first stays in the foreground, and the second is what runs this test.
+        self.assertEqual([each.split("#")[0].strip() for each in (start, tests)],
+                         [QUICKSTART, "./tests/run.sh"])
+        first_message = commands("README.md", "A first message")
+        self.follow([f"{QUICKSTART} >quickstart.out 2>&1 & foreground=$!"])
+        self.terminal.wait_for("grep -q 'quorate is ready' quickstart.out")
+        self.follow(first_message)
+        self.follow(["curl -fsS http://127.0.0.1:9641/", "kill $foreground; wait $foreground"])
+        self.follow(steps[len(first_message):])
+        self.assert_no_broker_is_left()
+
+    def test_cluster(self):
+        self.follow(commands("docs/cluster.md"))
+        self.assert_no_broker_is_left()
+
+    def test_security(self):
+        self.follow(commands("docs/security.md"))
+        self.assert_no_broker_is_left()
+
+    def test_pages_that_use_the_cluster(self):
+        self.follow(commands("docs/cluster.md", "Start three nodes"))
+        for page in ("quoratectl", "monitoring", "backup"):
+            self.follow(commands(f"docs/{page}.md"))
+        self.assert_no_broker_is_left()
+
+
+if __name__ == "__main__":
+    unittest.main()
