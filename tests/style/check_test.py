@@ -134,6 +134,40 @@ class Folders(Sample):
         self.assert_bad(rules.top_level, {"notes.txt": ""}, "notes.txt")
 
 
+class MarkdownLinks(Sample):
+    PAGE = ("# Top\n## The `node.name` option: R-4, QoS_2?\n## Twice\n## Twice\n"
+            "### [Linked](#top) *title* ##\n<a id=\"Old\"></a>\n```\n# comment\n```\n")
+
+    def files(self, text):
+        return {"docs/a.md": text, "docs/b c.md": "", "docs/b.md": self.PAGE,
+                "storage/a.h": "", "storage/README.md": "# Storage\n"}
+
+    def test_files_folders_and_anchors_resolve(self):
+        for link in ("b.md", "./b.md#top", "b.md#the-nodename-option-r-4-qos_2", "b.md#twice-1",
+                     "b.md#linked-title", "b.md#Old", "#own", "b%20c.md", "<b c.md>", "..",
+                     'b.md "title"', "../storage/", "../storage#storage", "../storage/a.h#L3"):
+            self.assert_good(rules.markdown_links, self.files(f"# Own\n[x]({link})\n"))
+
+    def test_a_missing_file_is_reported_with_its_line(self):
+        for text in ("[x](c.md)", "![x](c.png)", "[`x`](B.md)", "[two\nlines](../b.md)",
+                     "[x]: c.md", "[x](../../docs/b.md)", "[x](/docs/b.md)", "[x](../stor)",
+                     "[![x](b.md)](c.md)", "- item\n    [x](c.md)"):
+            line = 4 + text.count("\n")
+            self.assert_bad(rules.markdown_links, self.files(f"```\n```\n\n{text}\n"),
+                            f"docs/a.md:{line}: ")
+
+    def test_a_missing_anchor_is_reported(self):
+        for link in ("#top", "b.md#gone", "b.md#twice-2", "b.md#comment", "../storage#gone"):
+            self.assert_bad(rules.markdown_links, self.files(f"[x]({link})\n"), "no heading")
+
+    def test_external_links_and_code_are_ignored(self):
+        for text in ("[x](https://example.org/c.md#d)", "[x](mailto:a@example.org)", "`[x](c.md)`",
+                     "``a ` [x](c.md)``", "```sh\n[x](c.md)\n```", "~~~\n```\n[x](c.md)\n~~~",
+                     "Example:\n\n    [size](c)\n    [x](c.md)", "<!-- [x](c.md) -->",
+                     "[^1]: A footnote."):
+            self.assert_good(rules.markdown_links, self.files(text + "\n"))
+
+
 class ForbiddenWords(Sample):
     def bad(self, folder, line, part):
         self.assert_bad(rules.forbidden_words, {f"{folder}/a.cpp": line + "\n"}, part)

@@ -5,10 +5,13 @@ it or on the line above: `// style-exempt(rule): reason`.
 """
 
 import os
+import posixpath
 import re
 import shutil
 import subprocess
+import urllib.parse
 
+import markdown_text
 from tree import CPP, code_only, functions, python_code, types
 
 # What each folder may include besides itself; `name.h` allows one header of a folder. Everything
@@ -323,6 +326,31 @@ def documented_options(tree):
             if match.group(1) not in known and not re.search(r"\.(h|py|proto)$", match.group(1))]
 
 
+def markdown_links(tree):
+    """Every relative link in a Markdown file leads to a tracked file or folder, and its anchor."""
+    known = {"."}
+    for path in tree.files:
+        while path and path not in known:
+            known.add(path)
+            path = posixpath.dirname(path)
+    pages = {path: tree.read(path) for path in tree.files if path.endswith(".md")}
+    anchors = {path: markdown_text.anchors(text) for path, text in pages.items()}
+    out = []
+    for path, text in pages.items():
+        for line, link in markdown_text.relative_links(text):
+            name, _, anchor = (urllib.parse.unquote(part) for part in link.partition("#"))
+            target = path
+            if name:
+                target = posixpath.normpath(posixpath.join(posixpath.dirname(path), name))
+            if target not in known:
+                out.append(f"{path}:{line}: {link}: git tracks no {target}; fix or remove the link")
+                continue
+            page = target if target in pages else posixpath.normpath(f"{target}/README.md")
+            if anchor and page in pages and anchor not in anchors[page]:
+                out.append(f"{path}:{line}: {link}: {page} has no heading with this anchor")
+    return out
+
+
 def catch_shim(tree):
     """Catch2 comes through tests/unit/catch.h, because versions 2 and 3 differ."""
     return [f'{path}:{line}: use #include "tests/unit/catch.h"'
@@ -352,5 +380,5 @@ def formatted(tree):
 
 
 RULES = (include_direction, foreign_headers, header_form, function_length, line_length, readme,
-         forbidden_words, sleeps, one_definition, documented_options, catch_shim, top_level,
-         formatted)
+         forbidden_words, sleeps, one_definition, documented_options, markdown_links, catch_shim,
+         top_level, formatted)
