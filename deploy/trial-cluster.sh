@@ -4,9 +4,9 @@
 #   deploy/trial-cluster.sh [N]            N nodes (3) in the foreground; Ctrl-C stops all of them
 #   deploy/trial-cluster.sh [N] --detach   leaves them running; prints their pids, one a line
 #
-# Node k has MQTT on 1882+k, WebSocket on 8082+k, metrics on 9640+k, links on 7409+k, administration
-# on 7400+k, and its data in DIR/nk, so quoratectl reaches n1 at its default address. A second run
-# goes on with the data of the first. Needs a built server.
+# Node k has MQTT on 1882+k, WebSocket on 8082+k, metrics on 9640+k, links on 7399+k, administration
+# on 7409+k, and its data in DIR/nk. A second run goes on with the data of the first. Needs a built
+# server.
 # Environment: QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_LINK_PORT
 # QUICKSTART_ADMIN_PORT (each that of the first node), QUICKSTART_DATA_DIR (./quorate-cluster),
 # QUICKSTART_BINARY (build/bin/quorate).
@@ -19,8 +19,8 @@ detach=false
 mqtt_port=${QUICKSTART_MQTT_PORT:-1883}
 ws_port=${QUICKSTART_WS_PORT:-8083}
 metrics_port=${QUICKSTART_METRICS_PORT:-9641}
-link_port=${QUICKSTART_LINK_PORT:-7410}
-admin_port=${QUICKSTART_ADMIN_PORT:-7401}
+link_port=${QUICKSTART_LINK_PORT:-7400}
+admin_port=${QUICKSTART_ADMIN_PORT:-7410}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-cluster}
 binary=${QUICKSTART_BINARY:-build/bin/quorate}
 ready_seconds=60
