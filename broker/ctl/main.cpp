@@ -1,6 +1,7 @@
 // `quoratectl`, the administration tool.
 
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <variant>
 #include <vector>
@@ -14,6 +15,8 @@
 
 int main(int argc, char** argv) {
     using namespace quorate::ctl;
+    // Between two calls only this poll lets a channel reconnect; gRPC's default is 5 s.
+    ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
     const std::vector<std::string> arguments(argv + 1, argv + argc);
     const std::string path = contexts_path();
     const auto contexts = read_contexts(path);

@@ -7,11 +7,7 @@ from lib.case import quorate_only
 from lib.manual import Terminal, commands, why_not
 
 QUICKSTART = "./deploy/quickstart.sh"
-FASTER = {
-    "QUORATE_CLUSTER__SHARDS": "4",
-    # gRPC notices that a closed port has opened only at this poll, by default every 5 s.
-    "GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS": "100",
-}
+FASTER = {"QUORATE_CLUSTER__SHARDS": "4"}
 
 
 @quorate_only
