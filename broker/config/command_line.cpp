@@ -14,7 +14,7 @@ constexpr int kBadConfiguration = 2;
 
 std::string options_text() {
     const Config defaults;
-    std::string out = "Options for --config and --set (REFERENCE.md says more):\n";
+    std::string out = "Options for --config and --set (see --print-config-reference):\n";
     for (const OptionRow& row : option_rows()) {
         out += fmt::format("  {} ({}) = {}\n", row.path, type_text(row), value_text(row, defaults));
     }
@@ -75,7 +75,8 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
                    "Begin an empty data directory with this backup and exit: see quoratectl backup")
         ->type_name("FILE")
         ->check(CLI::ExistingFile);
-    app.add_flag("--print-config-reference", print_reference, "Print REFERENCE.md and exit");
+    app.add_flag("--print-config-reference", print_reference,
+                 "Print the option reference and exit");
     add_secrets(app, hash, token);
     app.set_version_flag("--version", "quorate " + version);
     try {

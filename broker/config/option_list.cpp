@@ -263,7 +263,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(
         mqtt.content_rules, 0, 0, Live,
         "File that says what messages of clients have to be, by their topics: a size, text, JSON, "
-        "a schema, Protobuf, Sparkplug B (broker/content/README.md). Others are refused (0x83, "
+        "a schema, Protobuf, Sparkplug B (docs/access-control.md). Others are refused (0x83, "
         "0x99), dropped or sent elsewhere. SIGHUP reads it again."),
     OPTION(mqtt.sys_interval, kSecond, kNeverMax, Live,
            "How often $SYS topics are published; `never`: not at all."),
@@ -321,10 +321,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "Topic "
         "Filters. It counts behind the access rules, as if they ended with it; without rules it is "
         "all that the client may do. A token without it allows nothing. Empty: not asked."),
-    OPTION(auth.hook.target, 0, 0, Restart,
-           "A gRPC service of your own that says who may connect, `host:port` or `unix:PATH`: see "
-           "broker/hook/README.md. It is asked about those whom no other method knows; without its "
-           "answer they are refused (0x88)."),
+    OPTION(
+        auth.hook.target, 0, 0, Restart,
+        "A gRPC service of your own that says who may connect, `host:port` or `unix:PATH`: see "
+        "docs/authentication.md. It is asked about those whom no other method knows; without its "
+        "answer they are refused (0x88)."),
     OPTION(
         auth.hook.ca, 0, 0, Restart,
         "Authority that signs its certificate, PEM; empty: no TLS, for a service on this machine "
@@ -347,7 +348,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "do not trust each other."),
     OPTION(auth.acl, 0, 0, Live,
            "File with access rules: who may publish and subscribe where, in Quorate's own form or "
-           "mosquitto's (broker/access/README.md). With one, what no rule allows is denied; "
+           "mosquitto's (docs/access-control.md). With one, what no rule allows is denied; "
            "without, everything is allowed. SIGHUP reads it again."),
     CHOICE(auth.deny_action, kDenyNames, Live,
            "What follows when access rules deny a PUBLISH. `ignore`: it is dropped, and version 5 "

@@ -1,10 +1,10 @@
 # `cmake --install`, and a Debian package by `cpack` in the build directory: the three programs, a
-# hardened service, its configuration and the option reference. Files: deploy/debian/.
+# hardened service, its configuration and the manual. Files: deploy/debian/.
 
 set(debian "${PROJECT_SOURCE_DIR}/deploy/debian")
 install(TARGETS quorate quoratectl quorate-bench RUNTIME DESTINATION bin)
-install(FILES "${PROJECT_SOURCE_DIR}/docs/reference/options.md" "${PROJECT_SOURCE_DIR}/README.md"
-        DESTINATION share/doc/quorate)
+install(FILES "${PROJECT_SOURCE_DIR}/README.md" DESTINATION share/doc/quorate)
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION share/doc/quorate)
 install(FILES "${debian}/quorate.service" DESTINATION /lib/systemd/system)
 install(FILES "${debian}/quorate.yaml" DESTINATION /etc/quorate)
 install(FILES "${debian}/logrotate" DESTINATION /etc/logrotate.d RENAME quorate)

@@ -1,4 +1,5 @@
-# Configuration of the service `quorate`. All options: /usr/share/doc/quorate/options.md
+# Configuration of the service `quorate`. All options:
+# /usr/share/doc/quorate/docs/reference/options.md
 # After a change: `quorate --config /etc/quorate/quorate.yaml --check-config`, then
 # `systemctl reload quorate`, or `restart` for options that the reference marks so.
 node: {data_dir: /var/lib/quorate}
