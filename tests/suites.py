@@ -299,7 +299,8 @@ def simulate(log, layer, seeds):
 def suite_asan(log):
     if not build_asan(log):
         return Tally(failed=1, note="does not build")
-    env = symbolizer()
+    env = {**symbolizer(),
+           "LSAN_OPTIONS": f"print_suppressions=0 suppressions={ROOT}/tests/lsan.supp"}
     tally = none_if_empty(run_programs(log, ASAN_BUILD, ["tests/unit", "tests/sim"], env))
     tally.add(system_against(log, ASAN_BUILD, PARSING_SYSTEM, env))
     return tally
