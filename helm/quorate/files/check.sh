@@ -13,9 +13,13 @@ send() { # DESCRIPTOR HEX
     # shellcheck disable=SC2001
     printf "$(sed 's/../\\x&/g' <<<"$2")" >&"$1"
 }
-expect() { # DESCRIPTOR HEX WHAT
+expect() { # DESCRIPTOR HEX WHAT [HEX-OF-A-DENIAL]
     local got
     got=$(timeout 30 head -c $((${#2} / 2)) <&"$1" | od -An -v -tx1 | tr -d ' \n')
+    if [ "$got" = "${4-none}" ]; then
+        echo "no message is sent, because the ACL denies the user $user the topics helm-test/#"
+        exit 0
+    fi
     if [ "$got" != "$2" ]; then
         echo "$3: expected $2, got ${got:-nothing}"
         exit 1
@@ -49,7 +53,8 @@ if [ "$running" -lt "$REPLICAS" ]; then
 fi
 
 user= password=
-for file in "${USERS_FOLDER:-/etc/quorate-users}"/*; do
+users=${USERS_FOLDER:-/etc/quorate-users}
+for file in "$users/quorate" "$users"/*; do
     if [ -f "$file" ] && [ "${file##*/}" != password_file ]; then
         user=${file##*/} password=$(<"$file")
         break
@@ -68,7 +73,7 @@ expect 3 20020000 "CONNACK of $NAME-0"
 send 4 "$(packet 10 "$connect$(field "helm-test-p$RANDOM")$credentials")"
 expect 4 20020000 "CONNACK of $NAME-$last"
 send 3 "$(packet 82 "0001$(field "$topic")00")"
-expect 3 9003000100 "SUBACK"
+expect 3 9003000100 "SUBACK" 9003000180
 send 4 "$(packet 32 "$(field "$topic")0001$(text hello)")"
 expect 4 40020001 "PUBACK"
 expect 3 "$(packet 30 "$(field "$topic")$(text hello)")" "the message"

@@ -59,7 +59,7 @@ begin_removals() {
                     echo "the removal of node $id could not be taken back: see quoratectl node list"
             done
             refuse 6 "Refused: the cluster cannot do without $NAME-$ordinal. No pod was deleted." \
-                "If a pod is down, repair it first. To accept fewer copies of the shards, run" \
+                "If a pod is down, repair it first. To accept fewer replicas of the shards, run" \
                 "helm upgrade with --set replicas=$REPLICAS --set scaleIn.force=true."
         else
             exit "$code"

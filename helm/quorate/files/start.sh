@@ -138,7 +138,12 @@ clear_volume() {
 
 await_backup() {
     local file=$volume/restore.backup
-    [ -e "$data/FORMAT" ] || say "waits for $file"
+    if [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
+        say "backup.awaitRestore is set, but this volume holds data and is not overwritten." \
+            "To restore a backup, uninstall the release and delete its volume claims first"
+    else
+        say "waits for $file"
+    fi
     while [ -e "$config/await-restore" ] && ! $stopping; do
         if [ -e "$file" ]; then
             quorate --config "$options" --restore "$file" || say "it is refused"

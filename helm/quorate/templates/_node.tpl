@@ -118,6 +118,16 @@ spec:
     {{- end }}
 {{- end -}}
 
+{{/* Refuses a rolling update that turns link TLS on or off: the first restarted node could not
+     reach the others, and the update would wait for it forever. */}}
+{{- define "quorate.checkLinkTls" -}}
+{{- $data := dig "data" dict (lookup "v1" "ConfigMap" .Release.Namespace (include "quorate.name" .)) -}}
+{{- $before := contains "/etc/quorate/links/" (get $data "quorate.yaml") -}}
+{{- if and (gt (get $data "replicas" | int) 1) (ne $before (ne (include "quorate.linksSecret" .) "")) -}}
+{{- fail "cluster.tls cannot be turned on or off pod by pod, because nodes with and without TLS cannot connect. Nothing was changed. Repeat the upgrade with updateStrategy=OnDelete, delete all pods at once, then set updateStrategy=RollingUpdate" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Refuses a rolling update while a pod is down. The controller goes from the highest ordinal
      downwards and waits only for the pods that it has passed, so it would stop a second one.
      Takes (dict "root" $ "checksum" CHECKSUM-OF-THE-NEW-POD-TEMPLATE). */}}

@@ -151,6 +151,25 @@ def tls(testbed):
                 poll(lambda: common_name(release.stream(host).sock) == "second",
                      "the renewed certificate")
                 client.ping()
+        turn_link_tls_off(testbed, release)
+
+
+def turn_link_tls_off(testbed, release):
+    assert "updateStrategy=OnDelete" in release.refused("cluster.tls.secretName=")
+    with testbed.load(), testbed.fault():
+        release.upgrade("cluster.tls.secretName=", "updateStrategy=OnDelete")
+        release.delete_pods(0, 1, 2)
+        release.await_settled()
+    release.upgrade("updateStrategy=RollingUpdate")
+
+
+def strict_acl(testbed):
+    """An ACL that denies the test's topics is no fault of the cluster."""
+    release = testbed.fresh()
+    release.install("replicas=1", "auth.acl=topic read news/#")
+    release.await_ready(1)
+    pod = release.passes_test()
+    wait_until(lambda: pod.logged("the ACL denies the user quorate"), lambda: pod.lines)
 
 
 def common_name(connection):

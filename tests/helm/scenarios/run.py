@@ -31,8 +31,8 @@ SCENARIOS = {each.__name__.replace("_", "-"): each for each in (
     restarts.rollout, restarts.all_deleted, restarts.no_majority, restarts.upgrade_with_pod_down,
     scaling.scale, scaling.rollback, scaling.atomic, scaling.dead_member, installs.prometheus,
     state.passwords, state.reinstall, state.restore, installs.tainted_control_plane,
-    scaling.single_node, installs.dual_stack, installs.tls, installs.argo_sync,
-    state.upgrade_from_previous)}
+    scaling.single_node, installs.dual_stack, installs.tls, installs.strict_acl,
+    installs.argo_sync, state.upgrade_from_previous)}
 
 
 def lab_script(name):

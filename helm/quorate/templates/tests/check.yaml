@@ -15,5 +15,5 @@ metadata:
 spec:
   {{- $environment := dict "PORT" (int .Values.listeners.mqtt.port) "QOS" (dig "mqtt" "max_qos" 2 .Values.config) "RETAIN" (dig "mqtt" "retain" true .Values.config) "SHARED" (dig "mqtt" "shared" true .Values.config) }}
   {{- /* Messages are sent only over the plain listener; without a user the script checks the cluster alone. */}}
-  {{- if not .Values.listeners.mqtt.enabled }}{{ $_ := set $environment "USERS_FOLDER" "/nonexistent" }}{{ end }}
+  {{- if or (not .Values.listeners.mqtt.enabled) .Values.listeners.mqtt.proxyProtocol }}{{ $_ := set $environment "USERS_FOLDER" "/nonexistent" }}{{ end }}
   {{- include "quorate.helperPod" (dict "root" . "script" "check.sh" "environment" $environment) | nindent 2 }}
