@@ -331,6 +331,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
     auto& client = *static_cast<Client*>(connection.user());
     metrics_.sub<Metric::Sockets>(transport_label(connection.kind()));
     leave_unauthenticated(client);
+    password_checks_.on_closed(client.slot(), now_);
     if (client.counted_address_) status_.budgets.leave(connection.peer());
     if (client.counted_connected_) {
         client.counted_connected_ = false;

@@ -39,6 +39,7 @@
 #include "broker/app/desks/shared_budgets.h"
 #include "broker/app/desks/subscription_desk.h"
 #include "broker/app/inspect/trace_hub.h"
+#include "broker/app/password_checks.h"
 #include "broker/app/retained_watch.h"
 #include "broker/app/time_wheel.h"
 #include "broker/audit/audit_log.h"
@@ -440,6 +441,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::vector<Waiting> over_rate_;  // for their rate
     std::vector<Waiting> over_share_;
     std::vector<Waiting> over_memory_;
+    PasswordChecks password_checks_;
     TimeWheel wheel_;
     struct NoRoom {
         Waiting who;

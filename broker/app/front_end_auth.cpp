@@ -283,8 +283,9 @@ void FrontEnd::log_refusal(const Attempt& attempt, const char* why) const {
 AuthOutcome FrontEnd::check_password(Client& client, Attempt attempt, PasswordCheck check) {
     const Waiting who{client.slot(), client.generation()};
     const auto queued_at = SystemClock().now();
-    auto task = [this, who, attempt, queued_at, check = std::move(check),
-                 rehash = options_.rehash]() mutable {
+    auto task = [this, who, attempt, queued_at, check = std::move(check), rehash = options_.rehash,
+                 abandoned = password_checks_.begin(who.slot, now_)]() mutable {
+        if (abandoned->load()) return;
         // Guesses that were queued before their ban cost nothing, and tell nothing by their time.
         const auto waited = std::chrono::duration_cast<LoopTime>(SystemClock().now() - queued_at);
         if (status_.auth_failures.banned(attempt.username, attempt.peer, attempt.since + waited,
@@ -303,6 +304,7 @@ AuthOutcome FrontEnd::check_password(Client& client, Attempt attempt, PasswordCh
         });
     };
     if (!options_.passwords->submit(std::move(task), attempt.peer.network_hash(0))) {
+        password_checks_.end(who.slot);
         log_connect_limit(*this, attempt, "auth.password_workers");
         metrics_.add<Metric::Auth>(AuthResult::PasswordBusy);
         metrics_.add<Metric::QueueRefused>(StageLabel::Pool);
@@ -339,6 +341,7 @@ void FrontEnd::on_password_checked(Waiting who, const Attempt& attempt,
 void FrontEnd::settle(Waiting who, const AuthOutcome& outcome) {
     Client* const found = client(who.slot);
     if (found == nullptr || found->generation() != who.generation) return;
+    password_checks_.end(who.slot);
     found->channel().on_authenticated(now_, outcome);
     after_event(*found);
 }

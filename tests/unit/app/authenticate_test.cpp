@@ -106,6 +106,25 @@ TEST_CASE("A wrong password is refused with 0x86, and counts for a client that i
     busy.pool().stop();
 }
 
+TEST_CASE("The password of a client that gave up waiting is not checked", "[auth]") {
+    BusyPool busy(8);
+    FrontEndRig rig(with_users(busy.pool()));
+    auto tired = rig.open();
+    tired->send("CONNECT v5 clean id=t user=alice pass=wrong");
+    REQUIRE(rig.until([&] { return busy.pool().waiting() == 1; }));
+    rig.clock.skip(std::chrono::seconds(2));
+    rig.turn();
+    tired->socket().break_off();
+    REQUIRE(rig.until([&] { return rig.front_end.clients() == 0; }));
+    auto next = rig.open();
+    next->send("CONNECT v5 clean id=n user=alice pass=horse");
+    REQUIRE(rig.until([&] { return busy.pool().waiting() == 2; }));
+    busy.let_go();
+    static_cast<void>(rig.command("attach"));
+    CHECK(rig.metrics.value<Metric::Auth>(AuthResult::PasswordRefused) == 0);
+    busy.pool().stop();
+}
+
 TEST_CASE("Many guesses at once tell no more than as many one after the other", "[auth]") {
     BusyPool busy(8);
     FrontEndRig rig(with_users(busy.pool()));
