@@ -228,6 +228,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void end_span(Client& client, uint32_t ticket, mqtt::ReasonCode reason);
     // Tells the log, once per episode, that a limit acted on a client.
     void log_limit(const LimitEvent& event) { limit_log_.note(now_, event); }
+    [[nodiscard]] bool overloaded(uint8_t level) const {
+        return status_.overload.load(std::memory_order_relaxed) >= level;
+    }
     void note_limit(LimitLabel limit) { metrics_.add<Metric::Throttled>(limit); }
     // A publish whose match reached its step limit: refused, or of QoS 0 and not for everybody.
     void note_cut_off();
@@ -383,9 +386,6 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void throttle(Client& client, std::vector<Waiting>& list, LimitLabel limit);
     void end_noted();
     void look_again();
-    [[nodiscard]] bool overloaded(uint8_t level) const {
-        return status_.overload.load(std::memory_order_relaxed) >= level;
-    }
     [[nodiscard]] bool memory_is_short(Client& client);
     // Sockets without a session, and what they sent; false: one too many.
     [[nodiscard]] bool enter_unauthenticated(Client& client);

@@ -318,6 +318,17 @@ class MemoryLevels(ReloadCase):
         self.relieve(broker)
         self.client(broker, "newer").ping()
 
+    def test_at_80_percent_subscriptions_are_refused(self):
+        broker = self.start()
+        clients = [self.client(broker, "clean"),
+                   self.client(broker, "durable", props={"session_expiry": 100})]
+        self.press(broker, 85, 2)
+        for client in clients:
+            self.assertEqual(client.subscribe("t", qos=1).codes, [0x97])
+        self.relieve(broker)
+        for client in clients:
+            self.assertEqual(client.subscribe("t", qos=1).codes, [1])
+
     def test_at_90_percent_the_largest_buffers_are_given_up(self):
         broker = self.start({"mqtt.max_packet_size": "4MiB"})
         hoarder = self.client(broker, "hoarder", props={"receive_maximum": 1})

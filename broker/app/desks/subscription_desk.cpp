@@ -122,6 +122,13 @@ bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request)
                       })};
     request.taken = slice.end;
     if (request.subscribe) judge(client, request, slice);
+    // Only their number is limited per client, and long filters can fill the memory.
+    if (request.subscribe && front_end_.overloaded(2)) {
+        front_end_.note_limit(LimitLabel::Memory);
+        log_limit_on(front_end_, client, "subscription refused: memory is short",
+                     "limits.memory_high_water");
+        return slice.end == entries.size();  // the codes stay QuotaExceeded
+    }
     if (client.durable_ && request.subscribe) {
         subscribe_durable(client, id, request, slice);
     } else if (client.durable_) {
