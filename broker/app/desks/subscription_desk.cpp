@@ -115,11 +115,16 @@ void SubscriptionDesk::start(Client& client, uint64_t id, Request& request) {
     plan_work();
 }
 
+SubscriptionDesk::Slice SubscriptionDesk::slice_from(const Request& request, std::size_t begin) {
+    const std::vector<SubscribeEntry>& entries = request.entries;
+    return {begin, slice_end(begin, entries.size(), [&](std::size_t i) {
+                return entries[i].share_name.size() + entries[i].filter.size();
+            })};
+}
+
 bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request) {
     const std::vector<SubscribeEntry>& entries = request.entries;
-    const Slice slice{request.taken, slice_end(request.taken, entries.size(), [&](std::size_t i) {
-                          return entries[i].share_name.size() + entries[i].filter.size();
-                      })};
+    const Slice slice = slice_from(request, request.taken);
     request.taken = slice.end;
     if (request.subscribe) judge(client, request, slice);
     // Only their number is limited per client, and long filters can fill the memory.
@@ -407,9 +412,9 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
             request.codes[*command.entry] = mqtt::ReasonCode::QuotaExceeded;
         }
     } else if (const auto* subscribed = std::get_if<cluster::SubscribeResult>(&answer.result)) {
-        if (request.told) undo_durable(command, request, *subscribed);
         for (std::size_t i = 0; i < subscribed->filters.size(); ++i) {
             const std::size_t entry = command.entries[i];
+            request.is_new[entry] = subscribed->filters[i].is_new;
             request.codes[entry] = subscribed->filters[i].code;
             request.replays[entry] = subscribed->filters[i].replay;
             if (request.codes[entry] != mqtt::ReasonCode::QuotaExceeded) continue;
@@ -419,6 +424,10 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
             if (Client* client = client_of(request.client, request.generation)) {
                 note_refused(*client, groups);
             }
+        }
+        if (request.told) {
+            undo_durable(command.request, request,
+                         {command.entries.front(), command.entries.back() + 1});
         }
     } else if (const auto* removed = std::get_if<cluster::UnsubscribeResult>(&answer.result)) {
         for (std::size_t i = 0; i < std::min(removed->codes.size(), command.entries.size()); ++i)
@@ -474,6 +483,11 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     log_limit_on(front_end_, *client, "subscription change refused: no quorum answered in time",
                  "mqtt.publish_timeout");
     if (request.subscribe && !client->durable_) undo_local(*client, id, request);
+    // The slices that were answered already; on_answer() undoes the one that is not.
+    for (Slice slice; request.subscribe && client->durable_ && slice.end < request.taken;) {
+        slice = slice_from(request, slice.end);
+        undo_durable(id, request, slice);
+    }
     const std::vector<mqtt::ReasonCode> codes(request.codes.size(),
                                               mqtt::ReasonCode::ImplementationSpecificError);
     const PacketId packet_id = request.packet_id;
@@ -497,19 +511,18 @@ void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& re
     }
 }
 
-void SubscriptionDesk::undo_durable(const CommandOf& command, const Request& request,
-                                    const cluster::SubscribeResult& made) {
+void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice slice) {
     Client* client = client_of(request.client, request.generation);
     if (client == nullptr || !client->attached_) return;
     cluster::Unsubscribe body;
     body.session = client->session_;
     body.epoch = client->epoch_;
     std::vector<std::string> filters;
-    filters.reserve(made.filters.size());
-    for (std::size_t i = 0; i < made.filters.size(); ++i) {
-        if (!made.filters[i].is_new || mqtt::is_failure(made.filters[i].code)) continue;
-        const SubscribeEntry& asked = request.entries[command.entries[i]];
-        if (named_since(command.request, request, asked)) continue;
+    filters.reserve(slice.end - slice.begin);
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
+        const SubscribeEntry& asked = request.entries[i];
+        if (named_since(id, request, asked)) continue;
         filters.push_back(whole_filter(asked.share_name, asked.filter));
         body.filters.push_back(filters.back());
     }

@@ -86,8 +86,8 @@ class SubscriptionDesk {
         bool subscribe = true;
         std::vector<SubscribeEntry> entries;  // of an UNSUBSCRIBE: names only
         std::vector<mqtt::ReasonCode> codes;
-        std::vector<bool> is_new;                // of memory sessions
-        std::vector<bool> partly;                // the same, see LocalSubscriber::partly
+        std::vector<bool> is_new;
+        std::vector<bool> partly;                // of memory sessions, see LocalSubscriber::partly
         std::vector<cluster::ReplayId> replays;  // of durable ones
         std::size_t taken = 0;                   // entries of the slices so far
         uint32_t awaited = 0;
@@ -132,6 +132,7 @@ class SubscriptionDesk {
         }
         return end;
     }
+    [[nodiscard]] static Slice slice_from(const Request& request, std::size_t begin);
     void start(Client& client, uint64_t id, Request& request);
     // True when it was the last.
     [[nodiscard]] bool take_slice(Client& client, uint64_t id, Request& request);
@@ -168,8 +169,7 @@ class SubscriptionDesk {
     void refuse_late(uint64_t id, Request& request);
     // Of a memory session: what a refused SUBSCRIBE has made.
     void undo_local(Client& client, uint64_t id, const Request& request);
-    void undo_durable(const CommandOf& command, const Request& request,
-                      const cluster::SubscribeResult& made);
+    void undo_durable(uint64_t id, const Request& request, Slice slice);
     template <typename Entry>
     [[nodiscard]] Request& open(uint64_t id, const Client& client, PacketId packet_id,
                                 const std::vector<Entry>& entries);

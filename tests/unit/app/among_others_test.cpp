@@ -224,6 +224,36 @@ TEST_CASE("SUBSCRIBE of a durable session is refused once, and undone when it is
     CHECK(client->receive_nothing_more().empty());
 }
 
+TEST_CASE("A large SUBSCRIBE that is refused halfway is undone whole", "[R-4]") {
+    constexpr std::size_t kSlice = 4096;
+    FrontEndOptions options = FrontEndRig::anonymous();
+    options.limits.decode.filters_per_packet_max = 2 * kSlice;
+    FrontEndRig rig(options, true);
+    const auto client = rig.durable_client("c1");
+    std::string packet = "SUBSCRIBE 9";
+    for (std::size_t i = 0; i <= kSlice; ++i)
+        packet += " f" + std::to_string(i) + ":1";
+    client->send(packet);
+    const auto made = [](std::size_t count) {
+        cluster::SubscribeResult result;
+        result.filters.resize(count);
+        for (auto& filter : result.filters)
+            filter.is_new = true;
+        return result;
+    };
+    const auto undone = [&rig] {
+        const FakePort::Sent undo = rig.command("unsubscribe");
+        return std::get<cluster::Unsubscribe>(undo.body()).filters.size();
+    };
+    rig.answer(rig.command("subscribe").token, made(kSlice));
+    const FakePort::Sent late = rig.command("subscribe");
+    rig.clock.skip(kTooLong);
+    CHECK(client->receive(1).at(0).starts_with("SUBACK 9 0x83"));
+    CHECK(undone() == kSlice);
+    rig.answer(late.token, made(1));
+    CHECK(undone() == 1);
+}
+
 TEST_CASE("SUBSCRIBE is answered when its own routes are shown, whoever waits for others",
           "[R-4]") {
     Rig rig;
