@@ -30,8 +30,6 @@ namespace {
 // New clients a turn: the established ones are waiting meanwhile.
 constexpr int kAcceptsPerTurn = 64;
 constexpr std::chrono::milliseconds kRetryInterval{100};
-// Accepted sockets that wait for capacity, on each loop; more stay in the kernel's backlog.
-constexpr std::size_t kWaitingSocketsMax = 4'096;
 constexpr std::chrono::milliseconds kWaitingInterval{5};
 // An address with fewer connections that are not established may use the reserved quarter.
 constexpr uint64_t kNewcomersShare = 32;
@@ -266,7 +264,7 @@ void Listener::on_events(unsigned events) {
     static_cast<void>(events);
     const ListenerOptions& options = group_.options();
     for (int i = 0; i < kAcceptsPerTurn; ++i) {
-        if (waiting_.size() >= kWaitingSocketsMax) {
+        if (!make_room()) {
             pause_because(Pause::Crowd);
             return;
         }
@@ -331,7 +329,23 @@ void Listener::take_in(AcceptedSocket accepted) {
     if (reason == Pause::None && waiting_.empty()) return let_in(std::move(accepted));
     note_delay(reason, accepted.peer);
     if (waiting_.empty()) next_look_.start(kWaitingInterval);
+    accepted.waits_since = loop_.now();
     waiting_.push(network, std::move(accepted));
+}
+
+bool Listener::make_room() {
+    const ListenerOptions& options = group_.options();
+    if (waiting_.size() < options.waiting_max) return true;
+    const auto evicted = waiting_.evict_if([&](const AcceptedSocket& socket) {
+        return loop_.now() - socket.waits_since >= options.waiting_stale;
+    });
+    if (!evicted) return false;
+    group_.counts_.refused_rate.fetch_add(1, std::memory_order_relaxed);
+    const char* scarce =
+        uses_tls(options.address.kind) ? "limits.max_tls_handshakes" : "limits.max_unauthenticated";
+    report("connection closed: too many connections of its address are waiting", evicted->peer,
+           obstacle() == Pause::Rate ? "limits.connect_rate" : scarce);
+    return true;
 }
 
 void Listener::let_waiting_in() {
@@ -437,8 +451,7 @@ bool Listener::descriptors_left() const {
 }
 
 void Listener::try_again() {
-    bool gone =
-        pause_ == Pause::Descriptors ? descriptors_left() : waiting_.size() < kWaitingSocketsMax;
+    bool gone = pause_ == Pause::Descriptors ? descriptors_left() : make_room();
     if (!gone) {
         retry_.start(kRetryInterval);
         return;

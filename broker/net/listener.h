@@ -30,6 +30,9 @@ struct ListenerOptions {
     bool proxy_protocol = false;         // every connection must begin with a PROXY header
     uint32_t connections_max = 100'000;  // on all loops; one more is closed at once and counted
     int backlog = 4'096;
+    // Accepted sockets that wait for capacity, on each loop; more stay in the kernel's backlog.
+    std::size_t waiting_max = 4'096;
+    std::chrono::milliseconds waiting_stale{5'000};  // see Listener
     ConnectLimits connect_limits;
     // Sockets of the node that have no session yet; outlives the listener. Null: not counted.
     const std::atomic<uint64_t>* unauthenticated = nullptr;
@@ -123,6 +126,7 @@ struct AcceptedSocket {
     bool too_fast = false;  // its CONNECT is refused: others of its address came before
     OpenCount count;
     OpenCount newcomer;
+    std::chrono::nanoseconds waits_since{};
 };
 
 // Decides where an accepted socket shall live. Without one it stays on the loop that accepted it,
@@ -141,7 +145,9 @@ class AcceptRouter {
 // rate, and on a TLS listener room for a handshake. Until then it waits, unread and without a
 // deadline, and the addresses of those that wait take turns. Three quarters of the room for
 // handshakes and a quarter of that for unauthenticated sockets are kept for addresses that have
-// few of them. So a fleet behind one address gets in whole, and cannot keep others out.
+// few of them. While `waiting_max` sockets wait, the address with the most loses those that have
+// waited for `waiting_stale`, so that the backlog moves. So a fleet behind one address gets in
+// whole, and cannot keep others out.
 //
 // Thread: its loop's (start() also before the loop runs). Owner: the front-end of that loop; it
 // outlives the connections it made, so destroy it after the loop has stopped.
@@ -186,6 +192,8 @@ class Listener final : public PollHandle::Target {
     void take_in(AcceptedSocket accepted);
     void let_in(AcceptedSocket accepted);
     void let_waiting_in();
+    // False: no further socket can wait.
+    [[nodiscard]] bool make_room();
     void note_delay(Pause reason, const PeerAddress& peer);
     void report(LogText message, const PeerAddress& peer, std::string_view option) const;
     void pause_because(Pause reason);

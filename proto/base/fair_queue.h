@@ -3,6 +3,7 @@
 // Thread: its owner's. Errors: none. The owner bounds its size.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -37,6 +38,20 @@ class FairQueue {
     }
     [[nodiscard]] std::optional<Item> pop() {
         return pop_if([](uint64_t) { return true; });
+    }
+
+    // The oldest item of the key that has the most, if it has several and `stale(item)` holds.
+    template <typename Stale>
+    [[nodiscard]] std::optional<Item> evict_if(const Stale& stale) {
+        const auto longest = std::ranges::max_element(
+            lines_, {}, [](const auto& line) { return line.second.size(); });
+        if (longest == lines_.end()) return std::nullopt;
+        std::list<Item>& line = longest->second;
+        if (line.size() < 2 || !stale(line.front())) return std::nullopt;
+        Item item = std::move(line.front());
+        line.pop_front();
+        --size_;
+        return item;
     }
 
     [[nodiscard]] bool empty() const { return size_ == 0; }

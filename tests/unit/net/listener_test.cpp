@@ -135,6 +135,26 @@ TEST_CASE("while unauthenticated sockets are scarce an address gets its share, t
     CHECK(server.until([&] { return open.size() == 50; }));
 }
 
+TEST_CASE("an address whose waiting sockets are stale does not block the backlog") {
+    const std::atomic<uint64_t> unauthenticated{3'500};
+    const bool stale = GENERATE(false, true);
+    ListenerOptions options = plain();
+    options.connect_limits = {0, 0};
+    options.unauthenticated = &unauthenticated;
+    options.waiting_max = 10;
+    options.waiting_stale = stale ? std::chrono::milliseconds(1) : std::chrono::hours(1);
+    Server server(options);
+    std::vector<Client> clients;
+    for (int i = 0; i < 60; ++i)
+        clients.push_back(server.connect());
+    const uint64_t accepted = stale ? 60 : 42;
+    REQUIRE(server.until([&] { return server.group->counts().accepted >= accepted; }));
+    const ListenerCounts counts = server.group->counts();
+    CHECK(counts.accepted == accepted);
+    CHECK(counts.connections <= 42);
+    CHECK(counts.refused_rate == counts.accepted - counts.connections);
+}
+
 TEST_CASE("connects above the loop's rate wait") {
     ListenerOptions options = plain();
     options.connect_limits = {20, 0};
