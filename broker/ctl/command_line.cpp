@@ -387,6 +387,12 @@ class Commands {
             if (option.get_positional() && !each.optional) option.required();
             if (std::string_view(each.type) == kDurationType)
                 option.transform(CLI::Validator(duration_to_seconds, ""));
+            // An empty pattern matches everything, and is most often an unset shell variable.
+            if (row.verb == Verb::SessionDelete && std::string_view(each.type) == "PATTERN") {
+                option.check([](const std::string& text) {
+                    return std::string(text.empty() ? "the pattern is empty; * matches all" : "");
+                });
+            }
             // 0 stands for "not said", which for a token or a ban is for ever.
             if (std::string_view(each.name) == "--for")
                 option.check(CLI::Range(1U, UINT32_MAX).description(""));

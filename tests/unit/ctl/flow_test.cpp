@@ -51,6 +51,8 @@ TEST_CASE("session delete takes either a client or a time away", "[ctl]") {
     CHECK(is_usage_error({"session", "delete", "--away-for", "0s"}));
     CHECK(is_usage_error({"session", "delete", "c", "--away-for", "30d"}));
     CHECK(is_usage_error({"session", "delete", "c", "--user", "u"}));
+    for (const char* selector : {"--user", "--client"})
+        CHECK(is_usage_error({"session", "delete", "--away-for", "30d", selector, "", "--yes"}));
 }
 
 }  // namespace
