@@ -24,7 +24,11 @@ needed() { # OPTION...
 
 # Whether a pod is ready and not being deleted. If none is, waiting helps nobody: the majority is
 # lost anyway, or all pods are to go, as at an uninstall or the deletion of the namespace.
-others_serve() { getent hosts "${name%-*}-ready.${NODES#*.}" >/dev/null; }
+# DNS may repeat that answer for 30 s, so a pod that has just started does not believe it.
+others_serve() {
+    getent hosts "${name%-*}-ready.${NODES#*.}" >/dev/null ||
+        ((EPOCHSECONDS - $(stat -c %Y "$run/pid") < 35))
+}
 
 await_spare() {
     needed && others_serve || return 0
