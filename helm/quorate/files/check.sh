@@ -13,13 +13,9 @@ send() { # DESCRIPTOR HEX
     # shellcheck disable=SC2001
     printf "$(sed 's/../\\x&/g' <<<"$2")" >&"$1"
 }
-expect() { # DESCRIPTOR HEX WHAT [HEX-OF-A-DENIAL]
+expect() { # DESCRIPTOR HEX WHAT
     local got
     got=$(timeout 30 head -c $((${#2} / 2)) <&"$1" | od -An -v -tx1 | tr -d ' \n')
-    if [ "$got" = "${4-none}" ]; then
-        echo "no message is sent, because the ACL denies the user $user the topics helm-test/#"
-        exit 0
-    fi
     if [ "$got" != "$2" ]; then
         echo "$3: expected $2, got ${got:-nothing}"
         exit 1
@@ -67,13 +63,19 @@ fi
 credentials=$(field "$user")$(field "$password")
 connect=$(field MQTT)04c2003c
 topic=helm-test/$RANDOM$RANDOM
+for action in publish subscribe; do
+    verdict=$(quoratectl acl test "$action" "$topic" "user=$user") && continue
+    [[ $verdict == denied* ]] || fail "the ACL could not be tested: $verdict"
+    echo "no message is sent, because the ACL denies the user $user the topics helm-test/#"
+    exit 0
+done
 exec 3<>"/dev/tcp/$NAME-0.$NODES/$PORT" 4<>"/dev/tcp/$NAME-$last.$NODES/$PORT"
 send 3 "$(packet 10 "$connect$(field "helm-test-s$RANDOM")$credentials")"
 expect 3 20020000 "CONNACK of $NAME-0"
 send 4 "$(packet 10 "$connect$(field "helm-test-p$RANDOM")$credentials")"
 expect 4 20020000 "CONNACK of $NAME-$last"
 send 3 "$(packet 82 "0001$(field "$topic")00")"
-expect 3 9003000100 "SUBACK" 9003000180
+expect 3 9003000100 "SUBACK"
 send 4 "$(packet 32 "$(field "$topic")0001$(text hello)")"
 expect 4 40020001 "PUBACK"
 expect 3 "$(packet 30 "$(field "$topic")$(text hello)")" "the message"
