@@ -187,7 +187,7 @@ class NodeControl {
     Time heard_at_{};                  // not in a minority, last
     bool caught_up_ = false;
     bool fence_told_ = false;
-    bool widening_ = false;
+    Time widen_at_{};                 // not before
     std::size_t asked_standing_ = 0;  // how often
     Time standing_at_{};              // not before
 

@@ -232,8 +232,11 @@ void NodeControl::note_founded() {
 // A node that ran alone had one copy of everything; with others to come there are to be more.
 void NodeControl::widen(const MetaState& meta) {
     const uint32_t wanted = options_.bootstrap.replication_factor;
-    const bool alone = meta.nodes().size() == 1 && meta.cluster().replication_factor == 1;
-    if (!alone || wanted <= 1 || std::exchange(widening_, true)) return;
+    // Others may have joined already: after a restore they are waiting for this node.
+    const bool first = meta.nodes().begin()->first == identity_.node;
+    if (!first || meta.cluster().replication_factor != 1 || wanted <= 1) return;
+    if (clock_.now() < widen_at_) return;
+    widen_at_ = clock_.now() + kWidenFor;
     asker_.ask(SetReplication{wanted}, kWidenFor, [this](const Result<MetaAnswer>& answer) {
         if (!answer.ok()) {
             log_.warn("the replication factor could not be set; it is still 1",

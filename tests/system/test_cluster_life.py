@@ -150,6 +150,26 @@ class Replacing(ClusterCase):
         self.assertEqual(reader.message(MOVE_DEADLINE).payload, b"kept")
 
 
+class SingleReplicas(ClusterCase):
+    """The state of a restored or formerly single node that others joined before it had raised the
+    replication factor."""
+
+    own = True
+    options = {"cluster.replication_factor": 1}
+
+    def voters(self):
+        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+        return {len(each["voters"]) for each in groups if each["name"].startswith("shard-")}
+
+    def test_the_configured_replication_factor_is_reached_although_others_have_joined(self):
+        self.assertEqual(self.voters(), {1})
+        for node in self.nodes:
+            self.assertEqual(node.terminate(), 0)
+            node.options = {**node.options, "cluster.replication_factor": 3}
+        self.nodes.start()
+        wait_until(lambda: self.voters() == {3}, lambda: f"three voters: {self.voters()}", MOVES)
+
+
 class GrowingAndShrinking(unittest.TestCase):
     def test_nothing_acknowledged_is_lost_from_one_node_to_three_to_five_and_back_to_three(self):
         rng = random.Random(4)
