@@ -9,6 +9,6 @@ quorate_library(quorate_admin
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
-    DEPS quorate_router quorate_link quorate_auth quorate_base
+    DEPS quorate_runtime quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core quorate_beast nlohmann_json::nlohmann_json
                  quorate_wire OpenSSL::Crypto)

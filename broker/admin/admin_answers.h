@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "cluster/router/cluster.h"
+#include "cluster/runtime/cluster.h"
 
 namespace grpc {
 class Status;

@@ -24,7 +24,7 @@
 #include "broker/admin/admin_access.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/health_service.h"
-#include "cluster/router/cluster.h"
+#include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/cluster.h"
+#include "cluster/runtime/cluster.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "broker/admin/http_endpoint.h"
-#include "cluster/router/cluster.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 

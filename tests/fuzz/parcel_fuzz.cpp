@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/router/remote/ingress.h"
-#include "cluster/router/remote/parcel_address.h"
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/ingress.h"
+#include "cluster/exchange/parcel_address.h"
+#include "cluster/exchange/parcel_codec.h"
 #include "proto/base/assert.h"
 
 namespace {

@@ -24,7 +24,7 @@ quorate_executable(quorate-sim SOURCES sim_main.cpp
                    DEPS quorate_whole_sim quorate_shard_sim quorate_raft_sim quorate_replicated_sim
                         quorate_sim_commit CLI11::CLI11 fmt::fmt)
 quorate_executable(quorate-volatile SOURCES volatile_server.cpp wrong_clock.cpp
-                   DEPS quorate_app quorate_faulty_files)
+                   DEPS quorate_server quorate_faulty_files)
 quorate_test(shard_simulation_test SOURCES shard_simulation_test.cpp DEPS quorate_shard_sim)
 quorate_test(disk_simulation_test SOURCES disk_simulation_test.cpp DEPS quorate_disk_sim)
 quorate_test(wrong_clock_test SOURCES wrong_clock_test.cpp wrong_clock.cpp DEPS quorate_base)

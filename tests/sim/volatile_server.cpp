@@ -25,8 +25,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "broker/app/server.h"
-#include "cluster/router/cluster.h"
+#include "broker/server/server.h"
+#include "cluster/runtime/cluster.h"
 #include "tests/sim/faulty_file_system.h"
 #include "tests/sim/wrong_clock.h"
 

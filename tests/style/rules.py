@@ -14,6 +14,15 @@ import urllib.parse
 import markdown_text
 from tree import CPP, code_only, functions, python_code, types
 
+# The only headers of cluster that broker may include.
+CLUSTER_PUBLIC = ("cluster",)
+CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "cluster/shard",
+                "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
+                "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
+                "cluster/mutants.h")
+BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin", "broker/audit",
+                "broker/auth", "broker/config", "broker/content", "broker/hook", "broker/mqtt",
+                "broker/net", "broker/queues", "broker/tracing")
 # What each folder may include besides itself; `name.h` allows one header of a folder. Everything
 # may include proto/base. The longest folder that fits a file decides.
 MAY_INCLUDE = {
@@ -41,11 +50,12 @@ MAY_INCLUDE = {
                       "cluster/mutants.h"),
     "cluster/link": ("proto/quorate",),
     "proto/quorate": (),
-    "cluster/router": ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics",
-                       "cluster/shard", "cluster/meta", "cluster/group", "cluster/link/link.h",
-                       "cluster/steward", "cluster/node", "cluster/backup",
-                       "cluster/lease", "cluster/stream", "cluster/mutants.h",
-                       "cluster/steward"),
+    "cluster/routes": ("proto/mqtt",),
+    "cluster/exchange": (*CLUSTER_CORE, "cluster/routes"),
+    "cluster/port": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange"),
+    "cluster/worker": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange"),
+    "cluster/runtime": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange", "cluster/port",
+                        "cluster/worker"),
     "cluster/control": ("cluster/meta", "cluster/raft", "cluster/lease",
                         "cluster/group/group_ids.h", "cluster/topics/destination.h"),
     "cluster/node": ("storage", "cluster/control", "cluster/group", "cluster/lease",
@@ -56,7 +66,7 @@ MAY_INCLUDE = {
                        "cluster/shard", "cluster/topics/destination.h"),
     "cluster/steward": ("storage", "cluster/control", "cluster/meta", "cluster/lease",
                         "cluster/group", "cluster/link/link.h", "cluster/raft"),
-    "cluster": ("proto/mqtt", "storage", "cluster"),
+    "cluster": (),
     "broker/net": ("proto/mqtt", "broker/mqtt/channel.h"),
     "broker/mqtt": ("proto/mqtt",),
     "broker/auth": ("proto/mqtt/topic.h", "broker/net/address.h",
@@ -70,10 +80,15 @@ MAY_INCLUDE = {
     "broker/queues": ("proto/mqtt", "broker/auth/principal.h", "broker/access",
                       "broker/config/rule_list.h", "broker/config/units.h",
                       "cluster/sessions/queue_limits.h"),
-    "broker/tracing": ("proto/mqtt", "broker/hook/service_channel.h"),
-    "broker/admin": ("cluster/router/cluster.h", "cluster/link/system/bounded_port.h",
-                     "broker/auth/secret.h"),
-    "broker/app": ("proto/mqtt", "storage", "cluster", "broker"),
+    "broker/tracing": ("proto/mqtt", "broker/hook/service_channel.h", "broker/net/address.h"),
+    "broker/admin": (*CLUSTER_PUBLIC, "broker/auth/secret.h"),
+    "broker/security": BROKER_PARTS,
+    "broker/metrics": BROKER_PARTS,
+    "broker/frontend": (*BROKER_PARTS, "broker/security", "broker/metrics"),
+    "broker/inspect": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
+                       "storage/disk_watch.h"),
+    "broker/server": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
+                      "broker/inspect", "storage"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),

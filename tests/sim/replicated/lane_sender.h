@@ -8,7 +8,7 @@
 #include <map>
 #include <optional>
 
-#include "cluster/router/lane_client.h"
+#include "cluster/exchange/lane_client.h"
 #include "tests/sim/replicated/stage.h"
 
 namespace quorate::sim::replicated {

@@ -14,10 +14,10 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/exchange/traffic.h"
 #include "cluster/group/heartbeats.h"
 #include "cluster/lease/lease.h"
 #include "cluster/raft/messages.h"
-#include "cluster/router/traffic.h"
 #include "cluster/shard/actions.h"
 #include "tests/sim/kernel/event_queue.h"
 #include "tests/sim/kernel/wires.h"

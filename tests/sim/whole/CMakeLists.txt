@@ -8,7 +8,7 @@ quorate_library(quorate_whole_sim
             counters.cpp edge/disk.cpp edge/event_loop.cpp edge/links.cpp faults.cpp node/loops.cpp
             node/process.cpp node/process_wires.cpp node/questions.cpp node/rights.cpp node/site.cpp
             node/worker_thread.cpp plan.cpp runs/campaign.cpp simulation.cpp stage.cpp
-    DEPS quorate_app quorate_router quorate_sim_kernel
+    DEPS quorate_server quorate_runtime quorate_sim_kernel
     PRIVATE_DEPS quorate_sim_commit fmt::fmt)
 quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp
              DEPS quorate_whole_sim fmt::fmt)

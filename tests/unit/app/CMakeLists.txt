@@ -5,4 +5,4 @@ quorate_test(app_test
             order_desk_test.cpp publish_pacer_test.cpp replay_schedule_test.cpp
             route_cache_test.cpp session_desk_test.cpp settings_test.cpp
             time_wheel_test.cpp watchdog_test.cpp
-    DEPS quorate_app quorate_net_support quorate_notation quorate_wire fmt::fmt)
+    DEPS quorate_server quorate_net_support quorate_notation quorate_wire fmt::fmt)

@@ -1,4 +1,4 @@
-#include "broker/app/desks/access_desk.h"
+#include "broker/frontend/access_desk.h"
 
 #include "broker/access/rules_text.h"
 #include "tests/unit/app/front_end_rig.h"

@@ -1,8 +1,8 @@
 // What a front-end does differently on a node of a cluster of many. Long, because it is one list.
-#include "broker/app/desks/publish_desk.h"
-#include "broker/app/desks/retained_desk.h"
-#include "broker/app/desks/session_desk.h"
-#include "broker/app/desks/subscription_desk.h"
+#include "broker/frontend/publish_desk.h"
+#include "broker/frontend/retained_desk.h"
+#include "broker/frontend/session_desk.h"
+#include "broker/frontend/subscription_desk.h"
 #include "proto/mqtt/publisher.h"
 #include "tests/unit/app/front_end_rig.h"
 #include "tests/unit/catch.h"

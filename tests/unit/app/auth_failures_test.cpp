@@ -1,4 +1,4 @@
-#include "broker/app/auth_failures.h"
+#include "broker/frontend/auth_failures.h"
 
 #include <string>
 

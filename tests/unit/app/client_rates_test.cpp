@@ -1,4 +1,4 @@
-#include "broker/app/desks/client_rates.h"
+#include "broker/frontend/client_rates.h"
 
 #include <atomic>
 #include <thread>

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/router/directory_table.h"
-#include "cluster/router/loop_port.h"
+#include "cluster/port/loop_port.h"
+#include "cluster/routes/directory_table.h"
 #include "cluster/shard/command.h"
 
 namespace quorate::broker::test {

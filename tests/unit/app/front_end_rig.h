@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/app/front_end.h"
+#include "broker/frontend/front_end.h"
 #include "tests/unit/app/fake_port.h"
 #include "tests/unit/net/support.h"
 

@@ -1,4 +1,4 @@
-#include "broker/app/desks/local_subscriptions.h"
+#include "broker/frontend/local_subscriptions.h"
 
 #include <algorithm>
 #include <map>

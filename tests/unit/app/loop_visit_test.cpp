@@ -1,4 +1,4 @@
-#include "broker/app/inspect/loop_visit.h"
+#include "broker/inspect/loop_visit.h"
 
 #include <atomic>
 #include <thread>

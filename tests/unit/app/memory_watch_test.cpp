@@ -1,4 +1,4 @@
-#include "broker/app/memory_watch.h"
+#include "broker/metrics/memory_watch.h"
 
 #include <filesystem>
 #include <fstream>
@@ -8,7 +8,7 @@
 #include <sched.h>
 #include <unistd.h>
 
-#include "broker/app/control_groups.h"
+#include "broker/metrics/control_groups.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {

@@ -1,4 +1,4 @@
-#include "broker/app/desks/order_desk.h"
+#include "broker/frontend/order_desk.h"
 
 #include <memory>
 #include <string>

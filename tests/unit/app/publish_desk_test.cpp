@@ -1,4 +1,4 @@
-#include "broker/app/desks/publish_desk.h"
+#include "broker/frontend/publish_desk.h"
 
 #include "proto/base/hash.h"
 #include "proto/mqtt/message.h"

@@ -1,4 +1,4 @@
-#include "broker/app/desks/publish_pacer.h"
+#include "broker/frontend/publish_pacer.h"
 
 #include "tests/unit/catch.h"
 

@@ -1,4 +1,4 @@
-#include "broker/app/desks/replay_schedule.h"
+#include "broker/frontend/replay_schedule.h"
 
 #include <string>
 #include <utility>

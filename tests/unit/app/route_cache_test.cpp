@@ -1,4 +1,4 @@
-#include "broker/app/desks/route_cache.h"
+#include "broker/frontend/route_cache.h"
 
 #include "tests/unit/app/fake_port.h"
 #include "tests/unit/catch.h"

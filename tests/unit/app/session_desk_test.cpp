@@ -1,5 +1,5 @@
 // Sessions of the clients of one loop. Long, because it is one list.
-#include "broker/app/desks/session_desk.h"
+#include "broker/frontend/session_desk.h"
 
 #include <algorithm>
 

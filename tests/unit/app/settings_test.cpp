@@ -1,4 +1,4 @@
-#include "broker/app/settings.h"
+#include "broker/server/settings.h"
 
 #include "tests/unit/catch.h"
 

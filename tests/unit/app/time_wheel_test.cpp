@@ -1,4 +1,4 @@
-#include "broker/app/time_wheel.h"
+#include "broker/frontend/time_wheel.h"
 
 #include <map>
 

@@ -1,4 +1,4 @@
-#include "broker/app/watchdog.h"
+#include "broker/server/watchdog.h"
 
 #include "tests/unit/catch.h"
 

@@ -1,5 +1,5 @@
 // What feature level 4 adds to commands, answers and parcels. Its records are in the fixtures.
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/parcel_codec.h"
 #include "cluster/shard/answer_codec.h"
 #include "cluster/shard/command.h"
 #include "tests/unit/catch.h"

@@ -1,6 +1,6 @@
 #include <array>
 
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/parcel_codec.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"
 #include "tests/unit/formats/samples.h"

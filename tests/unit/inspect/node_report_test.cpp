@@ -1,10 +1,10 @@
-#include "broker/app/inspect/node_report.h"
+#include "broker/inspect/node_report.h"
 
 #include <cstdio>
 #include <fstream>
 #include <string>
 
-#include "broker/app/inspect/patterns.h"
+#include "broker/tracing/patterns.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {

@@ -1,4 +1,4 @@
-#include "broker/app/inspect/trace_hub.h"
+#include "broker/tracing/trace_hub.h"
 
 #include <string>
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/directory_table.h"
+#include "cluster/routes/directory_table.h"
 #include "proto/base/environment.h"
 #include "tests/unit/catch.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/router/directory.h"
+#include "cluster/routes/directory.h"
 
 #include <algorithm>
 #include <atomic>

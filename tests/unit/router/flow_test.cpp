@@ -1,9 +1,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/flow/publish_gate.h"
-#include "cluster/router/flow/queue_budgets.h"
-#include "cluster/router/flow/trim_plan.h"
+#include "cluster/worker/flow/publish_gate.h"
+#include "cluster/worker/flow/queue_budgets.h"
+#include "cluster/worker/flow/trim_plan.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster {

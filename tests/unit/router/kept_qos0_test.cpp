@@ -1,4 +1,4 @@
-#include "cluster/router/leader/kept_qos0.h"
+#include "cluster/worker/leader/kept_qos0.h"
 
 #include <string>
 

@@ -1,4 +1,4 @@
-#include "cluster/router/lane_client.h"
+#include "cluster/exchange/lane_client.h"
 
 #include <vector>
 

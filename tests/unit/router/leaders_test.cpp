@@ -1,4 +1,4 @@
-#include "cluster/router/remote/leaders.h"
+#include "cluster/exchange/leaders.h"
 
 #include "tests/unit/catch.h"
 

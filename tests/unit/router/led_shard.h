@@ -12,7 +12,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_runner.h"
-#include "cluster/router/leader/shard_runner.h"
+#include "cluster/worker/leader/shard_runner.h"
 #include "storage/memory_stores.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"

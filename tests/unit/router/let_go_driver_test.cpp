@@ -1,4 +1,4 @@
-#include "cluster/router/leader/let_go_driver.h"
+#include "cluster/worker/leader/let_go_driver.h"
 
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cluster/group/group_ids.h"
-#include "cluster/router/worker_router.h"
 #include "cluster/shard/shard_state.h"
+#include "cluster/worker/worker_router.h"
 #include "tests/unit/shard/harness.h"
 
 namespace quorate::cluster::testing {

@@ -1,4 +1,4 @@
-#include "cluster/router/node_loop_port.h"
+#include "cluster/port/node_loop_port.h"
 
 #include <string>
 

@@ -1,5 +1,5 @@
 // Long, because each kind of destination and each way to end is a schedule of its own.
-#include "cluster/router/owner.h"
+#include "cluster/worker/publish/owner.h"
 
 #include <algorithm>
 #include <map>

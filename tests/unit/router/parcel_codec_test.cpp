@@ -1,10 +1,10 @@
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/parcel_codec.h"
 
 #include <initializer_list>
 #include <string>
 #include <utility>
 
-#include "cluster/router/remote/parcel_meter.h"
+#include "cluster/exchange/parcel_meter.h"
 #include "cluster/stream/flat_run.h"
 #include "proto/base/environment.h"
 #include "tests/unit/catch.h"

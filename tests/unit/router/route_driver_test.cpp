@@ -1,4 +1,4 @@
-#include "cluster/router/leader/route_driver.h"
+#include "cluster/worker/leader/route_driver.h"
 
 #include "cluster/group/group_ids.h"
 #include "tests/unit/catch.h"

@@ -1,4 +1,4 @@
-#include "cluster/router/sequencer.h"
+#include "cluster/worker/publish/sequencer.h"
 
 #include <algorithm>
 #include <deque>

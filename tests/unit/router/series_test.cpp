@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/traffic.h"
+#include "cluster/exchange/traffic.h"
 #include "cluster/stream/flat_run.h"
 #include "tests/unit/catch.h"
 

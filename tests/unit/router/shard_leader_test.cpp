@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "cluster/exchange/announcements.h"
+#include "cluster/exchange/parcel_address.h"
+#include "cluster/exchange/parcel_codec.h"
 #include "cluster/group/group_post.h"
-#include "cluster/router/remote/announcements.h"
-#include "cluster/router/remote/parcel_address.h"
-#include "cluster/router/remote/parcel_codec.h"
 #include "tests/unit/router/led_shard.h"
 
 namespace quorate::cluster::testing {

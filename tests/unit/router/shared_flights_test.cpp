@@ -1,6 +1,6 @@
 // A shared group of connections on other nodes: what links lose, and nodes that end.
-#include "cluster/router/leader/shared_leader.h"
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/parcel_codec.h"
+#include "cluster/worker/leader/shared_leader.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/router/led_shard.h"
 

@@ -1,5 +1,5 @@
 // Long, because both kinds of groups are led by one class, and its tests share one rig.
-#include "cluster/router/leader/shared_leader.h"
+#include "cluster/worker/leader/shared_leader.h"
 
 #include <algorithm>
 

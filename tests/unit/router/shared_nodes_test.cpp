@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/remote/parcel_address.h"
-#include "cluster/router/remote/parcel_codec.h"
+#include "cluster/exchange/parcel_address.h"
+#include "cluster/exchange/parcel_codec.h"
 #include "tests/unit/router/shared_rig.h"
 
 namespace quorate::cluster::testing {

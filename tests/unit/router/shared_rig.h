@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/router/leader/shared_leader.h"
+#include "cluster/worker/leader/shared_leader.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"
 

@@ -1,6 +1,6 @@
-#include "cluster/router/traffic.h"
+#include "cluster/exchange/traffic.h"
 
-#include "cluster/router/exchange.h"
+#include "cluster/exchange/exchange.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster {

@@ -1,4 +1,4 @@
-#include "cluster/router/nodes/transfer_drain.h"
+#include "cluster/worker/publish/transfer_drain.h"
 
 #include <string>
 #include <vector>

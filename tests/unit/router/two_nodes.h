@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/exchange/ingress.h"
+#include "cluster/exchange/leaders.h"
+#include "cluster/exchange/remote_outbound.h"
 #include "cluster/group/group_ids.h"
-#include "cluster/router/node_loop_port.h"
-#include "cluster/router/remote/ingress.h"
-#include "cluster/router/remote/leaders.h"
-#include "cluster/router/remote/remote_outbound.h"
+#include "cluster/port/node_loop_port.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster::testing {

@@ -1,4 +1,4 @@
-#include "cluster/router/leader/user_tally.h"
+#include "cluster/worker/leader/user_tally.h"
 
 #include "proto/base/hash.h"
 #include "proto/mqtt/publisher.h"

@@ -5,8 +5,8 @@ foreach(folder lease topics sessions shard stream)
     list(TRANSFORM names PREPEND "${PROJECT_SOURCE_DIR}/cluster/${folder}/")
     list(APPEND sources ${names})
 endforeach()
-foreach(name directory_table lane_client owner traffic)
-    list(APPEND sources "${PROJECT_SOURCE_DIR}/cluster/router/${name}.cpp")
+foreach(name routes/directory_table exchange/lane_client exchange/traffic worker/publish/owner)
+    list(APPEND sources "${PROJECT_SOURCE_DIR}/cluster/${name}.cpp")
 endforeach()
 quorate_library(quorate_rules_mutants
     SOURCES ${sources}

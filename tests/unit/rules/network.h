@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/exchange/lane_client.h"
 #include "cluster/mutants.h"
-#include "cluster/router/lane_client.h"
 #include "cluster/shard/shard_state.h"
 #include "storage/memory_stores.h"
 

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "cluster/router/owner.h"
 #include "cluster/stream/copy_link.h"
 #include "cluster/stream/owner_gate.h"
 #include "cluster/stream/publish_stream.h"
 #include "cluster/stream/stream_acceptor.h"
+#include "cluster/worker/publish/owner.h"
 #include "tests/unit/rules/network.h"
 
 namespace quorate::cluster::rules {

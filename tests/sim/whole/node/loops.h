@@ -10,8 +10,8 @@
 #include <optional>
 #include <vector>
 
-#include "broker/app/front_end.h"
-#include "cluster/router/exchange.h"
+#include "broker/frontend/front_end.h"
+#include "cluster/exchange/exchange.h"
 #include "tests/sim/whole/edge/node_clock.h"
 #include "tests/sim/whole/stage.h"
 

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/app/access/access_file.h"
+#include "broker/security/access_file.h"
 #include "proto/base/assert.h"
 
 namespace quorate::sim::whole {

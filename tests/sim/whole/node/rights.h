@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "broker/app/access/will_rights.h"
+#include "broker/security/will_rights.h"
 #include "cluster/node/meta_runner.h"
-#include "cluster/router/leader/will_judge.h"
+#include "cluster/worker/leader/will_judge.h"
 #include "tests/sim/whole/node/loops.h"
 #include "tests/sim/whole/stage.h"
 

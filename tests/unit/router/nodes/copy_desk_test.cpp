@@ -1,4 +1,4 @@
-#include "cluster/router/nodes/copy_desk.h"
+#include "cluster/worker/publish/copy_desk.h"
 
 #include <initializer_list>
 #include <string>

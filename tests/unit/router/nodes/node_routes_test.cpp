@@ -1,4 +1,4 @@
-#include "cluster/router/nodes/node_routes.h"
+#include "cluster/worker/publish/node_routes.h"
 
 #include "tests/unit/catch.h"
 

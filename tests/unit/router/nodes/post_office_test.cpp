@@ -1,12 +1,12 @@
-#include "cluster/router/remote/post_office.h"
+#include "cluster/exchange/post_office.h"
 
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "cluster/exchange/announcements.h"
+#include "cluster/exchange/parcel_address.h"
 #include "cluster/link/wire/batch.h"
-#include "cluster/router/remote/announcements.h"
-#include "cluster/router/remote/parcel_address.h"
 #include "cluster/steward/lease_items.h"
 #include "tests/unit/catch.h"
 

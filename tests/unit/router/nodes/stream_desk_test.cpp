@@ -1,4 +1,4 @@
-#include "cluster/router/nodes/stream_desk.h"
+#include "cluster/worker/publish/stream_desk.h"
 
 #include <utility>
 

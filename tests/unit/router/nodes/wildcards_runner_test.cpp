@@ -1,4 +1,4 @@
-#include "cluster/router/leader/wildcards_runner.h"
+#include "cluster/worker/leader/wildcards_runner.h"
 
 #include "storage/memory_stores.h"
 #include "tests/unit/catch.h"

@@ -1,4 +1,4 @@
-#include "cluster/router/nodes/worker_nodes.h"
+#include "cluster/worker/publish/worker_nodes.h"
 
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"

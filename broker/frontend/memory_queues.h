@@ -1,0 +1,70 @@
+// The queues of sessions that end with their connection, and bursts of QoS 0, within the node's
+// budget for them (G11).
+//
+// From half the budget on, these queues pace. Bursts get what is left of three quarters, so QoS 0
+// is dropped before anybody is evicted. Above the budget the largest queue of the node is evicted.
+//
+// Thread: QueueMemory any; MemoryQueues its loop's. Owners: the node's status; the front-end.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <vector>
+
+#include "broker/mqtt/limits.h"
+#include "cluster/port/loop_port.h"
+#include "proto/base/metrics.h"
+
+namespace quorate::broker {
+
+class Client;
+class FrontEnd;
+class QueueRules;
+
+// What all loops use.
+struct QueueMemory {
+    std::atomic<uint64_t> queued{0};
+    std::atomic<uint64_t> bursts{0};
+    // By loop: its largest queue. Kept up to date from half the budget on.
+    std::array<std::atomic<uint64_t>, cluster::kLoopsMax> largest{};
+};
+
+class MemoryQueues {
+  public:
+    MemoryQueues(FrontEnd& front_end, QueueMemory& node, MetricsShard& metrics)
+        : front_end_(front_end), node_(node), metrics_(metrics) {}
+
+    // Gives the client the limits of its rule, if it has one, and answers them for its shard.
+    [[nodiscard]] std::optional<cluster::QueueLimits> apply_rules(Client& client,
+                                                                  const QueueRules* rules);
+
+    // What channels tell their host.
+    void dropped(const Client& client, DropCause cause, uint64_t count);
+    void backlog(Client& client, DropCause cause);
+    void evicted(const Client& client, DropCause cause, uint64_t lost);
+
+    void end_turn();
+    // Ten times a second.
+    void tick();
+
+  private:
+    struct Evicted {
+        uint32_t slot = 0;
+        uint32_t generation = 0;
+    };
+
+    void report_usage();
+    void disconnect_evicted();
+
+    FrontEnd& front_end_;
+    QueueMemory& node_;
+    MetricsShard& metrics_;
+    uint32_t ticks_ = 0;
+    uint32_t pressed_ticks_ = 0;  // in a row
+    uint64_t reported_queued_ = 0;
+    uint64_t reported_bursts_ = 0;
+    std::vector<Evicted> evicted_;  // to be disconnected at the end of the turn
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,581 @@
+// Long, because SUBSCRIBE, UNSUBSCRIBE and what takes them back share their requests.
+#include "broker/frontend/subscription_desk.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/frontend/client.h"
+#include "broker/frontend/front_end.h"
+#include "broker/frontend/limit_events.h"
+#include "broker/frontend/retained_desk.h"
+#include "cluster/topics/destination.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker {
+namespace {
+
+mqtt::ReasonCode granted(mqtt::QoS qos) {
+    return static_cast<mqtt::ReasonCode>(qos);
+}
+
+// A filter that begins with wildcards looks at every retained message there is.
+bool scan_allowed(std::string_view filter, uint32_t levels_min) {
+    const std::size_t wildcard = filter.find_first_of("+#");
+    if (wildcard == std::string_view::npos) return true;
+    return std::ranges::count(filter.substr(0, wildcard), '/') >= std::ptrdiff_t{levels_min};
+}
+
+bool applied(cluster::AnswerCode code) {
+    return code == cluster::AnswerCode::Applied || code == cluster::AnswerCode::Duplicate;
+}
+
+}  // namespace
+
+std::string SubscriptionDesk::whole_filter(const std::string& share_name,
+                                           const std::string& filter) {
+    return share_name.empty() ? filter : "$share/" + share_name + "/" + filter;
+}
+
+uint64_t SubscriptionDesk::next_token() {
+    const uint64_t token = next_token_;
+    next_token_ += 2;
+    return token;
+}
+
+bool SubscriptionDesk::subscribed(const Client& client, const std::string& filter) {
+    // The tree searches the subscribers of the filter, which may be many more than a few filters.
+    constexpr std::size_t kFewFilters = 32;
+    if (client.filters_.size() > kFewFilters) return local_.find(filter, client.slot()) != nullptr;
+    return std::ranges::find(client.filters_, filter) != client.filters_.end();
+}
+
+Client* SubscriptionDesk::client_of(uint32_t slot, uint32_t generation) {
+    Client* client = front_end_.client(slot);
+    return client != nullptr && client->generation() == generation ? client : nullptr;
+}
+
+template <typename Entry>
+SubscriptionDesk::Request& SubscriptionDesk::open(uint64_t id, const Client& client,
+                                                  PacketId packet_id,
+                                                  const std::vector<Entry>& entries) {
+    Naming& naming = naming_[client.slot()];
+    ++naming.open;
+    for (const Entry& entry : entries)
+        naming.last[whole_filter(entry.share_name, entry.filter)] = id;
+    Request& request = requests_[id];
+    request.client = client.slot();
+    request.generation = client.generation();
+    request.packet_id = packet_id;
+    request.since = front_end_.now();
+    request.awaited = 1;  // whoever opened it
+    return request;
+}
+
+SubscriptionDesk::Request SubscriptionDesk::close(uint64_t id) {
+    const auto found = requests_.find(id);
+    Request request = std::move(found->second);
+    requests_.erase(found);
+    const auto naming = naming_.find(request.client);
+    if (--naming->second.open == 0) {
+        naming_.erase(naming);
+        return request;
+    }
+    for (const SubscribeEntry& entry : request.entries) {
+        auto& last = naming->second.last;
+        const auto named = last.find(whole_filter(entry.share_name, entry.filter));
+        if (named != last.end() && named->second == id) last.erase(named);
+    }
+    return request;
+}
+
+bool SubscriptionDesk::named_since(uint64_t id, const Request& request,
+                                   const SubscribeEntry& entry) const {
+    // What a later request named is forgotten when that is over.
+    const auto& last = naming_.at(request.client).last;
+    const auto found = last.find(whole_filter(entry.share_name, entry.filter));
+    return found == last.end() || found->second != id;
+}
+
+void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
+    const uint64_t id = next_token();
+    Request& request = open(id, client, packet.packet_id, packet.entries);
+    request.entries = std::move(packet.entries);
+    request.codes.assign(request.entries.size(), mqtt::ReasonCode::QuotaExceeded);
+    request.is_new.assign(request.entries.size(), false);
+    request.replays.assign(request.entries.size(), {});
+    request.subscription_id = packet.subscription_id;
+    request.partly.assign(request.entries.size(), false);
+    request.rules = front_end_.rules_version();
+    start(client, id, request);
+}
+
+void SubscriptionDesk::start(Client& client, uint64_t id, Request& request) {
+    if (!backlog_.contains(client.slot()) && take_slice(client, id, request)) return arrived(id);
+    backlog_[client.slot()].push_back(id);
+    plan_work();
+}
+
+SubscriptionDesk::Slice SubscriptionDesk::slice_from(const Request& request, std::size_t begin) {
+    const std::vector<SubscribeEntry>& entries = request.entries;
+    return {begin, slice_end(begin, entries.size(), [&](std::size_t i) {
+                return entries[i].share_name.size() + entries[i].filter.size();
+            })};
+}
+
+bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request) {
+    const std::vector<SubscribeEntry>& entries = request.entries;
+    const Slice slice = slice_from(request, request.taken);
+    request.taken = slice.end;
+    if (request.subscribe) judge(client, request, slice);
+    // Only their number is limited per client, and long filters can fill the memory.
+    if (request.subscribe && front_end_.overloaded(2)) {
+        front_end_.note_limit(LimitLabel::Memory);
+        log_limit_on(front_end_, client, "subscription refused: memory is short",
+                     "limits.memory_high_water");
+        return slice.end == entries.size();  // the codes stay QuotaExceeded
+    }
+    if (client.durable_ && request.subscribe) {
+        subscribe_durable(client, id, request, slice);
+    } else if (client.durable_) {
+        unsubscribe_durable(client, id, request, slice);
+    }
+    for (std::size_t i = slice.begin; !client.durable_ && i < slice.end; ++i) {
+        if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
+        if (!request.subscribe) {
+            request.codes[i] = unsubscribe_one(client, entries[i]);
+        } else if (entries[i].share_name.empty()) {
+            subscribe_local(client, id, request, i);
+        } else {
+            join_group(client, id, request, i);
+        }
+    }
+    return slice.end == entries.size();
+}
+
+void SubscriptionDesk::plan_work() {
+    if (!std::exchange(work_planned_, true)) front_end_.post([this] { work(); });
+}
+
+void SubscriptionDesk::work() {
+    work_planned_ = false;
+    const bool served = work_on_backlog();
+    if (!reviews_.empty()) work_on_review();
+    if (served || !reviews_.empty()) plan_work();
+}
+
+bool SubscriptionDesk::work_on_backlog() {
+    // A slice waits for the answers to the one before, so that it does not crowd out other clients
+    // at the shards.
+    const auto ready = [this](const auto& entry) {
+        const Request& request = requests_.at(entry.second.front());
+        return request.told || request.awaited == 1;
+    };
+    auto next = std::find_if(backlog_.upper_bound(last_served_), backlog_.end(), ready);
+    if (next == backlog_.end()) next = std::find_if(backlog_.begin(), backlog_.end(), ready);
+    if (next == backlog_.end()) return false;
+    last_served_ = next->first;
+    // A large request, and those behind it, are late when it stands still, not when it takes long.
+    for (const uint64_t waiting : next->second) {
+        if (!requests_.at(next->second.front()).told)
+            requests_.at(waiting).since = front_end_.now();
+    }
+    const uint64_t id = next->second.front();
+    Request& request = requests_.at(id);
+    Client* client = client_of(request.client, request.generation);
+    if (client != nullptr && !request.told && !take_slice(*client, id, request)) return true;
+    next->second.pop_front();
+    if (next->second.empty()) backlog_.erase(next);
+    arrived(id);
+    return true;
+}
+
+void SubscriptionDesk::note_refused(Client& client, bool groups) {
+    front_end_.note_limit(groups ? LimitLabel::SharedGroups : LimitLabel::Subscriptions);
+    log_limit_on(front_end_, client, "subscription refused: the client has too many",
+                 groups ? "mqtt.max_shared_groups" : "mqtt.max_subscriptions");
+}
+
+void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& request,
+                                         Slice slice) {
+    cluster::Subscribe body;
+    body.session = client.session_;
+    body.epoch = client.epoch_;
+    body.shared_max = limits_.shared_max;
+    std::vector<std::string> filters;
+    filters.reserve(slice.end - slice.begin);
+    CommandOf command{id, std::nullopt};
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const SubscribeEntry& entry = request.entries[i];
+        if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
+        filters.push_back(whole_filter(entry.share_name, entry.filter));
+        body.requests.push_back({filters.back(), entry.qos, entry.no_local,
+                                 entry.retain_as_published, entry.retain_handling,
+                                 request.subscription_id,
+                                 scan_allowed(entry.filter, limits_.scan_levels_min)});
+        command.entries.push_back(i);
+    }
+    if (filters.empty()) return;
+    const uint64_t token = next_token();
+    if (!port_.command(client.shard_, token, body)) return;  // every code stays QuotaExceeded
+    commands_[token] = std::move(command);
+    ++request.awaited;
+}
+
+void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& request,
+                                       std::size_t index) {
+    const SubscribeEntry& entry = request.entries[index];
+    if (client.filters_.size() >= limits_.subscriptions_max && !subscribed(client, entry.filter)) {
+        return note_refused(client, false);
+    }
+    const auto added =
+        local_.add(entry.filter, {client.slot(), request.subscription_id, entry.qos, entry.no_local,
+                                  entry.retain_as_published, request.partly[index],
+                                  static_cast<uint32_t>(client.filters_.size())});
+    if (added.is_new) {
+        if (client.filters_.empty()) client.filters_.reserve(1);
+        client.filters_.push_back(entry.filter);
+    }
+    if (added.first) {
+        const uint64_t token = next_route_++;
+        adding_[entry.filter] = token;
+        routes_[token].filter = entry.filter;
+        port_.loop_route(entry.filter, true, token);
+    }
+    // Also a second subscriber waits for the route that the first one asked for.
+    if (const auto adding = adding_.find(entry.filter); adding != adding_.end()) {
+        routes_[adding->second].requests.push_back(id);
+        ++request.awaited;
+    }
+    request.is_new[index] = added.is_new;
+    request.codes[index] = granted(entry.qos);
+}
+
+void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
+                                  std::size_t index) {
+    const SubscribeEntry& entry = request.entries[index];
+    const std::string filter = whole_filter(entry.share_name, entry.filter);
+    auto& memberships = client.extras().memberships;
+    const auto known = std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
+    if (known == memberships.end() && memberships.size() >= limits_.shared_max) {
+        return note_refused(client, true);
+    }
+    const std::string_view group = *cluster::shared_group_of(filter);
+    const ShardId shard = cluster::shard_of_group(group, port_.layout());
+    cluster::Route body;
+    body.filter = filter;
+    body.destination = cluster::Destination::to_connection(client.ref());
+    body.best_qos = entry.qos;
+    body.serial = RouteSerial(next_serial_++);
+    const uint64_t token = next_token();
+    if (!port_.command(shard, token, body)) return;
+    request.is_new[index] = known == memberships.end();
+    if (known == memberships.end()) {
+        memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
+                               entry.retain_as_published});
+    } else {
+        known->subscription_id = request.subscription_id;
+        known->qos = entry.qos;
+        known->retain_as_published = entry.retain_as_published;
+    }
+    commands_[token] = {id, index};
+    request.codes[index] = granted(entry.qos);
+    ++request.awaited;
+}
+
+// A member that stays though its connection is gone would be given messages for ever.
+void SubscriptionDesk::leave_group(Client& client, const std::string& filter, ShardId shard) {
+    Leaving leaving{filter, cluster::Destination::to_connection(client.ref()),
+                    RouteSerial(next_serial_++)};
+    if (leaving_.contains(shard) || !send(shard, leaving)) {
+        leaving_[shard].push_back(std::move(leaving));
+    }
+}
+
+bool SubscriptionDesk::send(ShardId shard, const Leaving& leaving) {
+    cluster::Route body;
+    body.filter = leaving.filter;
+    body.destination = leaving.member;
+    body.remove = true;
+    body.serial = leaving.serial;
+    return port_.command(shard, next_token(), body);
+}
+
+// Who has joined again meanwhile stays: a later serial counts.
+void SubscriptionDesk::on_credit() {
+    for (auto at = leaving_.begin(); at != leaving_.end();) {
+        std::deque<Leaving>& waiting = at->second;
+        while (!waiting.empty() && send(at->first, waiting.front()))
+            waiting.pop_front();
+        at = waiting.empty() ? leaving_.erase(at) : std::next(at);
+    }
+}
+
+void SubscriptionDesk::unsubscribe(Client& client, const UnsubscribeRequest& packet) {
+    const uint64_t id = next_token();
+    Request& request = open(id, client, packet.packet_id, packet.entries);
+    request.subscribe = false;
+    for (const UnsubscribeEntry& entry : packet.entries) {
+        SubscribeEntry& named = request.entries.emplace_back();
+        named.filter = entry.filter;
+        named.share_name = entry.share_name;
+    }
+    request.codes.assign(packet.entries.size(), mqtt::ReasonCode::QuotaExceeded);
+    start(client, id, request);
+}
+
+void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request& request,
+                                           Slice slice) {
+    front_end_.sessions().flush_acks(client);
+    cluster::Unsubscribe body;
+    body.session = client.session_;
+    body.epoch = client.epoch_;
+    std::vector<std::string> filters;
+    filters.reserve(slice.end - slice.begin);
+    CommandOf command{id, std::nullopt};
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const SubscribeEntry& entry = request.entries[i];
+        filters.push_back(whole_filter(entry.share_name, entry.filter));
+        body.filters.push_back(filters.back());
+        command.entries.push_back(i);
+        if (entry.share_name.empty()) retained_.cancel(client, entry.filter);
+    }
+    const uint64_t token = next_token();
+    if (!port_.command(client.shard_, token, body)) return;
+    commands_[token] = std::move(command);
+    ++request.awaited;
+}
+
+// The last filter takes its place.
+void SubscriptionDesk::forget_filter(Client& client, uint32_t place) {
+    std::vector<std::string>& filters = client.filters_;
+    if (place + 1 < filters.size()) {
+        filters[place] = std::move(filters.back());
+        local_.set_place(filters[place], client.slot(), place);
+    }
+    filters.pop_back();
+}
+
+mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const SubscribeEntry& entry) {
+    bool existed = false;
+    if (entry.share_name.empty()) {
+        retained_.cancel(client, entry.filter);
+        const auto removed = local_.remove(entry.filter, client.slot());
+        existed = removed.existed;
+        if (existed) forget_filter(client, removed.place);
+        if (removed.last) remove_route(entry.filter);
+    } else if (client.extras_ != nullptr) {
+        const std::string filter = whole_filter(entry.share_name, entry.filter);
+        auto& memberships = client.extras_->memberships;
+        const auto found =
+            std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
+        existed = found != memberships.end();
+        if (existed) {
+            leave_group(client, filter, found->shard);
+            memberships.erase(found);
+        }
+    }
+    return existed ? mqtt::ReasonCode::Success : mqtt::ReasonCode::NoSubscriptionExisted;
+}
+
+void SubscriptionDesk::drop_all(Client& client) {
+    retained_.drop(client);
+    held_.erase(client.slot());
+    reviews_.erase(client.slot());
+    if (const auto left = backlog_.extract(client.slot())) {
+        for (const uint64_t id : left.mapped()) {
+            requests_.at(id).told = true;  // nobody is left to answer
+            arrived(id);
+        }
+    }
+    for (const std::string& filter : client.filters_) {
+        if (local_.remove(filter, client.slot()).last) remove_route(filter);
+    }
+    client.filters_.clear();
+    if (client.extras_ == nullptr) return;
+    for (const auto& membership : client.extras_->memberships) {
+        leave_group(client, membership.filter, membership.shard);
+    }
+    client.extras_->memberships.clear();
+}
+
+bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
+    if ((token & 1U) != 0) return false;
+    const auto found = commands_.find(token);
+    if (found == commands_.end()) return true;
+    const CommandOf command = std::move(found->second);
+    commands_.erase(found);
+    const auto at = requests_.find(command.request);
+    if (at == requests_.end()) return true;
+    Request& request = at->second;
+    if (command.entry) {
+        if (!applied(answer.code)) {
+            request.codes[*command.entry] = mqtt::ReasonCode::QuotaExceeded;
+        }
+    } else if (const auto* subscribed = std::get_if<cluster::SubscribeResult>(&answer.result)) {
+        for (std::size_t i = 0; i < subscribed->filters.size(); ++i) {
+            const std::size_t entry = command.entries[i];
+            request.is_new[entry] = subscribed->filters[i].is_new;
+            request.codes[entry] = subscribed->filters[i].code;
+            request.replays[entry] = subscribed->filters[i].replay;
+            if (request.codes[entry] != mqtt::ReasonCode::QuotaExceeded) continue;
+            // The shard does not say which of the two a shared one has met: the lower, most likely.
+            const bool groups = !request.entries[entry].share_name.empty() &&
+                                limits_.shared_max <= limits_.subscriptions_max;
+            if (Client* client = client_of(request.client, request.generation)) {
+                note_refused(*client, groups);
+            }
+        }
+        if (request.told) {
+            undo_durable(command.request, request,
+                         {command.entries.front(), command.entries.back() + 1});
+        }
+    } else if (const auto* removed = std::get_if<cluster::UnsubscribeResult>(&answer.result)) {
+        for (std::size_t i = 0; i < std::min(removed->codes.size(), command.entries.size()); ++i)
+            request.codes[command.entries[i]] = removed->codes[i];
+    }
+    arrived(command.request);
+    return true;
+}
+
+// Each by itself: a shard without a leader holds up the routes it holds, and no others.
+void SubscriptionDesk::on_shown(uint64_t token) {
+    const auto found = routes_.find(token);
+    if (found == routes_.end()) return;
+    const Route route = std::move(found->second);
+    routes_.erase(found);
+    const auto adding = adding_.find(route.filter);
+    if (adding != adding_.end() && adding->second == token) adding_.erase(adding);
+    for (const uint64_t id : route.requests)
+        arrived(id);
+}
+
+// Nobody waits for that; who waited for the route to be made is told when it is.
+void SubscriptionDesk::remove_route(const std::string& filter) {
+    adding_.erase(filter);
+    port_.loop_route(filter, false, 0);
+}
+
+void SubscriptionDesk::arrived(uint64_t id) {
+    const auto found = requests_.find(id);
+    if (found == requests_.end()) return;
+    if (!backlog_.empty()) plan_work();
+    if (--found->second.awaited > 0) return;
+    if (!found->second.told) return answer(id);
+    (void)close(id);
+}
+
+void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
+    std::vector<uint64_t> late;
+    for (const auto& [id, request] : requests_) {
+        if (!request.told && now - request.since >= limit) late.push_back(id);
+    }
+    for (const uint64_t id : late) {
+        const auto found = requests_.find(id);
+        if (found != requests_.end()) refuse_late(id, found->second);
+    }
+}
+
+void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
+    request.told = true;
+    if (!backlog_.empty()) plan_work();
+    Client* client = client_of(request.client, request.generation);
+    if (client == nullptr) return;
+    log_limit_on(front_end_, *client, "subscription change refused: no quorum answered in time",
+                 "mqtt.publish_timeout");
+    if (request.subscribe && !client->durable_) undo_local(*client, id, request);
+    // The slices that were answered already; on_answer() undoes the one that is not.
+    for (Slice slice; request.subscribe && client->durable_ && slice.end < request.taken;) {
+        slice = slice_from(request, slice.end);
+        undo_durable(id, request, slice);
+    }
+    const std::vector<mqtt::ReasonCode> codes(request.codes.size(),
+                                              mqtt::ReasonCode::ImplementationSpecificError);
+    const PacketId packet_id = request.packet_id;
+    if (request.subscribe) {
+        client->channel().on_subscribed(packet_id, codes);
+    } else if (client->channel().version() == mqtt::ProtocolVersion::V5) {
+        client->channel().on_unsubscribed(packet_id, codes);
+    } else {
+        client->channel().disconnect(mqtt::ReasonCode::ImplementationSpecificError,
+                                     "no quorum answers an UNSUBSCRIBE");
+    }
+    front_end_.after_event(*client);
+}
+
+void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& request) {
+    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+        if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
+        const SubscribeEntry& entry = request.entries[i];
+        if (named_since(id, request, entry)) continue;
+        unsubscribe_one(client, entry);
+    }
+}
+
+void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice slice) {
+    Client* client = client_of(request.client, request.generation);
+    if (client == nullptr || !client->attached_) return;
+    cluster::Unsubscribe body;
+    body.session = client->session_;
+    body.epoch = client->epoch_;
+    std::vector<std::string> filters;
+    filters.reserve(slice.end - slice.begin);
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        if (!request.is_new[i] || mqtt::is_failure(request.codes[i])) continue;
+        const SubscribeEntry& asked = request.entries[i];
+        if (named_since(id, request, asked)) continue;
+        filters.push_back(whole_filter(asked.share_name, asked.filter));
+        body.filters.push_back(filters.back());
+    }
+    front_end_.sessions().flush_acks(*client);
+    // A lane that is full keeps the subscriptions: they deliver more than was promised.
+    if (!filters.empty()) (void)port_.command(client->shard_, next_token(), body);
+}
+
+void SubscriptionDesk::answer(uint64_t id) {
+    const Request request = close(id);
+    Client* client = client_of(request.client, request.generation);
+    if (client != nullptr) {
+        if (request.subscribe) {
+            client->channel().on_subscribed(request.packet_id, request.codes);
+            replay_retained(*client, request);
+        } else if (client->channel().version() != mqtt::ProtocolVersion::V5 &&
+                   std::ranges::count(request.codes, mqtt::ReasonCode::QuotaExceeded) > 0) {
+            // Its UNSUBACK cannot say no.
+            client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
+                                         "no room for an UNSUBSCRIBE");
+        } else {
+            client->channel().on_unsubscribed(request.packet_id, request.codes);
+        }
+        if (client->durable_ && client->attached_) note_held(*client, request);
+        front_end_.after_event(*client);
+    }
+}
+
+void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
+    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+        SubscribeEntry entry = request.entries[i];
+        if (mqtt::is_failure(request.codes[i]) || !entry.share_name.empty()) continue;
+        if (entry.retain_handling == mqtt::RetainHandling::Send &&
+            !scan_allowed(entry.filter, limits_.scan_levels_min)) {
+            log_limit_on(front_end_, client, "retained messages not sent: the filter is too broad",
+                         "mqtt.retained_scan_min_levels");
+        }
+        if (client.durable_) {
+            const cluster::ReplayId id = request.replays[i];
+            if (id == cluster::ReplayId()) continue;
+            const auto first = cluster::shard_of_filter(entry.filter, port_.layout());
+            retained_.go_on(client, entry.filter, {id, first.value_or(ShardId()), {}});
+            continue;
+        }
+        if (entry.retain_handling == mqtt::RetainHandling::DoNotSend) continue;
+        if (entry.retain_handling == mqtt::RetainHandling::SendIfNew && !request.is_new[i]) {
+            continue;
+        }
+        if (!scan_allowed(entry.filter, limits_.scan_levels_min)) continue;
+        if (!subscribed(client, entry.filter)) continue;
+        entry.qos = static_cast<mqtt::QoS>(request.codes[i]);
+        retained_.begin(client, entry, request.subscription_id);
+    }
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,180 @@
+// SUBSCRIBE under access rules: who may, and who still may when they have changed (G9).
+#include <algorithm>
+#include <utility>
+
+#include "broker/frontend/client.h"
+#include "broker/frontend/front_end.h"
+#include "broker/frontend/subscription_desk.h"
+#include "proto/base/assert.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+
+namespace {
+
+SubscribeEntry entry_of(const std::string& whole_filter, mqtt::QoS qos) {
+    SubscribeEntry entry;
+    entry.qos = qos;
+    const auto parsed = mqtt::parse_filter(whole_filter);
+    ASSERT(parsed.has_value(), "what was subscribed to is valid");
+    entry.filter = parsed->filter;
+    entry.share_name = parsed->share_name;
+    return entry;
+}
+
+}  // namespace
+
+void SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const AccessVerdict verdict = front_end_.access().may_subscribe(client, request.entries[i]);
+        if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
+        request.partly[i] = verdict.partly;
+        client.partly_ = client.partly_ || verdict.partly;
+    }
+    front_end_.look_at_time();
+}
+
+void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {
+    for (const cluster::HeldSubscription& each : held)
+        held_[client.slot()].emplace(each.filter, each.qos);
+    (void)begin_review(client, false);
+}
+
+bool SubscriptionDesk::look_again(Client& client) {
+    return begin_review(client, true);
+}
+
+std::size_t SubscriptionDesk::count_of(const Client& client) const {
+    const auto held = held_.find(client.slot());
+    return client.filters_.size() + (held != held_.end() ? held->second.size() : 0) +
+           (client.extras_ != nullptr ? client.extras_->memberships.size() : 0);
+}
+
+void SubscriptionDesk::tell_revoked(Client& client) {
+    if (client.channel().version() == mqtt::ProtocolVersion::V5) {
+        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                    "a subscription is not allowed any more");
+    }
+    front_end_.after_event(client);
+}
+
+bool SubscriptionDesk::begin_review(Client& client, bool tell) {
+    if (client.durable_ && front_end_.access().free(client)) return true;
+    Review review{client.filters_, 0, tell, false};
+    if (const auto earlier = reviews_.extract(client.slot())) {
+        review.revoked = earlier.mapped().revoked && earlier.mapped().tell;
+    }
+    if (client.extras_ != nullptr) {
+        for (const auto& membership : client.extras_->memberships)
+            review.filters.push_back(membership.filter);
+    }
+    if (const auto held = held_.find(client.slot()); held != held_.end()) {
+        for (const auto& [filter, qos] : held->second)
+            review.filters.push_back(filter);
+    }
+    const bool was_partly = client.partly_;
+    client.partly_ = false;
+    if (review_slice(client, review)) return !review.revoked;
+    client.partly_ = client.partly_ || was_partly;
+    reviews_.emplace(client.slot(), std::move(review));
+    plan_work();
+    return true;
+}
+
+void SubscriptionDesk::work_on_review() {
+    auto next = reviews_.extract(reviews_.begin());
+    Client* client = front_end_.client(next.key());
+    if (client == nullptr) return;
+    if (!review_slice(*client, next.mapped())) {
+        reviews_.insert(std::move(next));
+    } else if (next.mapped().revoked && next.mapped().tell) {
+        tell_revoked(*client);
+    }
+}
+
+bool SubscriptionDesk::review_slice(Client& client, Review& review) {
+    const std::span<const std::string> all(review.filters);
+    const std::size_t end =
+        slice_end(review.done, all.size(), [all](std::size_t i) { return all[i].size(); });
+    const auto slice = all.subspan(review.done, end - review.done);
+    const bool kept = client.durable_ ? review_held(client, slice) : review_local(client, slice);
+    review.revoked = review.revoked || !kept;
+    review.done = end;
+    return end == all.size();
+}
+
+bool SubscriptionDesk::review_local(Client& client, std::span<const std::string> filters) {
+    bool kept = true;
+    for (const std::string& filter : filters) {
+        SubscribeEntry entry = entry_of(filter, mqtt::QoS::AtMostOnce);
+        const LocalSubscriber* found = nullptr;
+        if (entry.share_name.empty()) {
+            found = local_.find(filter, client.slot());
+            if (found == nullptr) continue;
+            entry.qos = found->qos;
+        } else {
+            const auto& memberships = client.extras().memberships;
+            const auto member =
+                std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
+            if (member == memberships.end()) continue;
+            entry.qos = member->qos;
+        }
+        const AccessVerdict verdict = front_end_.access().may_subscribe(client, entry);
+        client.partly_ = client.partly_ || verdict.partly;
+        if (!verdict.allowed) {
+            unsubscribe_one(client, entry);
+            kept = false;
+        } else if (found != nullptr && verdict.partly != found->partly) {
+            LocalSubscriber changed = *found;
+            changed.partly = verdict.partly;
+            local_.add(filter, changed);
+        }
+    }
+    return kept;
+}
+
+// The truth is in the session's shard; what it holds was told at CONNECT and with each SUBACK.
+// Until it has ended them, and if its lane has no room for that, their messages are denied one by
+// one.
+bool SubscriptionDesk::review_held(Client& client, std::span<const std::string> filters) {
+    const auto known = held_.find(client.slot());
+    if (known == held_.end()) return true;
+    auto& held = known->second;
+    cluster::Unsubscribe body;
+    body.session = client.session_;
+    body.epoch = client.epoch_;
+    for (const std::string& filter : filters) {
+        const auto found = held.find(filter);
+        if (found == held.end()) continue;
+        if (!front_end_.access().may_subscribe(client, entry_of(filter, found->second)).allowed) {
+            body.filters.push_back(filter);
+        }
+    }
+    if (body.filters.empty()) return true;
+    front_end_.sessions().flush_acks(client);
+    if (port_.command(client.shard_, next_token(), body)) {
+        for (const std::string_view filter : body.filters)
+            held.erase(std::string(filter));
+    }
+    return false;
+}
+
+void SubscriptionDesk::note_held(Client& client, const Request& request) {
+    auto& held = held_[client.slot()];
+    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+        if (mqtt::is_failure(request.codes[i])) continue;
+        const SubscribeEntry& entry = request.entries[i];
+        std::string filter = whole_filter(entry.share_name, entry.filter);
+        if (request.subscribe) {
+            held.insert_or_assign(std::move(filter), entry.qos);
+        } else {
+            held.erase(filter);
+        }
+    }
+    // It was on its way to the shard when the rules changed.
+    if (request.subscribe && request.rules != front_end_.rules_version()) {
+        front_end_.look_again(client);
+    }
+}
+
+}  // namespace quorate::broker

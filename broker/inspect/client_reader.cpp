@@ -1,0 +1,186 @@
+#include "broker/inspect/client_reader.h"
+
+#include <algorithm>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include "broker/inspect/flow_fields.h"
+#include "broker/mqtt/subscriber_flow.h"
+#include "broker/tracing/patterns.h"
+#include "proto/base/environment.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+std::string rfc3339(std::chrono::milliseconds since_1970) {
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(since_1970).count();
+    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(static_cast<std::time_t>(seconds)));
+}
+
+// The channel's pacer is as of the last message that was offered, which may be long ago.
+uint16_t present_hold_ms(const Channel& channel, FrontEnd& loop) {
+    const SubscriberFlow* flow = channel.flow();
+    if (flow == nullptr || !flow->pacer.above_threshold()) return 0;
+    const MemoryQueueLimits limits = channel.queue_limits();
+    const ChannelContext& context = loop.channel_context();
+    QueuePacer pacer = flow->pacer;
+    pacer.observe(loop.now(), {{channel.queued_messages(), channel.queued_bytes()},
+                               {limits.messages_max, limits.bytes_max},
+                               flow->acknowledged,
+                               context.queue_pressure});
+    return pacer.hold_ms(context.limits.max_pace_delay);
+}
+
+}  // namespace
+
+Client* ClientReader::connected(uint32_t slot) {
+    Client* client = front_end_.client(slot);
+    if (client == nullptr || client->connection() == nullptr) return nullptr;
+    return client->channel().state() == Channel::State::Connected ? client : nullptr;
+}
+
+bool ClientReader::is_wanted(const Client& client, const v1::ClientFilter& only) const {
+    const Principal who = client.principal();
+    return fits(only.client_id(), who.client_id) && fits(only.user(), who.username) &&
+           (only.address().empty() || fits(only.address(), who.peer.host())) &&
+           (only.protocol().empty() ||
+            only.protocol() == mqtt::to_string(client.channel_.version()));
+}
+
+uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t from,
+                            v1::ClientPage& out) {
+    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
+    const auto full = [&] {
+        return question.limit() != 0 &&
+               static_cast<uint32_t>(out.clients_size()) >= question.limit();
+    };
+    for (; from < end && !full(); ++from) {
+        const Client* client = connected(from);
+        if (client == nullptr) continue;
+        const bool alone = !question.client_id().empty();
+        if (alone ? client->channel_.client_id() != question.client_id()
+                  : !is_wanted(*client, question.only())) {
+            continue;
+        }
+        v1::Client& added = *out.add_clients();
+        fill(*client, added);
+        if (alone) add_subscriptions(*client, added);
+    }
+    return from < front_end_.slots() ? from : 0;
+}
+
+uint32_t ClientReader::disconnect(std::string_view client_id, uint32_t from, v1::ClientPage& out) {
+    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
+    for (; from < end; ++from) {
+        Client* client = connected(from);
+        if (client == nullptr || client->channel().client_id() != client_id) continue;
+        out.add_clients()->set_client_id(std::string(client_id));
+        client->channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
+                                     "an administrator ended it");
+        front_end_.after_event(*client);
+    }
+    return from < front_end_.slots() ? from : 0;
+}
+
+uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
+                                  const std::function<bool(uint32_t, v1::Client&)>& visit) {
+    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
+    for (bool more = true; more && from < end; ++from) {
+        const Client* client = connected(from);
+        if (client == nullptr || client->durable_ || !is_wanted(*client, only)) continue;
+        v1::Client found;
+        found.set_client_id(std::string(client->channel_.client_id()));
+        add_subscriptions(*client, found);
+        more = visit(from, found);
+    }
+    return from < front_end_.slots() ? from : 0;
+}
+
+uint32_t ClientReader::principals(
+    uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit) {
+    const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
+    for (bool more = true; more && from < end; ++from) {
+        const Client* client = connected(from);
+        if (client == nullptr) continue;
+        v1::Client found;
+        found.set_durable(client->durable_);
+        if (!client->durable_) add_subscriptions(*client, found);
+        more = visit(client->principal(), found);
+    }
+    return from < front_end_.slots() ? from : 0;
+}
+
+void ClientReader::fill(const Client& client, v1::Client& out) const {
+    const Principal who = client.principal();
+    const Channel& channel = client.channel_;
+    out.set_client_id(std::string(who.client_id));
+    out.set_user(std::string(who.username));
+    out.set_address(who.peer.text());
+    const std::size_t listener = client.connection_ != nullptr ? client.connection_->listener() : 0;
+    if (listener < listeners_.size()) out.set_listener(listeners_[listener]);
+    out.set_protocol(mqtt::to_string(channel.version()));
+    out.set_connected_at(rfc3339(SystemClock().wall() - (front_end_.now() - client.opened_at_)));
+    out.set_durable(client.durable_);
+    out.set_queued(channel.queued_messages());
+    out.set_queued_bytes(channel.queued_bytes());
+    out.set_in_flight(static_cast<uint32_t>(channel.inflight_out()));
+    out.set_output_bytes(client.output_bytes());
+    const std::size_t shared = client.extras_ != nullptr ? client.extras_->memberships.size() : 0;
+    out.set_subscriptions(static_cast<uint32_t>(client.filters_.size() + shared));
+    if (const SubscriberFlow* flow = channel.flow()) {
+        out.set_dropped(flow->dropped);
+        out.set_evicted(flow->evicted);
+    }
+    if (!client.durable_) {
+        set_queue_limits(channel.queue_limits(), out);
+        out.set_pace_delay_ms(present_hold_ms(channel, front_end_));
+    }
+    if (const PaceAccount* account = client.paced()) {
+        const LoopTime left = std::max(LoopTime(0), account->held_until() - front_end_.now());
+        out.set_held_acks(account->held_answers());
+        out.set_held_ms(static_cast<uint32_t>(left.count()));
+    }
+}
+
+void ClientReader::add_subscriptions(const Client& client, v1::Client& out) const {
+    for (const std::string& filter : client.filters_) {
+        const LocalSubscriber* found = front_end_.local().find(filter, client.slot());
+        v1::ClientSubscription& added = *out.add_subscribed();
+        added.set_filter(filter);
+        if (found != nullptr) added.set_qos(static_cast<uint32_t>(found->qos));
+    }
+    if (client.extras_ == nullptr) return;
+    for (const auto& membership : client.extras_->memberships) {
+        v1::ClientSubscription& added = *out.add_subscribed();
+        added.set_filter(membership.filter);
+        added.set_qos(static_cast<uint32_t>(membership.qos));
+    }
+}
+
+void ClientReader::subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out) {
+    std::vector<LocalTarget> targets;
+    std::vector<uint32_t> ids;
+    (void)front_end_.local().match(topic, targets, ids);
+    for (const LocalTarget& target : targets) {
+        const Client* client = front_end_.client(target.client);
+        if (client == nullptr || client->durable_) continue;
+        if (static_cast<std::size_t>(out.subscribers_size()) >= max) {
+            out.set_subscribers_more(out.subscribers_more() + 1);
+            continue;
+        }
+        for (const std::string& filter : client->filters_) {
+            if (!mqtt::filter_matches(filter, topic)) continue;
+            const LocalSubscriber* found = front_end_.local().find(filter, target.client);
+            v1::TopicSubscriber& added = *out.add_subscribers();
+            added.set_client_id(std::string(client->channel_.client_id()));
+            added.set_filter(filter);
+            if (found != nullptr) added.set_qos(static_cast<uint32_t>(found->qos));
+        }
+    }
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,211 @@
+#include "broker/inspect/inspector.h"
+
+#include <utility>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/inspect/client_reader.h"
+#include "broker/inspect/flow_fields.h"
+#include "broker/inspect/node_report.h"
+#include "broker/inspect/rules_trial.h"
+#include "broker/inspect/shard_reader.h"
+#include "cluster/runtime/node_look.h"
+
+namespace quorate::broker {
+namespace {
+
+// Whose session is away has no loop; its shard says what there is.
+void fill(const cluster::SessionLook& look, v1::Client& out) {
+    const cluster::SessionView& session = look.session;
+    out.set_client_id(session.client_id);
+    out.set_user(session.identity);
+    out.set_durable(session.durable);
+    out.set_expiry_seconds(session.expiry_s);
+    out.set_subscriptions(session.subscriptions);
+    out.set_queued(session.queued);
+    out.set_queued_bytes(session.queued_bytes);
+    set_session_flow(look, out);
+    for (const cluster::HeldSubscription& each : look.subscriptions) {
+        v1::ClientSubscription& added = *out.add_subscribed();
+        added.set_filter(each.filter);
+        added.set_qos(static_cast<uint32_t>(each.qos));
+    }
+}
+
+void add_route(const std::string& to, v1::TopicPart& out) {
+    out.add_routes()->set_to(to);
+}
+
+void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
+    out.set_shard(look.shard.value());
+    if (look.owner) {
+        out.set_owner(true);
+        out.set_retained(look.owner->retained_bytes.has_value());
+        out.set_retained_bytes(look.owner->retained_bytes.value_or(0));
+        const cluster::Destinations& to = look.owner->destinations;
+        // A single node leads to its loops by themselves.
+        if (to.loops != 0 && to.nodes.empty()) add_route("node", out);
+        for (const Incarnation node : to.nodes)
+            add_route(fmt::format("node-{}", node_of(node).value()), out);
+        for (const cluster::ShardRoute& shard : to.shards)
+            add_route(fmt::format("shard-{}", shard.shard.value()), out);
+        for (const cluster::GroupRoute& group : to.groups)
+            add_route("$share/" + group.group, out);
+    }
+    for (const cluster::TopicSubscriber& each : look.subscribers) {
+        v1::TopicSubscriber& added = *out.add_subscribers();
+        added.set_client_id(each.client_id);
+        added.set_filter(each.filter);
+        added.set_qos(static_cast<uint32_t>(each.qos));
+        added.set_node(node_of(each.connected).value());
+        added.set_durable(true);
+    }
+    out.set_subscribers_more(look.subscribers_more);
+    for (const cluster::TopicGroup& each : look.groups) {
+        v1::TopicGroup& added = *out.add_groups();
+        added.set_name(each.name);
+        added.set_members(each.members);
+        added.set_queued(each.queued);
+    }
+}
+
+}  // namespace
+
+Inspector::Inspector(Parts parts) : parts_(std::move(parts)), loops_(parts_.loops, kWithin) {}
+
+void Inspector::note(const Config& config, const HeldOptions& held) {
+    const std::lock_guard lock(mutex_);
+    config_ = config;
+    held_ = held;
+}
+
+void Inspector::ask(std::string question, cluster::BrokerReply reply) {
+    const bool taken =
+        threads_.submit([this, question = std::move(question), reply] { reply(answer(question)); });
+    if (!taken) reply(Error{ErrorCode::Unavailable, "too many ask at the same time"});
+}
+
+Result<std::string> Inspector::answer(const std::string& bytes) {
+    v1::NodeQuestion question;
+    if (!question.ParseFromString(bytes)) {
+        return Error{ErrorCode::InvalidArgument, "these bytes are no question"};
+    }
+    switch (question.about_case()) {
+        case v1::NodeQuestion::kClients:
+            return clients(question.clients());
+        case v1::NodeQuestion::kSessions:
+            return sessions(question.sessions());
+        case v1::NodeQuestion::kDisconnect:
+            return disconnect(question.disconnect());
+        case v1::NodeQuestion::kTopic:
+            return topic(question.topic());
+        case v1::NodeQuestion::kTrace:
+            return trace(question.trace());
+        case v1::NodeQuestion::kFigures:
+            return figures();
+        case v1::NodeQuestion::kDebug:
+            return debug();
+        case v1::NodeQuestion::kShard:
+            return answer_of_shard(parts_.cluster, question.shard());
+        case v1::NodeQuestion::kFirstPages:
+            return first_pages(parts_.cluster, question.first_pages());
+        case v1::NodeQuestion::kUpkeep:
+            return upkeep(question.upkeep());
+        case v1::NodeQuestion::kSubscriptions:
+            return subscriptions_on_loops(parts_.loops, node_of(parts_.cluster.incarnation()),
+                                          question.subscriptions(), kWithin);
+        case v1::NodeQuestion::kOwn:
+            return answer_of_node(parts_.cluster, parts_.own, question.own());
+        case v1::NodeQuestion::kRulesTrial:
+            return try_rules(parts_.loops, parts_.own, question.rules_trial());
+        case v1::NodeQuestion::ABOUT_NOT_SET:
+            break;
+    }
+    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+}
+
+Result<std::string> Inspector::clients(const v1::ClientPageQuestion& question) {
+    v1::ClientPage page;
+    page.set_loop(question.loop());
+    page.set_slot(question.slot());
+    const LoopVisit::Turn read = [this, question](FrontEnd& loop, uint32_t from,
+                                                  v1::ClientPage& out) {
+        return ClientReader(loop, parts_.listeners).read(question, from, out);
+    };
+    const Status visited = question.client_id().empty() ? loops_.read(question.limit(), read, page)
+                                                        : loops_.find(read, page);
+    if (!visited.ok()) return visited.error();
+    return page.SerializeAsString();
+}
+
+Result<std::string> Inspector::sessions(const v1::SessionQuestion& question) const {
+    const std::vector<std::string> ids(question.client_ids().begin(), question.client_ids().end());
+    v1::ClientPage page;
+    for (const auto& look : parts_.cluster.look().sessions(ids, question.subscriptions()))
+        fill(look, *page.add_clients());
+    return page.SerializeAsString();
+}
+
+Result<std::string> Inspector::disconnect(const std::string& client_id) {
+    v1::ClientPage page;
+    const LoopVisit::Turn end = [this, client_id](FrontEnd& loop, uint32_t from,
+                                                  v1::ClientPage& out) {
+        return ClientReader(loop, parts_.listeners).disconnect(client_id, from, out);
+    };
+    if (Status visited = loops_.find(end, page); !visited.ok()) return visited.error();
+    return page.SerializeAsString();
+}
+
+Result<std::string> Inspector::topic(const std::string& name) {
+    v1::TopicPart part;
+    fill(parts_.cluster.look().topic(name), part);
+    for (FrontEnd* loop : parts_.loops) {
+        auto moved = on_loop(*loop, kWithin, [this, loop, name, part = std::move(part)]() mutable {
+            ClientReader(*loop, parts_.listeners)
+                .subscribers(name, cluster::NodeLook::kSubscribersMax, part);
+            return std::move(part);
+        });
+        if (!moved) return loop_is_busy();
+        part = std::move(*moved);
+    }
+    return part.SerializeAsString();
+}
+
+Result<std::string> Inspector::trace(const v1::TraceQuestion& question) const {
+    v1::TracePart part;
+    if (Status taken = parts_.status.traces.take(question, part); !taken.ok()) return taken.error();
+    return part.SerializeAsString();
+}
+
+std::string Inspector::figures() const {
+    v1::NodeFigures out;
+    fill(parts_.metrics, parts_.cluster.counts(), out);
+    return out.SerializeAsString();
+}
+
+std::string Inspector::debug() {
+    v1::DebugPart out;
+    const auto add = [&out](const char* name, std::string text) {
+        v1::DebugFile& file = *out.add_files();
+        file.set_name(name);
+        file.set_content(std::move(text));
+    };
+    add("version.txt", parts_.build);
+    add("metrics.txt", parts_.metrics_page());
+    const std::lock_guard lock(mutex_);
+    add("config.yaml", config_text(config_));
+    // A file also has what came before this start.
+    std::string log;
+    if (config_.log.file.empty()) {
+        for (const std::string& line : parts_.own.logger->recent().lines)
+            log += line + "\n";
+    } else {
+        log = end_of_log(config_.log.file);
+    }
+    add("log.txt", std::move(log));
+    return out.SerializeAsString();
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,80 @@
+// Answers what administrators ask of this node, here or at another one: see
+// proto/quorate/v1/inspect.proto.
+//
+// Thread: ask() from any; answers are made on threads of its own, which wait for loops and workers
+// so that nobody else does. Owner: the broker; stopped before loops and cluster.
+// Errors: InvalidArgument for bytes that are no question; Unavailable when a loop does not answer.
+// Bounded: kThreads questions at a time and kWaitingMax that wait; an answer is made within
+// kWithin or is a part of what was asked; one that needs a quorum within ShardLook::kWithin.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "broker/auth/work_pool.h"
+#include "broker/config/config.h"
+#include "broker/frontend/front_end.h"
+#include "broker/inspect/loop_visit.h"
+#include "broker/inspect/own_facts.h"
+#include "cluster/runtime/cluster.h"
+#include "proto/base/result.h"
+
+namespace quorate::v1 {
+class ClientPageQuestion;
+class NodeQuestion;
+class SessionQuestion;
+class TraceQuestion;
+class PickRequest;
+class UpkeepQuestion;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+class Inspector {
+  public:
+    static constexpr uint32_t kThreads = 2;
+    static constexpr std::size_t kWaitingMax = 64;
+    static constexpr std::chrono::milliseconds kWithin{2'000};
+
+    struct Parts {
+        const cluster::Cluster& cluster;
+        std::vector<FrontEnd*> loops;
+        std::vector<std::string> listeners;  // URLs by index
+        NodeStatus& status;
+        const Metrics& metrics;
+        std::function<std::string()> metrics_page;
+        std::string build;  // for people
+        OwnFacts own;
+    };
+    explicit Inspector(Parts parts);
+
+    // The configuration in force, as it is told. Thread: any.
+    void note(const Config& config, const HeldOptions& held);
+    void ask(std::string question, cluster::BrokerReply reply);
+    void stop() { threads_.stop(); }
+
+  private:
+    [[nodiscard]] Result<std::string> answer(const std::string& bytes);
+    [[nodiscard]] Result<std::string> clients(const v1::ClientPageQuestion& question);
+    [[nodiscard]] Result<std::string> sessions(const v1::SessionQuestion& question) const;
+    [[nodiscard]] Result<std::string> disconnect(const std::string& client_id);
+    [[nodiscard]] Result<std::string> topic(const std::string& name);
+    [[nodiscard]] Result<std::string> trace(const v1::TraceQuestion& question) const;
+    [[nodiscard]] std::string figures() const;
+    [[nodiscard]] std::string debug();
+    // inspector_upkeep.cpp
+    [[nodiscard]] Result<std::string> upkeep(const v1::UpkeepQuestion& question);
+    [[nodiscard]] Result<std::string> options(const v1::PickRequest& request, uint32_t self);
+
+    const Parts parts_;
+    const LoopVisit loops_;
+    std::mutex mutex_;
+    Config config_;                            // guarded by mutex_
+    HeldOptions held_{config_};                // the same
+    WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
+};
+
+}  // namespace quorate::broker

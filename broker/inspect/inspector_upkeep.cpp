@@ -1,0 +1,274 @@
+// This node's part of the service quorate.v1.Upkeep.
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include <quorate/v1/inspect.pb.h>
+#include <unistd.h>
+
+#include "broker/inspect/inspector.h"
+#include "broker/inspect/node_report.h"
+#include "cluster/runtime/node_look.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kTraceNameBytesMax = 64;
+
+uint64_t number_at(std::string_view text) {
+    uint64_t number = 0;
+    std::from_chars(text.data(), text.data() + text.size(), number);
+    return number;
+}
+
+// Those of `all` that are asked for.
+std::string tail_of(std::vector<v1::Line> all, const v1::TailRequest& request, uint32_t self) {
+    for (const v1::Line& read : request.after()) {
+        if (read.node() != self) continue;
+        std::erase_if(all, [&read](const v1::Line& each) {
+            return each.incarnation() == read.incarnation() && each.number() <= read.number();
+        });
+    }
+    const bool cut = request.lines() != 0 && request.lines() < all.size();
+    v1::TailReply reply;
+    for (std::size_t at = cut ? all.size() - request.lines() : 0; at < all.size(); ++at) {
+        all[at].set_node(self);
+        *reply.add_lines() = std::move(all[at]);
+    }
+    return reply.SerializeAsString();
+}
+
+std::vector<v1::Line> log_lines(const Logger& logger, Incarnation start) {
+    Logger::Recent recent = logger.recent();
+    std::vector<v1::Line> out;
+    for (std::string& text : recent.lines) {
+        v1::Line& line = out.emplace_back();
+        line.set_text(readable(std::move(text)));
+        line.set_number(recent.last - recent.lines.size() + out.size());
+        line.set_incarnation(start.value());
+    }
+    return out;
+}
+
+Result<std::string> audit(const OwnFacts& facts, const v1::TailRequest& request, uint32_t self) {
+    constexpr std::string_view kNumber = "{\"n\":";
+    const std::string& file = request.clients() ? facts.clients_audit_file : facts.audit_file;
+    if (!std::ifstream(file))
+        return Error{ErrorCode::NotFound, "it has no audit log: see audit.enabled"};
+    std::istringstream in(end_of_log(file));
+    std::vector<v1::Line> all;
+    // A line without its end is still being written.
+    for (std::string text; std::getline(in, text) && !in.eof();) {
+        if (!text.starts_with(kNumber)) continue;
+        v1::Line& line = all.emplace_back();
+        line.set_number(number_at(text.substr(kNumber.size())));
+        line.set_text(readable(text));
+    }
+    return tail_of(std::move(all), request, self);
+}
+
+const char* changes_with(const OptionRow& row) {
+    if (row.change == Change::Live) return can_be_set(row) ? "config set" : "reload";
+    return row.change == Change::Restart ? "restart" : "first start";
+}
+
+Result<std::string> set_options(const OwnFacts& facts, const v1::OptionSetRequest& request,
+                                uint32_t self) {
+    const auto changes = facts.set_options({{request.set().begin(), request.set().end()},
+                                            {request.unset().begin(), request.unset().end()},
+                                            request.replace(),
+                                            request.document(),
+                                            request.dry_run()});
+    if (!changes.ok()) return Error{changes.error().code, readable(changes.error().message)};
+    v1::OptionSetReply reply;
+    for (const OptionChange& each : *changes) {
+        v1::OptionChange& out = *reply.add_changes();
+        out.set_option(each.option);
+        out.set_node(self);
+        out.set_before(each.before);
+        out.set_after(each.after);
+    }
+    return reply.SerializeAsString();
+}
+
+std::string switch_listeners(const OwnFacts& facts, const v1::SwitchRequest& request,
+                             uint32_t self) {
+    v1::ListenerListReply reply;
+    for (ListenerGroup* each : facts.listeners) {
+        const std::string url = each->text();
+        if (url != request.listener() && !url.starts_with(request.listener() + "://")) continue;
+        if (!request.dry_run()) each->set_enabled(request.enabled());
+        v1::Listener& out = *reply.add_listeners();
+        fill(*each, out);
+        out.set_node(self);
+        out.set_enabled(request.enabled());
+    }
+    return reply.SerializeAsString();
+}
+
+Result<std::string> snapshot(const Inspector::Parts& parts, uint32_t self) {
+    const auto log_bytes = [&parts] {
+        uint64_t sum = 0;
+        for (const cluster::ReplicaLook& each : parts.cluster.look().replicas())
+            sum += each.log_bytes;
+        return sum;
+    };
+    v1::SnapshotReply reply;
+    v1::SnapshotMade& out = *reply.add_nodes();
+    out.set_node(self);
+    out.set_log_bytes_before(log_bytes());
+    if (Status made = parts.own.snapshot(); !made.ok()) return made.error();
+    log_bytes();  // workers cut at the end of a turn, and this may still be a part of that one
+    out.set_log_bytes(log_bytes());
+    return reply.SerializeAsString();
+}
+
+Result<std::string> samples(const std::string& page, const std::string& part, uint32_t self) {
+    v1::MetricListReply reply;
+    std::istringstream in(page);
+    for (std::string line; std::getline(in, line);) {
+        const std::size_t blank = line.rfind(' ');
+        if (line.starts_with('#') || blank == std::string::npos || line.find(part) >= blank)
+            continue;
+        v1::Sample& out = *reply.add_samples();
+        out.set_metric(line.substr(0, blank));
+        out.set_node(self);
+        out.set_value(std::strtod(line.c_str() + blank, nullptr));
+    }
+    if (reply.samples().empty())
+        return Error{ErrorCode::NotFound, "no metric has in its name: " + part};
+    return reply.SerializeAsString();
+}
+
+// Spec: proc(5). A thread that has just ended is left out.
+void add_thread(const std::filesystem::path& folder, uint32_t self, v1::ThreadListReply& reply) {
+    // Of the fields behind the name.
+    constexpr std::size_t kFaults = 9;
+    constexpr std::size_t kUser = 11;
+    constexpr std::size_t kSystem = 12;
+    std::string stat;
+    std::getline(std::ifstream(folder / "stat"), stat);
+    const std::size_t name = stat.find('(') + 1;
+    const std::size_t end = stat.rfind(')');
+    std::istringstream rest(stat.substr(end + 1));
+    std::vector<std::string> fields;
+    for (std::string each; rest >> each;)
+        fields.push_back(each);
+    if (fields.size() <= kSystem) return;
+    uint64_t ran_ns = 0;
+    uint64_t queued_ns = 0;
+    std::ifstream(folder / "schedstat") >> ran_ns >> queued_ns;
+    const auto ticks = static_cast<uint64_t>(::sysconf(_SC_CLK_TCK));
+    v1::Thread& out = *reply.add_threads();
+    out.set_name(readable(stat.substr(name, end - name)));
+    out.set_node(self);
+    out.set_id(static_cast<uint32_t>(number_at(stat)));
+    out.set_state(fields.front());
+    out.set_user_ms(number_at(fields[kUser]) * 1000 / ticks);
+    out.set_system_ms(number_at(fields[kSystem]) * 1000 / ticks);
+    out.set_queued_ms(queued_ns / 1'000'000);
+    out.set_major_faults(number_at(fields[kFaults]));
+}
+
+Result<std::string> threads(uint32_t self) {
+    v1::ThreadListReply reply;
+    std::error_code error;
+    for (std::filesystem::directory_iterator at("/proc/self/task", error), end; !error && at != end;
+         at.increment(error)) {
+        add_thread(at->path(), self, reply);
+    }
+    if (error) return Error{ErrorCode::Io, "/proc/self/task: " + error.message()};
+    return reply.SerializeAsString();
+}
+
+Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuestion& asked,
+                           uint32_t self) {
+    const bool ends = asked.has_stop_trace();
+    const v1::RecordRequest& request = ends ? asked.stop_trace() : asked.start_trace();
+    const bool timed =
+        request.seconds() > 0 && std::chrono::seconds(request.seconds()) <= TraceHub::kKeptMax;
+    if (request.name().empty() || request.name().size() > kTraceNameBytesMax || !(ends || timed)) {
+        return Error{ErrorCode::InvalidArgument,
+                     "expected a name of at most 64 bytes, and a time of at most a day"};
+    }
+    v1::TraceQuestion question;
+    question.set_name(request.name());
+    *question.mutable_only() = request.only();
+    question.set_seconds(request.seconds());
+    question.set_end(ends);
+    v1::TracePart part;
+    if (Status taken = parts.status.traces.take(question, part); !taken.ok()) return taken.error();
+    // A loop takes notice at the end of a turn; one that is too busy for this has turns enough.
+    for (FrontEnd* loop : parts.loops)
+        on_loop(*loop, Inspector::kWithin, [] { return true; });
+    v1::TraceTailReply reply;
+    reply.mutable_lines()->Swap(part.mutable_lines());
+    if (part.dropped() > 0) {
+        v1::MissingNode& rest = *reply.add_missing();
+        rest.set_node(self);
+        rest.set_why("its last " + std::to_string(part.dropped()) + " events had no room");
+    }
+    for (v1::TraceLine& line : *reply.mutable_lines())
+        line.set_node(self);
+    return reply.SerializeAsString();
+}
+
+}  // namespace
+
+Result<std::string> Inspector::options(const v1::PickRequest& request, uint32_t self) {
+    const std::string& name = request.name();
+    const Config defaults;
+    v1::OptionListReply reply;
+    const std::lock_guard lock(mutex_);
+    for (const OptionRow& row : option_rows()) {
+        if (!name.empty() && row.path != name && !row.path.starts_with(name + ".")) continue;
+        v1::Option& out = *reply.add_options();
+        out.set_option(std::string(row.path));
+        out.set_node(self);
+        out.set_value(readable(told_value(row, config_)));
+        out.set_held(held_.holds(row));
+        out.set_type(type_text(row));
+        out.set_default_value(value_text(row, defaults));
+        out.set_changes_with(changes_with(row));
+        out.set_meaning(std::string(row.text));
+    }
+    if (!reply.options().empty()) return reply.SerializeAsString();
+    constexpr std::size_t kShownBytesMax = 100;
+    const std::string shown = readable(name.substr(0, kShownBytesMax));
+    const std::string near(nearest_option(shown));
+    return Error{ErrorCode::NotFound, "no option is called " + shown +
+                                          (near.empty() ? "" : "; did you mean " + near + "?")};
+}
+
+Result<std::string> Inspector::upkeep(const v1::UpkeepQuestion& question) {
+    const Incarnation start = parts_.cluster.incarnation();
+    const uint32_t self = node_of(start).value();
+    switch (question.about_case()) {
+        case v1::UpkeepQuestion::kLog:
+            return tail_of(log_lines(*parts_.own.logger, start), question.log(), self);
+        case v1::UpkeepQuestion::kAudit:
+            return audit(parts_.own, question.audit(), self);
+        case v1::UpkeepQuestion::kOptions:
+            return options(question.options(), self);
+        case v1::UpkeepQuestion::kSetOptions:
+            return set_options(parts_.own, question.set_options(), self);
+        case v1::UpkeepQuestion::kListener:
+            return switch_listeners(parts_.own, question.listener(), self);
+        case v1::UpkeepQuestion::kSnapshot:
+            return snapshot(parts_, self);
+        case v1::UpkeepQuestion::kMetrics:
+            return samples(parts_.metrics_page(), question.metrics().name(), self);
+        case v1::UpkeepQuestion::kThreads:
+            return threads(self);
+        case v1::UpkeepQuestion::kStartTrace:
+        case v1::UpkeepQuestion::kStopTrace:
+            return record(parts_, question, self);
+        case v1::UpkeepQuestion::ABOUT_NOT_SET:
+            break;
+    }
+    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,152 @@
+#include "broker/inspect/own_facts.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include <quorate/v1/inspect.pb.h>
+#include <quorate/v1/nodes.pb.h>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include "broker/metrics/memory_watch.h"
+#include "cluster/runtime/node_look.h"
+#include "proto/mqtt/utf8.h"
+#include "storage/disk_watch.h"
+
+namespace quorate::broker {
+namespace {
+
+std::string detail(const cluster::Cluster& cluster, const OwnFacts& facts, uint32_t self) {
+    v1::NodeShowReply reply;
+    v1::NodeDetail& out = *reply.add_nodes();
+    out.set_node(self);
+    out.set_version(facts.version);
+    out.set_revision(facts.revision);
+    out.set_not_ready(facts.not_ready());
+    out.set_ready(out.not_ready().empty());
+    const auto uptime = SystemClock().now() - facts.started;
+    out.set_uptime_seconds(static_cast<uint64_t>(uptime / std::chrono::seconds(1)));
+    out.set_clients(facts.clients());
+    out.set_memory_bytes(resident_bytes());
+    const storage::DiskUse disk = storage::disk_use(facts.data_dir);
+    out.set_disk_bytes(disk.bytes_total);
+    out.set_disk_used_bytes(disk.bytes_used);
+    out.set_disk_full(facts.disk_full());
+    out.set_replicas_stopped(static_cast<uint32_t>(
+        std::ranges::count(cluster.look().replicas(), false, &cluster::ReplicaLook::sound)));
+    return reply.SerializeAsString();
+}
+
+std::string listeners(const OwnFacts& facts, uint32_t self) {
+    v1::ListenerListReply reply;
+    for (const ListenerGroup* each : facts.listeners) {
+        v1::Listener& out = *reply.add_listeners();
+        fill(*each, out);
+        out.set_node(self);
+    }
+    return reply.SerializeAsString();
+}
+
+std::string certificates(const OwnFacts& facts, uint32_t self) {
+    using Days = std::chrono::duration<double, std::chrono::days::period>;
+    v1::CertificateListReply reply;
+    for (const CertificateFacts& each : facts.certificates()) {
+        v1::Certificate& out = *reply.add_certificates();
+        out.set_use(each.use);
+        out.set_node(self);
+        out.set_subject(each.subject);
+        out.set_issuer(each.issuer);
+        out.set_not_after(
+            fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(each.not_after.count())));
+        const Days left = each.not_after - SystemClock().wall();
+        out.set_days_left(std::floor(left.count() * 100) / 100);
+        out.set_sha256(each.sha256);
+    }
+    return reply.SerializeAsString();
+}
+
+Result<std::string> reload(const OwnFacts& facts, ReloadScope scope, uint32_t self) {
+    const auto outcome = facts.reload(scope);
+    if (!outcome.ok()) return outcome.error();
+    v1::ReloadReply reply;
+    v1::Reloaded& out = *reply.add_nodes();
+    out.set_node(self);
+    out.set_complete(outcome->problems.empty());
+    for (const std::string& option : outcome->changed)
+        out.add_changed(option);
+    for (const std::string& problem : outcome->problems)
+        out.add_problems(readable(problem));
+    return reply.SerializeAsString();
+}
+
+std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
+    v1::ReplicaListReply reply;
+    for (const cluster::ReplicaLook& each : cluster.look().replicas()) {
+        v1::Replica& out = *reply.add_replicas();
+        out.set_group_id(each.group.value());
+        out.set_node(self);
+        out.set_role(each.role);
+        out.set_failure(readable(each.failure));
+        if (!each.sound) continue;
+        out.set_term(each.term.value());
+        out.set_committed(each.committed.value());
+        out.set_applied(each.applied.index.value());
+        out.set_lag(each.lag);
+        out.set_log_bytes(each.log_bytes);
+        out.set_hash(fmt::format("{:016x}", each.applied.digest));
+        out.set_checkpoint(each.checkpoint.index.value());
+        out.set_checkpoint_hash(fmt::format("{:016x}", each.checkpoint.digest));
+    }
+    return reply.SerializeAsString();
+}
+
+}  // namespace
+
+std::string readable(std::string text) {
+    if (mqtt::valid_utf8(text)) return text;
+    std::ranges::replace_if(
+        text, [](char c) { return static_cast<unsigned char>(c) > 0x7F; }, '?');
+    return text;
+}
+
+void fill(const ListenerGroup& listener, v1::Listener& out) {
+    const ListenerCounts counts = listener.counts();
+    out.set_url(listener.text());
+    out.set_connections(counts.connections);
+    out.set_max_connections(listener.connections_max());
+    out.set_accepted(counts.accepted);
+    out.set_refused(counts.refused_full + counts.refused_rate);
+    out.set_enabled(listener.enabled());
+}
+
+Result<std::string> answer_of_node(const cluster::Cluster& cluster, const OwnFacts& facts,
+                                   const v1::OwnQuestion& question) {
+    const uint32_t self = node_of(cluster.incarnation()).value();
+    switch (question.about_case()) {
+        case v1::OwnQuestion::kDetail:
+            return detail(cluster, facts, self);
+        case v1::OwnQuestion::kListeners:
+            return listeners(facts, self);
+        case v1::OwnQuestion::kCertificates:
+            return certificates(facts, self);
+        case v1::OwnQuestion::kReloadCertificates:
+            return reload(facts, ReloadScope::Certificates, self);
+        case v1::OwnQuestion::kReloadConfig:
+            return reload(facts, ReloadScope::Everything, self);
+        case v1::OwnQuestion::kReplicas:
+            return replicas(cluster, self);
+        case v1::OwnQuestion::kHandOver: {
+            const v1::HandOverQuestion& asked = question.hand_over();
+            const Status begun =
+                cluster.look().hand_over(GroupId(asked.group()), NodeId(asked.node()));
+            if (!begun.ok()) return begun.error();
+            return std::string();
+        }
+        case v1::OwnQuestion::ABOUT_NOT_SET:
+            break;
+    }
+    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,68 @@
+// This node's part of the service quorate.v1.Nodes: how it is, its listeners, certificates and
+// replicas; reloads and hand-overs.
+//
+// Thread: the inspector's. Errors: those of `reload` and of NodeLook::hand_over.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/access/access_rules.h"
+#include "broker/config/held_options.h"
+#include "broker/inspect/certificates.h"
+#include "broker/net/listener.h"
+#include "cluster/runtime/cluster.h"
+#include "proto/base/result.h"
+
+namespace quorate::v1 {
+class OwnQuestion;
+class Listener;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+enum class ReloadScope : uint8_t { Everything, Certificates };
+
+struct ReloadOutcome {
+    std::vector<std::string> changed;   // options
+    std::vector<std::string> problems;  // what stays as it was, for people
+};
+
+// What only the broker knows; any thread may use it.
+struct OwnFacts {
+    std::string version;
+    std::string revision;
+    std::string data_dir;
+    std::chrono::nanoseconds started{0};  // by SystemClock
+    std::vector<ListenerGroup*> listeners;
+    std::function<std::string()> not_ready;  // empty: it is
+    std::function<bool()> disk_full;
+    std::function<uint64_t()> clients;
+    std::function<std::vector<CertificateFacts>()> certificates;
+    std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
+    std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
+    // The access rules as they would be with this list, or without it if `text` is empty. Null:
+    // none. Waits like `reload`. style-exempt(shared_ptr): the loops read them.
+    std::function<Result<std::shared_ptr<const AccessRules>>(const std::string& name,
+                                                             const std::string& text)>
+        rules_with;
+    std::function<Status()> snapshot;
+    const Logger* logger = nullptr;
+    std::string audit_file;  // empty: none is kept
+    std::string clients_audit_file;
+};
+
+// An error may quote any bytes of a file, and no message can be read whose texts are not UTF-8.
+[[nodiscard]] std::string readable(std::string text);
+// All but its node.
+void fill(const ListenerGroup& listener, v1::Listener& out);
+
+[[nodiscard]] Result<std::string> answer_of_node(const cluster::Cluster& cluster,
+                                                 const OwnFacts& facts,
+                                                 const v1::OwnQuestion& question);
+
+}  // namespace quorate::broker

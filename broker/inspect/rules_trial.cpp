@@ -1,0 +1,109 @@
+#include "broker/inspect/rules_trial.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include "broker/inspect/client_reader.h"
+#include "broker/inspect/loop_visit.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::chrono::milliseconds kTrialWithin{1000};
+constexpr int kTrialSubscriptionsATurn = 128;
+constexpr int kTrialDurableMax = 5000;
+
+// Moves from loop to loop, so that a caller who gives up waiting leaves nothing behind.
+class RulesTrial {
+  public:
+    // style-exempt(shared_ptr): see OwnFacts.
+    RulesTrial(std::shared_ptr<const AccessRules> rules, const v1::RulesTrialQuestion& question)
+        : rules_(std::move(rules)) {
+        for (const v1::Client& session : question.sessions())
+            sessions_.emplace(session.client_id(), session);
+        part_.mutable_counts()->set_counted_all(true);
+    }
+
+    // True: the loop has more clients.
+    bool turn(FrontEnd& loop) {
+        const std::vector<std::string> no_listeners;
+        int looked = 0;
+        slot_ = ClientReader(loop, no_listeners)
+                    .principals(slot_, [&](const Principal& who, const v1::Client& client) {
+                        looked += visit(who, client);
+                        return looked < kTrialSubscriptionsATurn;
+                    });
+        return slot_ != 0;
+    }
+    [[nodiscard]] v1::RulesTrialPart& part() { return part_; }
+
+  private:
+    // How many subscriptions were judged.
+    int visit(const Principal& who, const v1::Client& client) {
+        if (!client.durable()) return sessions_.empty() ? judge(who, client) : 0;
+        if (const auto found = sessions_.find(who.client_id); found != sessions_.end())
+            return judge(who, found->second);
+        if (!sessions_.empty()) return 0;
+        if (part_.durable_clients_size() < kTrialDurableMax) {
+            part_.add_durable_clients(std::string(who.client_id));
+        } else {
+            part_.mutable_counts()->set_counted_all(false);
+        }
+        return 0;
+    }
+    int judge(const Principal& who, const v1::Client& client) {
+        uint64_t denied = 0;
+        for (const v1::ClientSubscription& each : client.subscribed()) {
+            const auto filter = mqtt::parse_filter(each.filter());
+            if (!filter) continue;
+            const auto qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
+            const AccessKinds kind = subscribe_kind(qos, filter->shared());
+            if (!rules_->decide_subscription(who, filter->filter, kind).allowed) ++denied;
+        }
+        v1::AclReply& counts = *part_.mutable_counts();
+        counts.set_subscriptions_ended(counts.subscriptions_ended() + denied);
+        if (denied > 0) counts.set_clients_affected(counts.clients_affected() + 1);
+        return client.subscribed_size();
+    }
+
+    // style-exempt(shared_ptr): see OwnFacts.
+    std::shared_ptr<const AccessRules> rules_;
+    std::map<std::string, v1::Client, std::less<>> sessions_;
+    v1::RulesTrialPart part_;
+    uint32_t slot_ = 0;
+};
+
+}  // namespace
+
+Result<std::string> try_rules(const std::vector<FrontEnd*>& loops, const OwnFacts& facts,
+                              const v1::RulesTrialQuestion& question) {
+    const auto rules = facts.rules_with(question.name(), question.text());
+    if (!rules.ok()) return rules.error();
+    auto trial = std::make_unique<RulesTrial>(*rules, question);
+    // Without any rules nothing is denied.
+    if (*rules == nullptr) return trial->part().SerializeAsString();
+    const auto deadline = std::chrono::steady_clock::now() + kTrialWithin;
+    for (std::size_t at = 0; at < loops.size();) {
+        if (std::chrono::steady_clock::now() >= deadline) {
+            trial->part().mutable_counts()->set_counted_all(false);
+            break;
+        }
+        FrontEnd& loop = *loops[at];
+        auto back = on_loop(loop, kTrialWithin, [&loop, moved = std::move(trial)]() mutable {
+            const bool more = moved->turn(loop);
+            return std::pair(std::move(moved), more);
+        });
+        if (!back) return loop_is_busy();
+        trial = std::move(back->first);
+        if (!back->second) ++at;
+    }
+    return trial->part().SerializeAsString();
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,420 @@
+#include "broker/inspect/shard_reader.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/inspect/client_reader.h"
+#include "broker/inspect/flow_fields.h"
+#include "broker/inspect/loop_visit.h"
+#include "broker/tracing/patterns.h"
+#include "cluster/runtime/node_look.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+using cluster::SessionView;
+using cluster::ShardLook;
+using cluster::ShardRunner;
+
+constexpr uint32_t kPageEntries = 500;
+constexpr std::size_t kPageBytes = 512U << 10;
+constexpr std::size_t kReadBytes = 4U << 20;     // of payloads, which a worker reads for one page
+constexpr std::size_t kPayloadBytes = 3U << 20;  // what links and gRPC's clients take at once
+// A shard that takes longer is asked by itself later, and holds no other up.
+constexpr std::chrono::milliseconds kConfirmedWithin{250};
+
+// What a page still takes.
+class Room {
+  public:
+    explicit Room(const v1::ListRequest& request)
+        : entries_(request.limit() == 0 ? kPageEntries : std::min(request.limit(), kPageEntries)) {}
+
+    // False: that was the last.
+    [[nodiscard]] bool take(const google::protobuf::Message& entry) {
+        bytes_ += entry.ByteSizeLong();
+        return --entries_ > 0 && bytes_ < kPageBytes;
+    }
+
+  private:
+    uint32_t entries_;
+    std::size_t bytes_ = 0;
+};
+
+// Where a list goes on, as "NUMBER" or "NUMBER:FILTER": with that session, message or slot of a
+// loop, and there behind that subscription.
+struct Place {
+    uint64_t number = 0;
+    std::string filter;
+};
+
+Result<Place> place_of(const std::string& text) {
+    Place place;
+    if (text.empty()) return place;
+    const char* const end = text.data() + text.size();
+    const auto read = std::from_chars(text.data(), end, place.number);
+    if (read.ec != std::errc() || (read.ptr != end && *read.ptr != ':')) {
+        return Error{ErrorCode::InvalidArgument, "after: expected what an answer said as next"};
+    }
+    if (read.ptr != end) place.filter.assign(read.ptr + 1, end);
+    return place;
+}
+
+Error no_topic() {
+    return {ErrorCode::InvalidArgument, "expected a Topic Name, without wildcards"};
+}
+
+uint32_t node_number(const SessionView& session) {
+    return session.connection ? node_of(session.connection->incarnation).value() : 0;
+}
+
+void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out) {
+    out.set_client_id(session.client_id);
+    out.set_user(session.identity);
+    out.set_shard(shard.shard().value());
+    out.set_node(node_number(session));
+    out.set_durable(session.durable);
+    out.set_protocol(mqtt::to_string(session.protocol_version));
+    out.set_expiry_seconds(session.expiry_s);
+    if (const ClusterTime now = shard.time(); session.expires_at && *session.expires_at > now) {
+        const uint64_t left_ms = session.expires_at->value() - now.value();
+        out.set_seconds_left(static_cast<uint32_t>((left_ms + 999) / 1000));
+    }
+    out.set_subscriptions(session.subscriptions);
+    out.set_queued(session.queued);
+    out.set_queued_bytes(session.queued_bytes);
+    out.set_will(session.has_will);
+    set_session_flow(cluster::look_at_session(shard, session), out);
+}
+
+// Of a queue entry or a retained message.
+template <typename Entry>
+void fill(const mqtt::MessageView& message, Entry& out) {
+    out.set_topic(std::string(message.topic));
+    out.set_qos(static_cast<uint32_t>(message.qos));
+    out.set_bytes(message.payload.size());
+    out.set_seconds_left(message.message_expiry_s.value_or(0));
+}
+
+// Of a page's worth of sessions those that are asked for; `next` is where to go on behind them.
+std::vector<SessionView> sessions_from(const ShardRunner& shard, const v1::ListRequest& request,
+                                       const Place& from, std::string& next) {
+    const SessionId before(std::max<uint64_t>(from.number, 1) - 1);
+    std::vector<SessionView> out = shard.state().sessions(before, kPageEntries);
+    if (out.size() == kPageEntries) next = std::to_string(out.back().id.value() + 1);
+    const std::chrono::seconds away_min(request.away_seconds_min());
+    std::erase_if(out, [&](const SessionView& each) {
+        return !fits(request.client_id(), each.client_id) || !fits(request.user(), each.identity) ||
+               each.queued < request.queued_min() || (request.away() && each.connection) ||
+               cluster::time_away(each, shard.time()) < away_min;
+    });
+    return out;
+}
+
+Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::SessionListReply& out) {
+    const auto from = place_of(request.after());
+    if (!from.ok()) return from.error();
+    Room room(request);
+    for (const SessionView& session : sessions_from(shard, request, *from, *out.mutable_next())) {
+        v1::Session& added = *out.add_sessions();
+        fill(shard, session, added);
+        // Scripts compare plain lists, which a new running clock would make differ every second.
+        if (!request.away() && request.away_seconds_min() == 0) added.clear_away_seconds();
+        if (room.take(added)) continue;
+        out.set_next(std::to_string(session.id.value() + 1));
+        break;
+    }
+    return {};
+}
+
+Status read(const ShardRunner& shard, const std::string& client_id, v1::Session& out) {
+    const auto session = cluster::find_session(shard.state(), client_id);
+    if (!session.ok()) return session.error();
+    fill(shard, *session, out);
+    return {};
+}
+
+// A place is the name of the last group that was looked at.
+Status read(const ShardRunner& shard, const v1::ListRequest& request,
+            v1::SharedQueueListReply& out) {
+    const std::vector<std::string> names = shard.state().groups();  // sorted
+    Room room(request);
+    for (auto name = std::ranges::upper_bound(names, request.after()); name != names.end();
+         ++name) {
+        const auto queue = shard.state().group_queue(*name);
+        const auto group = shard.state().group(*name);
+        if (!group || queue.messages < request.queued_min()) continue;
+        v1::SharedQueue& added = *out.add_groups();
+        added.set_group("$share/" + *name);
+        added.set_shard(shard.shard().value());
+        added.set_members(static_cast<uint32_t>(group->members.size()));
+        added.set_queued(queue.messages);
+        added.set_queued_bytes(queue.bytes);
+        set_queue_limits(queue.limits, added);
+        if (room.take(added)) continue;
+        out.set_next(*name);
+        break;
+    }
+    return {};
+}
+
+const char* state_of(const SessionView& session, const cluster::QueueEntryView& entry) {
+    if (entry.pubrec_known) return "received";
+    const uint64_t window_end = session.first_unacked.value() + session.receive_maximum;
+    if (entry.dup || entry.number.value() < window_end) return "sent";
+    return entry.expired ? "expired" : "waiting";
+}
+
+Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::QueueShowReply& out) {
+    const auto from = place_of(request.after());
+    if (!from.ok()) return from.error();
+    const auto session = cluster::find_durable(shard.state(), request.client_id());
+    if (!session.ok()) return session.error();
+    Room room(request);
+    const auto add = [&](const cluster::QueueEntryView& entry) {
+        v1::QueueEntry& added = *out.add_messages();
+        fill(entry.message, added);
+        added.set_number(entry.number.value());
+        added.set_state(state_of(*session, entry));
+        const MessageNumber next = entry.number.next();
+        out.set_next(next < session->next ? std::to_string(next.value()) : "");
+        return room.take(added);
+    };
+    return shard.state().read_queue(session->id, MessageNumber(from->number), kPageEntries,
+                                    kReadBytes, shard.time(), add);
+}
+
+Status read(const ShardRunner& shard, const v1::PeekRequest& request, v1::PeekReply& out) {
+    const auto session = cluster::find_durable(shard.state(), request.client_id());
+    if (!session.ok()) return session.error();
+    const auto take = [&](const cluster::QueueEntryView& entry) {
+        if (request.number() != 0 && entry.number.value() != request.number()) return false;
+        fill(entry.message, *out.mutable_message());
+        out.mutable_message()->set_number(entry.number.value());
+        out.mutable_message()->set_state(state_of(*session, entry));
+        out.set_payload(std::string(entry.message.payload.substr(0, kPayloadBytes)));
+        return false;
+    };
+    Status status = shard.state().read_queue(session->id, MessageNumber(request.number()), 1,
+                                             kReadBytes, shard.time(), take);
+    if (!status.ok() || out.has_message()) return status;
+    return Error{ErrorCode::NotFound, "no such message waits for " + request.client_id()};
+}
+
+// A page that may end, and begin, in the middle of a client.
+struct SubscriptionPage {
+    const v1::ListRequest& request;
+    const Place& from;
+    v1::SubscriptionListReply& out;
+    Room room{request};
+
+    // `number`: the client's in a Place. False: the page is full.
+    bool add(uint64_t number, v1::Client client) {
+        auto& all = *client.mutable_subscribed();
+        std::sort(all.pointer_begin(), all.pointer_end(),
+                  [](const auto* a, const auto* b) { return a->filter() < b->filter(); });
+        for (const v1::ClientSubscription& each : all) {
+            const bool told = number == from.number && each.filter() <= from.filter;
+            if (told || !matches(each.filter())) continue;
+            v1::Subscription& added = *out.add_subscriptions();
+            added.set_client_id(client.client_id());
+            added.set_filter(each.filter());
+            added.set_qos(each.qos());
+            added.set_node(client.node());
+            added.set_durable(client.durable());
+            if (room.take(added)) continue;
+            out.set_next(fmt::format("{}:{}", number, each.filter()));
+            return false;
+        }
+        return true;
+    }
+    [[nodiscard]] bool matches(std::string_view filter) const {
+        if (request.topic().empty()) return true;
+        const auto parsed = mqtt::parse_filter(filter);
+        return parsed && mqtt::filter_matches(parsed->filter, request.topic());
+    }
+};
+
+Status read(const ShardRunner& shard, const v1::ListRequest& request,
+            v1::SubscriptionListReply& out) {
+    if (!request.topic().empty() && !mqtt::valid_topic_name(request.topic())) return no_topic();
+    const auto from = place_of(request.after());
+    if (!from.ok()) return from.error();
+    SubscriptionPage page{request, *from, out};
+    for (const SessionView& session : sessions_from(shard, request, *from, *out.mutable_next())) {
+        v1::Client client;
+        client.set_client_id(session.client_id);
+        client.set_node(node_number(session));
+        client.set_durable(true);
+        for (const cluster::SubscriptionView& each : shard.state().subscriptions(session.id)) {
+            v1::ClientSubscription& added = *client.add_subscribed();
+            added.set_filter(std::string(each.filter));
+            added.set_qos(static_cast<uint32_t>(each.qos));
+        }
+        if (!page.add(session.id.value(), std::move(client))) break;
+    }
+    return {};
+}
+
+Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::RetainedListReply& out) {
+    const std::string filter = request.topic().empty() ? "#" : request.topic();
+    if (!mqtt::valid_topic_filter(filter)) {
+        return Error{ErrorCode::InvalidArgument, "expected a Topic Filter"};
+    }
+    Room room(request);
+    std::size_t bytes = 0;
+    const auto add = [&](const cluster::RetainedView& retained) {
+        v1::Retained& added = *out.add_retained();
+        fill(retained.message, added);
+        bytes += retained.message.payload.size();
+        return room.take(added) && bytes < kReadBytes;
+    };
+    const auto next =
+        shard.state().retained_scan(filter, request.after(), kPageEntries, shard.time(), add);
+    if (!next.ok()) return next.error();
+    out.set_next(next->value_or(""));
+    return {};
+}
+
+Status read(const ShardRunner& shard, const std::string& topic, v1::RetainedGetReply& out) {
+    if (!mqtt::valid_topic_name(topic)) return no_topic();
+    return cluster::find_retained(shard, topic, [&](const cluster::RetainedView& retained) {
+        fill(retained.message, *out.mutable_retained());
+        out.set_payload(std::string(retained.message.payload.substr(0, kPayloadBytes)));
+    });
+}
+
+template <typename Reply, typename Asked>
+Result<std::string> look_at(const ShardLook& look, const Asked& asked) {
+    Reply reply;
+    const Status status =
+        look.read([&](const ShardRunner& shard) { return read(shard, asked, reply); });
+    if (!status.ok()) return status.error();
+    return reply.SerializeAsString();
+}
+
+cluster::Effect effect_of(bool dry_run) {
+    return dry_run ? cluster::Effect::DryRun : cluster::Effect::Real;
+}
+
+Result<std::string> removal_reply(const Result<cluster::Removal>& done, bool dry_run) {
+    if (!done.ok()) return done.error();
+    v1::RemoveReply reply;
+    reply.set_removed(done->removed);
+    reply.set_kept(done->kept);
+    reply.set_dry_run(dry_run);
+    return reply.SerializeAsString();
+}
+
+Result<std::string> remove(const ShardLook& look, decltype(&ShardLook::end_session) how,
+                           const v1::RemoveRequest& request) {
+    return removal_reply((look.*how)(request.name(), effect_of(request.dry_run())),
+                         request.dry_run());
+}
+
+Result<std::string> remove_away(const ShardLook& look, const v1::RemoveAwayRequest& request) {
+    const std::chrono::seconds away(request.away_seconds());
+    return removal_reply(
+        look.end_away_session(request.client_id(), away, effect_of(request.dry_run())),
+        request.dry_run());
+}
+
+Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& question) {
+    switch (question.about_case()) {
+        case v1::ShardQuestion::kSessions:
+            return look_at<v1::SessionListReply>(look, question.sessions());
+        case v1::ShardQuestion::kSession:
+            return look_at<v1::Session>(look, question.session());
+        case v1::ShardQuestion::kEndSession:
+            return remove(look, &ShardLook::end_session, question.end_session());
+        case v1::ShardQuestion::kEndAwaySession:
+            return remove_away(look, question.end_away_session());
+        case v1::ShardQuestion::kSharedQueues:
+            return look_at<v1::SharedQueueListReply>(look, question.shared_queues());
+        case v1::ShardQuestion::kQueue:
+            return look_at<v1::QueueShowReply>(look, question.queue());
+        case v1::ShardQuestion::kPeek:
+            return look_at<v1::PeekReply>(look, question.peek());
+        case v1::ShardQuestion::kPurgeQueue:
+            return remove(look, &ShardLook::purge_queue, question.purge_queue());
+        case v1::ShardQuestion::kSubscriptions:
+            return look_at<v1::SubscriptionListReply>(look, question.subscriptions());
+        case v1::ShardQuestion::kRetained:
+            return look_at<v1::RetainedListReply>(look, question.retained());
+        case v1::ShardQuestion::kRetainedTopic:
+            return look_at<v1::RetainedGetReply>(look, question.retained_topic());
+        case v1::ShardQuestion::kRemoveRetained:
+            if (!mqtt::valid_topic_name(question.remove_retained().name())) return no_topic();
+            return remove(look, &ShardLook::remove_retained, question.remove_retained());
+        case v1::ShardQuestion::ABOUT_NOT_SET:
+            break;
+    }
+    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+}
+
+}  // namespace
+
+Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
+                                    const v1::ShardQuestion& question) {
+    if (question.shard() >= cluster.layout().shards) {
+        return Error{ErrorCode::InvalidArgument, "there is no such shard"};
+    }
+    return answer_of(cluster.look().shard(ShardId(question.shard())), question);
+}
+
+std::string first_pages(const cluster::Cluster& cluster, const v1::ShardQuestion& question) {
+    std::vector<ShardLook> looks;
+    for (uint32_t shard = question.shard(); shard < cluster.layout().shards; ++shard)
+        looks.emplace_back(cluster.look().shard(ShardId(shard))).ask_ahead();
+    const auto until = std::chrono::steady_clock::now() + kConfirmedWithin;
+    v1::FirstPages out;
+    std::size_t bytes = 0;
+    for (uint32_t at = 0; at < looks.size() && bytes < kPageBytes; ++at) {
+        if (std::chrono::steady_clock::now() > until + kConfirmedWithin) break;
+        if (!looks[at].confirmed_by(until)) continue;
+        auto answer = answer_of(looks[at], question);
+        if (!answer.ok()) continue;
+        bytes += answer->size();
+        v1::FirstPages::Page& page = *out.add_pages();
+        page.set_shard(question.shard() + at);
+        page.set_answer(std::move(*answer));
+    }
+    return out.SerializeAsString();
+}
+
+// The number of a place has the loop in its upper half, the slot in its lower.
+Result<std::string> subscriptions_on_loops(const std::vector<FrontEnd*>& loops, NodeId self,
+                                           const v1::ListRequest& request,
+                                           std::chrono::milliseconds within) {
+    const auto place = place_of(request.after());
+    if (!place.ok()) return place.error();
+    const uint64_t at = place->number >> 32U;
+    if (at >= loops.size()) return std::string();
+    FrontEnd& loop = *loops[at];
+    const bool last = at + 1 == loops.size();
+    const auto answer = on_loop(loop, within, [&loop, at, last, self, request, from = *place] {
+        v1::SubscriptionListReply out;
+        SubscriptionPage page{request, from, out};
+        v1::ClientFilter only;
+        only.set_client_id(request.client_id());
+        only.set_user(request.user());
+        const auto add = [&](uint32_t slot, v1::Client& client) {
+            client.set_node(self.value());
+            return page.add(at << 32U | slot, std::move(client));
+        };
+        const uint32_t slot =
+            ClientReader(loop, {}).subscribed(only, static_cast<uint32_t>(from.number), add);
+        if (out.next().empty() && (slot != 0 || !last)) {
+            out.set_next(std::to_string(slot != 0 ? at << 32U | slot : (at + 1) << 32U));
+        }
+        return out.SerializeAsString();
+    });
+    if (!answer) return loop_is_busy();
+    return *answer;
+}
+
+}  // namespace quorate::broker

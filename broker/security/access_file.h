@@ -1,0 +1,30 @@
+// The access rules that count on a node: those of the file that its configuration names, then the
+// cluster's lists by their names.
+//
+// Thread: any. Errors: Io and InvalidArgument, with file or list and line; then nothing of it
+// counts.
+#pragma once
+
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "broker/access/access_rules.h"
+#include "broker/config/config.h"
+#include "cluster/runtime/cluster.h"
+#include "proto/base/result.h"
+
+namespace quorate::broker {
+
+// Null when `auth.acl` names no file.
+[[nodiscard]] Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config);
+// `of_file` may be null. Null: there are no rules at all.
+[[nodiscard]] Result<std::shared_ptr<const AccessRules>> join_access_rules(
+    std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
+    std::span<const std::string> listeners);
+
+// The URLs of the configured listeners, as rules name them.
+[[nodiscard]] std::vector<std::string> listener_urls(const Config& config);
+
+}  // namespace quorate::broker

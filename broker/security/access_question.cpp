@@ -1,0 +1,134 @@
+#include "broker/security/access_question.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "broker/security/access_file.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+Error expected(const std::string& what) {
+    return {ErrorCode::InvalidArgument, "expected " + what};
+}
+
+// Views of the question.
+Result<Principal> principal_of(std::span<const std::string> listeners,
+                               const AccessQuestion& question) {
+    Principal who;
+    who.username = question.user;
+    who.groups = question.groups;
+    who.client_id = question.client_id;
+    who.common_name = question.common_name;
+    if (!question.address.empty()) {
+        const auto range = AddressRange::parse(question.address);
+        const bool one = question.address.find('/') == std::string::npos;
+        if (!range || !one) return expected("an address, got \"" + question.address + "\"");
+        who.peer = range->first;
+    }
+    if (!listeners.empty()) who.listener = listeners.front();
+    if (!question.listener.empty()) {
+        const auto found = std::ranges::find(listeners, question.listener);
+        if (found == listeners.end()) {
+            return expected("the url of a listener in the configuration, got \"" +
+                            question.listener + "\"");
+        }
+        who.listener = *found;
+    }
+    return who;
+}
+
+bool take(std::string_view word, AccessQuestion& into) {
+    const std::size_t equals = word.find('=');
+    if (equals == std::string_view::npos || equals + 1 == word.size()) return false;
+    const std::string_view name = word.substr(0, equals);
+    const std::string_view value = word.substr(equals + 1);
+    if (name == "user") {
+        into.user = value;
+    } else if (name == "group") {
+        into.groups.emplace_back(value);
+    } else if (name == "client_id") {
+        into.client_id = value;
+    } else if (name == "cn") {
+        into.common_name = value;
+    } else if (name == "address") {
+        into.address = value;
+    } else if (name == "listener") {
+        into.listener = value;
+    } else if (name == "qos") {
+        into.qos = static_cast<mqtt::QoS>(value.front() - '0');
+        return value == "0" || value == "1" || value == "2";
+    } else if (name == "retain") {
+        into.retain = value == "true";
+        return into.retain || value == "false";
+    } else {
+        return false;
+    }
+    return true;
+}
+
+ExitNow wrong(std::string_view message) {
+    return {2, "", fmt::format("quorate: --check-acl: {}\n", message)};
+}
+
+}  // namespace
+
+Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
+                                    const AccessRules* rules, const AccessQuestion& question) {
+    const std::string& topic = question.topic;
+    const auto filter = mqtt::parse_filter(topic);
+    if (question.publish && !mqtt::valid_topic_name(topic)) return expected("a Topic Name");
+    if (!question.publish && !filter) return expected("a Topic Filter");
+    const Result<Principal> who = principal_of(listeners, question);
+    if (!who.ok()) return who.error();
+    if (question.publish && topic.starts_with("$SYS/")) {
+        return AccessAnswer{false, "denied: only the broker publishes below $SYS/"};
+    }
+    if (rules == nullptr) {
+        return AccessAnswer{true, "allowed: there are no access rules"};
+    }
+    const AccessVerdict verdict =
+        question.publish
+            ? rules->decide(*who, topic, publish_kind(question.qos, question.retain))
+            : rules->decide_subscription(*who, filter->filter,
+                                         subscribe_kind(question.qos, filter->shared()));
+    const std::string reason =
+        verdict.rule == nullptr
+            ? std::string("no rule allows it")
+            : fmt::format("{}:{}: {}", verdict.rule->file, verdict.rule->line, verdict.rule->text);
+    const char* const word = verdict.partly ? "allowed, but only what may be read is delivered"
+                                            : (verdict.allowed ? "allowed" : "denied");
+    return AccessAnswer{verdict.allowed, fmt::format("{}: {}", word, reason)};
+}
+
+Result<AccessQuestion> read_access_question(const std::vector<std::string>& words) {
+    AccessQuestion question;
+    question.publish = !words.empty() && words.front() == "publish";
+    if (words.size() < 2 || (!question.publish && words.front() != "subscribe")) {
+        return expected("publish TOPIC or subscribe FILTER");
+    }
+    question.topic = words[1];
+    for (std::size_t i = 2; i < words.size(); ++i) {
+        if (take(words[i], question)) continue;
+        return expected(
+            fmt::format("NAME=VALUE with user, group, client_id, cn, address, listener, qos or "
+                        "retain, got \"{}\"",
+                        words[i]));
+    }
+    return question;
+}
+
+ExitNow answer_access(const Config& config, const std::vector<std::string>& words) {
+    const auto question = read_access_question(words);
+    if (!question.ok()) return wrong(question.error().message);
+    const auto rules = load_access_rules(config);
+    if (!rules.ok()) return wrong(rules.error().message);
+    const auto answer = explain_access(listener_urls(config), rules->get(), *question);
+    if (!answer.ok()) return wrong(answer.error().message);
+    return {answer->allowed ? 0 : 1, answer->text + "\n", ""};
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,175 @@
+#include "broker/security/will_rights.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "broker/access/will_author.h"
+#include "broker/net/connection.h"
+#include "proto/base/environment.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker {
+namespace {
+
+using Basis = WillAuthor::Basis;
+
+Basis basis_of(const Proof& proof) {
+    switch (proof.method) {
+        case AuthMethod::ClusterUsers:
+        case AuthMethod::PasswordFile:
+        case AuthMethod::Scram:
+            return proof.of_cluster ? Basis::ClusterUser : Basis::FileUser;
+        case AuthMethod::Jwt:
+            return Basis::TokenKey;
+        case AuthMethod::Certificate:
+        case AuthMethod::Hook:
+            break;
+    }
+    return Basis::Other;
+}
+
+const PasswordUser* user_of(const AuthChain& users, const WillAuthor& author) {
+    const PasswordUser* const of_file = users.user(AuthMethod::PasswordFile, author.username);
+    if (author.basis == Basis::FileUser) return of_file;
+    if (author.basis == Basis::SomeUser && of_file != nullptr) return of_file;
+    return users.user(AuthMethod::ClusterUsers, author.username);
+}
+
+bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
+                 std::span<const std::string> groups, const mqtt::MessageView& will) {
+    if (known.rules == nullptr && !author.token) return true;
+    if (author.prefix_bytes >= will.topic.size()) return false;
+    const std::string_view topic = will.topic.substr(author.prefix_bytes);
+    const AccessRules none;
+    const AccessRules& rules = known.rules != nullptr ? *known.rules : none;
+    TokenAccess access;
+    if (author.token_allows) access.publish.emplace_back(topic);
+    Principal who;
+    who.username = author.username;
+    who.client_id = author.client_id;
+    who.common_name = author.common_name;
+    who.groups = groups;
+    who.access = author.token ? &access : nullptr;
+    who.peer = author.peer;
+    who.listener = author.listener;
+    return rules.decide(who, topic, publish_kind(will.qos, will.retain || author.retain)).allowed;
+}
+
+// Why it is not published; null: it is.
+const char* fault(const WillRights::Known& known, const WillAuthor& author,
+                  const mqtt::MessageView& will) {
+    const bool banned =
+        known.bans != nullptr &&
+        known.bans->holds(author.username, author.client_id, author.peer, SystemClock().wall());
+    if (banned) return "who left it is banned";
+    const auto revokes = [&](const auto& tls) { return tls->revokes_marked(author.certificate); };
+    if (std::ranges::any_of(known.tls, revokes)) return "its certificate was revoked";
+    // Without a delay its own node has watched over it until now, and that one's files may be
+    // newer.
+    const auto withdrawn = [&](const auto& has) {
+        if (has(known)) return false;
+        return !known.among_others || (author.delayed && std::ranges::any_of(known.earlier, has));
+    };
+    const auto shared_key = [&](const auto& then) {
+        return std::ranges::any_of(then.tls, [&](const auto& tls) {
+            return tls->shared_key_mark(author.key_identity) == author.key;
+        });
+    };
+    const auto token_key = [&](const auto& then) {
+        return then.users != nullptr && then.users->has_token_key(author.mark);
+    };
+    const auto password = [&](const auto& then) {
+        const PasswordUser* user = then.users != nullptr ? user_of(*then.users, author) : nullptr;
+        return user != nullptr && user->hash.mark() == author.mark;
+    };
+    if (author.key != 0 && withdrawn(shared_key)) return "its shared key was withdrawn";
+    const AuthChain nobody{};
+    const AuthChain& users = known.users != nullptr ? *known.users : nobody;
+    std::span<const std::string> groups = author.groups;
+    if (author.basis == Basis::TokenKey) {
+        if (!known.awaits_keys && withdrawn(token_key)) return "the key of its token was withdrawn";
+    } else if (author.basis != Basis::Other) {
+        const PasswordUser* const user = user_of(users, author);
+        if (user == nullptr) return "who left it is no user any more";
+        const bool changed = author.basis == Basis::ClusterUser
+                                 ? !password(known)
+                                 : author.basis == Basis::FileUser && withdrawn(password);
+        if (changed) return "its password has changed";
+        groups = user->groups;
+    }
+    return rules_allow(known, author, groups, will) ? nullptr : "denied by access rules";
+}
+
+}  // namespace
+
+std::string will_author(const Principal& who, const WillOrigin& origin,
+                        const mqtt::MessageView& will, std::string_view goes_to) {
+    WillAuthor author;
+    author.username = who.username;
+    author.client_id = who.client_id;
+    author.common_name = who.common_name;
+    author.listener = who.listener;
+    author.peer = who.peer;
+    author.groups.assign(who.groups.begin(), who.groups.end());
+    author.delayed = origin.delayed;
+    if (origin.connection != nullptr && origin.connection->tls() != nullptr) {
+        author.key_identity = origin.connection->tls()->psk_identity;
+        (author.key_identity.empty() ? author.certificate : author.key) =
+            origin.connection->tls_mark();
+    }
+    if (const Proof* const proof = origin.proof) {
+        author.basis = basis_of(*proof);
+        author.mark = author.basis == Basis::TokenKey ? proof->entry : proof->password_mark;
+    }
+    if (who.access != nullptr) {
+        const AccessRules none;  // so that the token decides
+        author.token = true;
+        author.token_allows =
+            none.decide(who, will.topic, publish_kind(will.qos, will.retain)).allowed;
+    }
+    author.retain = will.retain;
+    author.prefix_bytes = static_cast<uint16_t>(goes_to.size() - will.topic.size());
+    return write_author(author);
+}
+
+void WillRights::set(Known known) {
+    const std::lock_guard lock(mutex_);
+    if (known_ != nullptr && known.among_others) {
+        known.earlier = known_->earlier;
+        if (known.users != known_->users || known.tls != known_->tls)
+            known.earlier.push_back({known_->users, known_->tls});
+        if (known.earlier.size() > Known::kEarlierMax) known.earlier.erase(known.earlier.begin());
+    }
+    known_ = std::make_shared<const Known>(std::move(known));
+}
+
+std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
+    std::shared_ptr<const Known> known;
+    {
+        const std::lock_guard lock(mutex_);
+        known = known_;
+    }
+    if (known == nullptr) return std::nullopt;
+    const auto author = read_author(will.author);
+    const char* const why = author ? fault(*known, *author, will) : "who left it is not known";
+    if (why == nullptr) return true;
+    denied_.fetch_add(1, std::memory_order_relaxed);
+    AuditEntry entry;
+    entry.act = "will";
+    if (author) {
+        entry.who = author->username;
+        entry.client = shortened(author->client_id);
+        entry.from = author->peer.text();
+    }
+    entry.on = shortened(will.topic);
+    entry.result = why;
+    log_.info("a will that was due is not published",
+              {{"client", entry.client}, {"topic", will.topic}, {"why", why}});
+    const uint64_t cause = hash64(entry.on, hash64(entry.client, hash64(entry.act)));
+    if (known->audit != nullptr && known->audit->due(cause))
+        known->audit->note(std::move(entry), AuditSide::Client);
+    return false;
+}
+
+}  // namespace quorate::broker

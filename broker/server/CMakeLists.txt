@@ -1,0 +1,26 @@
+quorate_library(quorate_server
+    SOURCES broker.cpp broker_access.cpp broker_audit.cpp broker_auth.cpp broker_content.cpp
+            broker_control.cpp broker_metrics.cpp broker_orders.cpp broker_queues.cpp server.cpp
+            settings.cpp settings_auth.cpp settings_checks.cpp watchdog.cpp
+    DEPS quorate_inspect
+    PRIVATE_DEPS fmt::fmt quorate_wire OpenSSL::SSL)
+
+# The revision is that of the last configuration, which a commit renews.
+find_package(Git QUIET)
+set(revision unknown)
+if(GIT_FOUND)
+    execute_process(COMMAND "${GIT_EXECUTABLE}" describe --always --dirty --tags
+                    WORKING_DIRECTORY "${CMAKE_SOURCE_DIR}" OUTPUT_VARIABLE described
+                    OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+    if(described)
+        set(revision "${described}")
+    endif()
+    if(EXISTS "${CMAKE_SOURCE_DIR}/.git/logs/HEAD")
+        set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
+                     "${CMAKE_SOURCE_DIR}/.git/logs/HEAD")
+    endif()
+endif()
+set_source_files_properties(server.cpp PROPERTIES
+                            COMPILE_DEFINITIONS "QUORATE_REVISION=\"${revision}\"")
+
+quorate_executable(quorate SOURCES main.cpp DEPS quorate_server quorate_jemalloc)

@@ -1,0 +1,50 @@
+// What a process keeps when its node is fenced and rejoins the cluster with a new Broker.
+//
+// A rejoin is not a reload: options set at run time stay, and files that were edited meanwhile, or
+// are broken by now, are not read.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "broker/auth/key_url.h"
+#include "broker/config/config.h"
+#include "broker/config/held_options.h"
+#include "broker/net/listener.h"
+#include "broker/server/settings.h"
+
+namespace quorate::broker {
+
+struct CarriedListener {
+    uint16_t port = 0;  // the real one, where the configuration says 0
+    bool enabled = true;
+    std::unique_ptr<TlsContextSlot> tls;
+};
+
+// Of a Broker that has served.
+struct CarriedState {
+    AuthFiles auth;
+    std::shared_ptr<const TokenKeys> token_keys;
+    std::shared_ptr<const AccessRules> file_rules;
+    std::shared_ptr<const ContentRules> content;
+    std::shared_ptr<const QueueRules> queue_rules;
+    std::vector<uint64_t> stale_files;  // by SecurityFile
+    std::vector<CarriedListener> listeners;
+    uint16_t metrics_port = 0;
+};
+
+struct CarryOver {
+    // For the first start of a process.
+    explicit CarryOver(const Config& loaded)
+        : config(loaded), held(loaded), auth_seed(system_seed()) {}
+
+    Config config;
+    HeldOptions held;
+    uint64_t auth_seed;
+    uint64_t rejoins = 0;
+    std::optional<CarriedState> state;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,213 @@
+#include "broker/server/server.h"
+
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+#include <exception>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+#include <openssl/crypto.h>
+
+#include "broker/admin/admin_access.h"
+#include "broker/auth/password_prompt.h"
+#include "broker/config/command_line.h"
+#include "broker/security/access_question.h"
+#include "broker/server/broker.h"
+#include "broker/server/settings.h"
+#include "proto/base/log.h"
+
+#ifndef QUORATE_VERSION
+#define QUORATE_VERSION "0.1.0"
+#endif
+
+// Of the source tree it was built from, as `git describe` names it.
+#ifndef QUORATE_REVISION
+#define QUORATE_REVISION "unknown"
+#endif
+
+namespace quorate::broker {
+namespace {
+
+// Longer than a stalled disk is waited for.
+constexpr std::chrono::seconds kTearDownLimit{120};
+
+// As many descriptors as the system gives: connections need one each.
+void raise_descriptor_limit() {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+// A core holds keys, passwords and messages. The hard limit stays, for prlimit(1).
+void forbid_core_dumps() {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_CORE, &limit) != 0) return;
+    limit.rlim_cur = 0;
+    ::setrlimit(RLIMIT_CORE, &limit);
+}
+
+sigset_t handled_signals() {
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGHUP);
+    sigaddset(&set, SIGUSR1);  // of the broker itself: see supervise()
+    return set;
+}
+
+// A SIGTERM or SIGINT that waits; taken. Other signals wait for serve().
+bool stop_asked() {
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    const timespec now{};
+    return ::sigtimedwait(&set, nullptr, &now) > 0;
+}
+
+// The exit code; nothing when the node was fenced.
+std::optional<int> serve(Broker& broker, const sigset_t& set) {
+    while (!broker.left()) {
+        if (broker.fenced()) return std::nullopt;
+        const timespec second{1, 0};
+        const timespec step{0, std::chrono::nanoseconds(Broker::kAwayStep).count()};
+        const int signal = ::sigtimedwait(&set, nullptr, broker.sends_away() ? &step : &second);
+        if (signal == SIGTERM || signal == SIGINT) break;
+        if (signal == SIGHUP) broker.reload();
+        if (!broker.fenced()) broker.supervise();
+    }
+    if (broker.left()) {
+        fmt::print("quorate: this node was decommissioned and has left its cluster\n");
+        std::fflush(stdout);
+    }
+    bool again = false;
+    broker.drain([&] {
+        again = again || stop_asked();
+        return again;
+    });
+    if (again) std::_Exit(0);
+    broker.stop();
+    return 0;
+}
+
+// One incarnation of the node. The exit code; nothing when it was fenced.
+std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_t& set,
+                                   bool& announced) {
+    if (const auto failure = broker.open(stop_asked)) {
+        if (broker.fenced() && failure->exit_code != 0) return std::nullopt;
+        logger.flush();
+        fmt::print(stderr, "quorate: {}\n", failure->text);
+        return failure->exit_code;
+    }
+    if (!std::exchange(announced, true)) {
+        std::string listeners;
+        for (const std::string& url : broker.listeners())
+            listeners += " " + url;
+        logger.flush();
+        fmt::print("quorate ready{}\n", listeners);
+        std::fflush(stdout);
+    }
+    return serve(broker, set);
+}
+
+int run(StartBroker& start, const ServerSeams& seams) {
+    // Before any thread is made, the log's too: all inherit it. A thread that does not block them
+    // would take a signal that comes while the main thread is busy, and end the process.
+    const sigset_t set = handled_signals();
+    ::pthread_sigmask(SIG_BLOCK, &set, nullptr);
+    std::signal(SIGPIPE, SIG_IGN);
+    auto logger = Logger::open(log_options(start.config.log));
+    if (!logger.ok()) {
+        fmt::print(stderr, "quorate: {}\n", logger.error().message);
+        return 1;
+    }
+    ::umask(077);
+    raise_descriptor_limit();
+    forbid_core_dumps();
+    const BuildInfo build{QUORATE_VERSION, QUORATE_REVISION, __VERSION__};
+    CarryOver carried(start.config);
+    for (bool announced = false;;) {
+        auto broker =
+            std::make_unique<Broker>(std::move(carried), start.sources, **logger, build, seams);
+        if (const auto code = run_incarnation(*broker, **logger, set, announced)) {
+            (*logger)->flush();
+            return *code;
+        }
+        const ExitDeadline deadline(
+            kTearDownLimit, "the node was fenced and cannot rejoin: a thread does not stop");
+        carried = broker->carry_over();
+        broker.reset();
+    }
+}
+
+// What went wrong with the backup is 1, with the configuration 2, with the data directory 3.
+int restore(const Config& config, const std::string& file) {
+    ::umask(077);
+    const auto restored = cluster::restore_backup(cluster_options(config, 1), file);
+    if (restored.ok()) {
+        fmt::print("{} holds what was in {}\n", config.node.data_dir, file);
+        return 0;
+    }
+    fmt::print(stderr, "quorate: {}\n", restored.error().message);
+    switch (restored.error().code) {
+        case ErrorCode::Corrupt:
+        case ErrorCode::NotFound:
+            return 1;
+        case ErrorCode::InvalidArgument:
+            return 2;
+        default:
+            return 3;
+    }
+}
+
+}  // namespace
+
+int run_server(int argc, char** argv, const ServerSeams& seams) {
+    // gRPC's threads may still use OpenSSL while the process exits.
+    ::OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+    // With its epoll engine every thread that waits in gRPC serves all sockets of the process: the
+    // administration's would read half of what links bring and wake their thread for it, which
+    // costs a cluster an eighth of its processor time.
+    ::setenv("GRPC_POLL_STRATEGY", "poll", /*overwrite=*/0);
+    // Then this alone drives a channel that connects again while no call waits (hook, traces).
+    ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
+    const std::vector<std::string> arguments(argv + 1, argv + argc);
+    std::vector<std::string> environment;
+    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+        environment.emplace_back(*entry);
+    }
+    auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION, check_surroundings);
+    if (const auto* start = std::get_if<StartBroker>(&parsed);
+        start != nullptr && !start->access_question.empty()) {
+        parsed = answer_access(start->config, start->access_question);
+    }
+    if (const auto* start = std::get_if<StartBroker>(&parsed);
+        start != nullptr && !start->backup.empty()) {
+        return restore(start->config, start->backup);
+    }
+    if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
+        std::fputs(exit_now->out.c_str(), stdout);
+        std::fputs(exit_now->err.c_str(), stderr);
+        return exit_now->code;
+    }
+    if (const auto* hash = std::get_if<HashPassword>(&parsed))
+        return hash_password(hash->user, hash->form);
+    if (const auto* token = std::get_if<HashToken>(&parsed))
+        return hash_token(token->name, token->role);
+    return run(std::get<StartBroker>(parsed), seams);
+}
+
+}  // namespace quorate::broker

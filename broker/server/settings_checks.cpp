@@ -1,0 +1,170 @@
+// What a configuration asks of the machine: files that can be used, memory that suffices.
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/admin_access.h"
+#include "broker/security/access_file.h"
+#include "broker/server/settings.h"
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr uint64_t kMib = 1U << 20;
+
+void check_tls(const TlsFiles& files, const std::string& section,
+               std::vector<ConfigProblem>& problems) {
+    for (const TlsFault& fault : check_tls_files(tls_options(files))) {
+        std::string_view key;
+        switch (fault.option) {
+            case TlsFault::Option::Certificate:
+                key = "cert";
+                break;
+            case TlsFault::Option::Key:
+                key = "key";
+                break;
+            case TlsFault::Option::Authority:
+                key = "ca";
+                break;
+            case TlsFault::Option::Revocations:
+                key = "crl";
+                break;
+            case TlsFault::Option::Other:
+                key = "sni";
+                break;
+            case TlsFault::Option::PresharedKeys:
+                key = "psk_file";
+                break;
+        }
+        problems.push_back({fmt::format("{}.{}", section, key), fault.expected});
+    }
+}
+
+// A file that is there and can be read or written (`mode` of access()), or that can be made.
+void check_file(const std::string& file, int mode, const std::string& option,
+                std::vector<ConfigProblem>& problems) {
+    if (file.empty()) return;
+    struct stat status {};
+    int failure = 0;
+    if (::stat(file.c_str(), &status) == 0) {
+        if (S_ISDIR(status.st_mode)) {
+            failure = EISDIR;
+        } else if (::access(file.c_str(), mode) != 0) {
+            failure = errno;
+        }
+    } else if (mode == R_OK || errno != ENOENT) {
+        failure = errno;
+    } else {
+        const std::size_t slash = file.rfind('/');
+        const std::string folder = slash == std::string::npos ? "." : file.substr(0, slash + 1);
+        if (::access(folder.c_str(), W_OK | X_OK) != 0) failure = errno;
+    }
+    if (failure == 0) return;
+    problems.push_back(
+        {option, fmt::format("expected a file to {}, \"{}\": {}",
+                             mode == R_OK ? "read" : "append to", file, std::strerror(failure))});
+}
+
+void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {
+    const std::vector<std::string>& filters = config.mqtt.ordered_topics;
+    for (std::size_t i = 0; i < filters.size(); ++i) {
+        const std::string& filter = filters[i];
+        const bool printable = mqtt::valid_utf8(filter) && !mqtt::has_control_character(filter);
+        if (printable && mqtt::valid_topic_filter(filter) && !filter.starts_with("$share/"))
+            continue;
+        problems.push_back(
+            {fmt::format("mqtt.ordered_topics[{}]", i),
+             fmt::format("expected a topic filter without $share, with + as a whole level and # as "
+                         "the whole last level, got \"{:.64}\"",
+                         printable ? filter : "unprintable text")});
+    }
+}
+
+void check_memory(const Config& config, std::vector<ConfigProblem>& problems) {
+    const uint64_t limit = memory_high_water(config);
+    const std::vector<MemoryBound> bounds = memory_bounds(config);
+    uint64_t sum = 0;
+    std::string parts;
+    for (const MemoryBound& bound : bounds) {
+        if (bound.bytes == 0) continue;
+        sum += bound.bytes;
+        parts +=
+            fmt::format("{}{} {} MiB", parts.empty() ? "" : ", ", bound.what, bound.bytes / kMib);
+    }
+    if (sum < limit) return;
+    problems.push_back(
+        {"limits.memory_high_water",
+         fmt::format(
+             "expected more than {} MiB, got {} MiB{}: the node itself may hold {}; lower "
+             "one of these, storage.write_buffer first, or give it more memory",
+             sum / kMib, limit / kMib,
+             config.limits.memory_high_water.value == 0 ? ", three quarters of the machine" : "",
+             parts),
+         "storage.write_buffer"});
+}
+
+}  // namespace
+
+std::vector<MemoryBound> memory_bounds(const Config& config) {
+    const uint64_t loops = loop_count(config);
+    const cluster::ClusterOptions cluster = cluster_options(config, loop_count(config));
+    const uint64_t threads = loops + cluster.host.workers;
+    const EventLoopOptions loop = event_loop_options(config);
+    const uint64_t passwords = config.auth.passwords() ? password_workers(config) : 0;
+    // Two stores of RocksDB, for log and state, with up to three write buffers each.
+    return {{"6 x storage.write_buffer", 6 * config.storage.write_buffer.value},
+            {"storage.block_cache", config.storage.block_cache.value},
+            {"limits.max_unauthenticated_bytes", config.limits.max_unauthenticated_bytes.value},
+            {"mail that threads have not read (node.loops, node.workers)",
+             threads * cluster.unread_bytes_max},
+            {"buffers of the loops (node.loops)",
+             loops * (loop.chunk_pool_bytes_max + 2 * loop.read_buffer_bytes)},
+            {"passwords that are checked (auth.password_workers)",
+             passwords * PasswordHash::kMemoryKibMax * 1024}};
+}
+
+std::vector<ConfigProblem> check_surroundings(const Config& config) {
+    std::vector<ConfigProblem> problems;
+    for (std::size_t i = 0; i < config.listeners.size(); ++i)
+        check_tls(config.listeners[i].tls, fmt::format("listeners[{}].tls", i), problems);
+    check_tls(config.cluster.tls, "cluster.tls", problems);
+    check_tls(config.admin.tls, "admin.tls", problems);
+    static_cast<void>(read_auth_files(config, {}, problems));
+    if (const std::string& tokens = config.admin.tokens_file; !tokens.empty()) {
+        const auto read = AdminTokens::read(tokens);
+        if (!read.ok()) problems.push_back({"admin.tokens_file", read.error().message});
+    }
+    check_file(config.log.file, W_OK, "log.file", problems);
+    if (config.audit.enabled) check_file(config.audit.file, W_OK, "audit.file", problems);
+    if (const auto rules = load_access_rules(config); !rules.ok()) {
+        problems.push_back({"auth.acl", "expected access rules; " + rules.error().message});
+    }
+    if (const auto rules = read_content_rules(config); !rules.ok()) {
+        problems.push_back({"mqtt.content_rules", rules.error().message});
+    }
+    if (const auto rules = read_queue_rules(config); !rules.ok()) {
+        problems.push_back({"mqtt.queue_rules", rules.error().message});
+    }
+    check_ordered_topics(config, problems);
+    if (const auto rule = ClientIdRule::parse(config.auth.client_ids); !rule.ok()) {
+        problems.push_back({"auth.client_ids", rule.error().message});
+    }
+    const HookConfig& hook = config.auth.hook;
+    check_file(hook.ca, R_OK, "auth.hook.ca", problems);
+    check_file(hook.cert, R_OK, "auth.hook.cert", problems);
+    check_file(hook.key, R_OK, "auth.hook.key", problems);
+    check_file(config.tracing.ca, R_OK, "tracing.ca", problems);
+    check_file(config.tracing.cert, R_OK, "tracing.cert", problems);
+    check_file(config.tracing.key, R_OK, "tracing.key", problems);
+    check_memory(config, problems);
+    return problems;
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,197 @@
+#include "cluster/exchange/ingress.h"
+
+#include <utility>
+
+#include "cluster/exchange/live_ticket.h"
+#include "cluster/exchange/parcel_address.h"
+#include "cluster/exchange/parcel_codec.h"
+#include "cluster/group/group_ids.h"
+#include "proto/mqtt/message.h"
+
+namespace quorate::cluster {
+namespace {
+
+// Only threads of one node send each other these. From a peer they would bypass the stream gate,
+// the term fence and the repeat filters.
+bool has_local_sections(const WorkerParcel& parcel) {
+    return parcel.owned.count > 0 || parcel.group_batch.count > 0;
+}
+
+bool has_local_sections(const LoopParcel& parcel) {
+    return parcel.publishes.count > 0;
+}
+
+}  // namespace
+
+void Ingress::arrived(Incarnation from, std::string_view item) {
+    RecordReader in(item);
+    const auto address = read_address(in);
+    bool good = address.has_value();
+    if (good && address->kind != ParcelAddress::Kind::Leaders) {
+        // Meant for an earlier start: lawful, and nobody's any more.
+        if (address->node != self_) return;
+        good = address->port.value() < exchange_.ports();
+    }
+    if (good && address->kind == ParcelAddress::Kind::Loop) {
+        auto parcel = decode_loop_parcel(in.rest());
+        good = parcel.ok() && !has_local_sections(**parcel) && exchange_.is_loop(address->port);
+        if (good) to_loop({from, address->from}, address->port, std::move(parcel).value());
+    } else if (good) {
+        auto parcel = decode_worker_parcel(in.rest());
+        good = parcel.ok() && !has_local_sections(**parcel);
+        if (good && address->kind == ParcelAddress::Kind::Leaders) {
+            to_leaders({from, address->from}, **parcel);
+        } else if (good) {
+            to_port({from, address->from}, address->port, std::move(parcel).value());
+        }
+    }
+    if (!good) refused_.fetch_add(1, std::memory_order_relaxed);
+}
+
+WorkerParcel* Ingress::part(GroupId group) {
+    const auto shard = shard_of_group(group);
+    const bool known = shard ? shard->value() < layout_.shards : group == kWildcardsGroup;
+    if (!known) return nullptr;
+    auto& parcel = parts_[exchange_.worker_of(group).value()];
+    if (parcel == nullptr) {
+        parcel = std::make_unique<WorkerParcel>();
+        parcel->from = from_;
+        parcel->live.from = from_;
+    }
+    return parcel.get();
+}
+
+WorkerParcel* Ingress::part(ShardId shard) {
+    return shard.value() < layout_.shards ? part(group_of(shard)) : nullptr;
+}
+
+bool Ingress::known(const OutboxSource& source) const {
+    return source.stream.source.value() < layout_.shards;
+}
+
+// A question may come by way of a third node: then it says who asked.
+std::optional<PortRef> Ingress::asker_of(const PortRef& named, const PortRef& from) const {
+    if (named.local()) return PortRef{from.node, named.port};
+    if (node_of(named.node) != node_of(self_)) return named;
+    if (named.node != self_) return std::nullopt;  // of an earlier start
+    // Only of this node it is known which ports are loops.
+    if (!exchange_.is_loop(named.port)) return std::nullopt;
+    return local_port(named.port);
+}
+
+void Ingress::to_leaders(const PortRef& from, const WorkerParcel& parcel) {
+    from_ = from;
+    parcel.commands.for_each([this](GroupId group, std::string_view command) {
+        WorkerParcel* to = part(group);
+        if (to == nullptr) return;
+        const std::size_t at = to->commands.begin(group);
+        to->commands.bytes.append(command);
+        to->commands.end(at);
+    });
+    parcel.live.for_each([this](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
+        WorkerParcel* to = part(read_live_ticket(ticket).to);
+        if (to != nullptr) to->live.add(ticket, flags, message);
+    });
+    const auto hand_on = [this](ShardId shard, auto member, const auto& item) {
+        if (WorkerParcel* to = part(shard)) (to->*member).push_back(item);
+    };
+    for (const GroupPublish& publish : parcel.groups) {
+        WorkerParcel* to = part(publish.group.shard);
+        if (to == nullptr || (publish.source && !known(*publish.source))) continue;
+        to->groups.push_back(publish);
+        to->groups.back().from = from;
+    }
+    for (const Want& want : parcel.wants)
+        hand_on(want.shard, &WorkerParcel::wants, want);
+    for (const SharedAck& ack : parcel.shared_acks)
+        hand_on(ack.shard, &WorkerParcel::shared_acks, ack);
+    for (const SharedPresence& presence : parcel.presence)
+        hand_on(presence.shard, &WorkerParcel::presence, presence);
+    for (const RetainedQuery& query : parcel.retained) {
+        const auto asker = asker_of(query.from, from);
+        if (!asker || (query.durable && query.durable->shard.value() >= layout_.shards)) continue;
+        // The first stop of a durable session's query is its own shard, for the room.
+        const bool room = query.durable && query.room == 0;
+        WorkerParcel* to = part(room ? query.durable->shard : query.at.shard);
+        if (to == nullptr) continue;
+        to->retained.push_back(query);
+        to->retained.back().from = *asker;
+    }
+    for (const HandOver& entry : parcel.hand_overs) {
+        if (!known(entry.source)) continue;
+        hand_on(entry.source.stream.target.shard, &WorkerParcel::hand_overs, entry);
+    }
+    for (const HandOverDone& done : parcel.done)
+        hand_on(done.source, &WorkerParcel::done, done);
+    for (const StreamParcel& stream : parcel.streams)
+        hand_on(stream.shard, &WorkerParcel::streams, stream);
+    for (const NodeCopy& each : parcel.copies) {
+        // For an earlier start: its sessions are gone, and NodeDown will say so.
+        if (each.to == self_) hand_on(each.copy.fence.source, &WorkerParcel::copies, each);
+    }
+    post_with_markers(from, parcel);
+}
+
+// Receipts, queries and notices stand behind the messages of their parcel.
+void Ingress::post_with_markers(const PortRef& from, const WorkerParcel& parcel) {
+    for (const Receipt& receipt : parcel.receipts) {
+        if (WorkerParcel* to = part(receipt.shard)) to->receipts.push_back(receipt);
+    }
+    for (const OutboxQuery& query : parcel.outbox_queries) {
+        if (query.connection.incarnation != from.node) continue;
+        if (WorkerParcel* to = part(query.shard)) to->outbox_queries.push_back(query);
+    }
+    for (const TransferAck& ack : parcel.transfer_acks) {
+        if (WorkerParcel* to = part(ack.shard)) to->transfer_acks.push_back(ack);
+    }
+    post_parts();
+    for (const TransferNotice& notice : parcel.transfer_notices) {
+        if (notice.shard.value() < layout_.shards) exchange_.broadcast(from, notice);
+    }
+}
+
+void Ingress::post_parts() {
+    for (std::size_t worker = 0; worker < parts_.size(); ++worker) {
+        if (parts_[worker] == nullptr) continue;
+        exchange_.post(WorkerId(static_cast<uint16_t>(worker)), std::move(parts_[worker]));
+    }
+}
+
+void Ingress::to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerParcel> parcel) {
+    if (!exchange_.is_loop(port)) {
+        // Nothing else is for a worker: the rest names groups, which decide where it goes.
+        auto answers = std::make_unique<WorkerParcel>();
+        answers->from = from;
+        answers->taken = std::move(parcel->taken);
+        answers->answers = std::move(parcel->answers);
+        answers->copy_answers = std::move(parcel->copy_answers);
+        exchange_.post(exchange_.worker_at(port), std::move(answers));
+        return;
+    }
+    auto answers = std::make_unique<LoopParcel>();
+    answers->taken = std::move(parcel->taken);
+    answers->answers = std::move(parcel->answers);
+    to_loop(from, port, std::move(answers));
+}
+
+void Ingress::to_loop(const PortRef& from, PortId port, std::unique_ptr<LoopParcel> parcel) {
+    from_ = from;
+    parcel->from = from;
+    pass_pages(exchange_.loop_at(port), parcel->retained);
+    exchange_.post(exchange_.loop_at(port), std::move(parcel));
+}
+
+// Only those for sessions in memory have messages, all of one shard's topics.
+void Ingress::pass_pages(LoopId loop, std::vector<RetainedPage>& pages) {
+    for (RetainedPage& page : std::exchange(pages, {})) {
+        if (page.messages.empty()) {
+            pages.push_back(std::move(page));
+            continue;
+        }
+        const auto first = mqtt::decode_message(page.messages.front().text());
+        part(shard_of_topic(first->topic, layout_))->pages.push_back({loop, std::move(page)});
+    }
+    post_parts();
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,69 @@
+// What one thread has gathered in a turn for threads of other nodes.
+//
+// As Outbound does within the node: one parcel a turn and destination, handed over at the turn's
+// end. A parcel that grows large leaves earlier, since an item of a link is bounded.
+//
+// Thread, Owner: the thread's Outbound. Errors: none; what a link has lost or refused is sent again
+// by whoever waits for an answer. Spec: R-9.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <string>
+
+#include "cluster/exchange/parcel_address.h"
+#include "cluster/exchange/parcel_meter.h"
+#include "cluster/exchange/traffic.h"
+#include "proto/base/ids.h"
+
+namespace quorate::cluster {
+
+// The way to other nodes. Thread: any. Owner: outlives all threads' outbounds.
+class RemoteOffice {
+  public:
+    virtual ~RemoteOffice() = default;
+    // One item: address and parcel. Never waits; items of one thread for one node keep their order
+    // unless the link breaks.
+    virtual void post(NodeId to, std::string_view item) = 0;
+    // Sends what was posted, and what has waited for room. Called at the end of each turn of each
+    // thread; cheap when nothing waits.
+    virtual void pump() = 0;
+};
+
+class RemoteOutbound {
+  public:
+    // A parcel of more bytes than this leaves before the next is added to it.
+    static constexpr std::size_t kParcelBytes = std::size_t{256} << 10U;
+
+    RemoteOutbound(RemoteOffice& office, PortId self) : office_(office), self_(self) {}
+
+    // For the leaders on that node.
+    [[nodiscard]] WorkerParcel& leaders(NodeId node);
+    // Requires of both: not of this node.
+    [[nodiscard]] LoopParcel& loop(const PortRef& port);
+    // Answers for a loop come behind what loop() has gathered for it.
+    [[nodiscard]] WorkerParcel& worker(const PortRef& port);
+    void flush();
+
+  private:
+    template <typename Parcel>
+    struct Gathered {
+        Parcel parcel;
+        ParcelMeter meter;
+        [[nodiscard]] bool large() { return meter.measure(parcel) >= kParcelBytes; }
+    };
+    void send(NodeId node, const WorkerParcel& parcel);
+    void send(const PortRef& port, const WorkerParcel& parcel);
+    void send(const PortRef& port, const LoopParcel& parcel);
+    template <typename Parcel>
+    void encode_and_post(NodeId node, const ParcelAddress& address, const Parcel& parcel);
+
+    RemoteOffice& office_;
+    PortId self_;
+    std::map<NodeId, Gathered<WorkerParcel>> leaders_;
+    std::map<PortRef, Gathered<LoopParcel>> loops_;
+    std::map<PortRef, Gathered<WorkerParcel>> workers_;
+    std::string item_;
+};
+
+}  // namespace quorate::cluster

@@ -1,0 +1,249 @@
+// NodeLoopPort among other nodes: the loop's streams of publishes to the owners of their topics
+// what shared groups send to its members, what waits while it may not act.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "cluster/group/group_ids.h"
+#include "cluster/port/node_loop_port.h"
+#include "cluster/stream/flat_run.h"
+#include "proto/base/assert.h"
+
+namespace quorate::cluster {
+
+NodeLoopPort::Stream& NodeLoopPort::stream(ShardId shard) {
+    auto& found = streams_[shard.value()];
+    if (found == nullptr) found = std::make_unique<Stream>();
+    return *found;
+}
+
+bool NodeLoopPort::into_stream(Ticket ticket, const mqtt::MessageView& message) {
+    const ShardId shard = shard_of_topic(message.topic, context_.layout);
+    if (pauses_->contains(shard)) return false;
+    Stream& stream = this->stream(shard);
+    if (!stream.items.open()) begin(shard, stream);
+    if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
+        // Dropped, and counted, when the owner's thread is far behind or nobody is known to own.
+        if (!outbound_.admit(group_of(shard), message.payload.size())) return true;
+        const bool may_join = context_.others->peers.all_have(Feature::Series);
+        if (streams_wait_) {
+            context_.exchange.count_drop();
+        } else if (!stream.items.add_qos0(message, may_join)) {
+            context_.exchange.count_lost();
+        }
+        stage(shard, stream);
+        return true;
+    }
+    std::string large;
+    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
+    flat.clear();
+    mqtt::encode_message(flat, message);
+    if (stream.items.full() || !in_streams_.take(flat.size())) {
+        refused_ = true;
+        return false;
+    }
+    PublishStream::Publish publish;
+    publish.connection = message.publisher;
+    publish.ticket = ticket;
+    publish.silent = ticket == 0;
+    publish.deadline = context_.others->clock.now() + context_.publish_timeout;
+    publish.message = SharedBytes(as_bytes(flat));
+    const bool added = stream.items.add(std::move(publish)).has_value();
+    ASSERT(added, "a stream that is not full takes an item");
+    used_.insert(shard);
+    stage(shard, stream);
+    return true;
+}
+
+void NodeLoopPort::stage(ShardId shard, Stream& stream) {
+    if (std::exchange(stream.staged, true)) return;
+    staged_.push_back(shard);
+}
+
+void NodeLoopPort::begin(ShardId shard, Stream& stream) {
+    const GroupId group = group_of(shard);
+    const bool known = outbound_.leader_place(group).node != NodeId();
+    if (!known || context_.others->clock.now() < stream.begin_at) return;
+    count_lost(stream.items.take());
+    stream.items.begin(context_.others->leaders.term(group));
+    stage(shard, stream);
+}
+
+void NodeLoopPort::on_stream_answer(const StreamAnswer& answer) {
+    if (answer.shard.value() >= streams_.size()) return;
+    const auto& found = streams_[answer.shard.value()];
+    if (found == nullptr) return;
+    if (!answer.refused) {
+        found->items.answered(answer.attempt, answer.number, answer.code, answer.receivers,
+                              answer.hold_ms);
+    } else if (found->items.refused(answer.attempt)) {
+        found->begin_at = context_.others->clock.now() + kAgain;
+    }
+}
+
+void NodeLoopPort::look_after_streams() {
+    const auto now = context_.others->clock.now();
+    const bool expire = now >= next_expire_;
+    if (expire) next_expire_ = now + kExpireEvery;
+    TakenBatch settled;
+    CreditAmount unanswered;
+    for (auto at = used_.begin(); at != used_.end();) {
+        Stream& stream = *streams_[at->value()];
+        if (expire) stream.items.expire(now);
+        for (const PublishStream::Settled& each : stream.items.take_settled()) {
+            const auto code =
+                each.timed_out ? mqtt::ReasonCode::ImplementationSpecificError : each.code;
+            if (each.ticket != 0)
+                settled.taken.push_back({each.ticket, each.receivers, code, each.hold_ms});
+        }
+        if (!stream.items.open()) begin(*at, stream);
+        unanswered.items += stream.items.unanswered();
+        unanswered.bytes += stream.items.bytes();
+        at = stream.items.unanswered() == 0 ? used_.erase(at) : std::next(at);
+    }
+    in_streams_.set_used(unanswered);
+    if (!settled.taken.empty()) sink_.on_taken(settled);
+}
+
+// What was staged before the wait may have timed out since, or its client has gone on at another
+// node: sent now, it would follow newer messages.
+void NodeLoopPort::begin_waiting_streams() {
+    for (const ShardId shard : staged_) {
+        Stream& stream = *streams_[shard.value()];
+        for (const StreamItem& item : stream.items.take().items) {
+            if (item.number == 0) context_.exchange.count_drop(messages_in(item.message.text()));
+        }
+        stream.items.broken();
+        begin(shard, stream);
+    }
+}
+
+void NodeLoopPort::send_streams() {
+    for (const ShardId shard : std::exchange(staged_, {})) {
+        Stream& stream = *streams_[shard.value()];
+        stream.staged = false;
+        PublishStream::Output out = stream.items.take();
+        if (!out.begin && out.items.empty()) continue;
+        if (outbound_.leader_place(group_of(shard)).node == NodeId()) count_lost(out);
+        StreamParcel parcel{shard, context_.loop, out.begin, {}};
+        std::size_t bytes = 0;
+        for (StreamItem& item : out.items) {
+            // In parts, since an item of a link is bounded: all that is unanswered may be here.
+            if (bytes >= RemoteOutbound::kParcelBytes) {
+                outbound_.leader(group_of(shard)).streams.push_back(std::move(parcel));
+                parcel = {shard, context_.loop, std::nullopt, {}};
+                bytes = 0;
+            }
+            bytes += item.message.size();
+            parcel.items.push_back(std::move(item));
+        }
+        outbound_.leader(group_of(shard)).streams.push_back(std::move(parcel));
+    }
+}
+
+void NodeLoopPort::count_lost(const PublishStream::Output& unsent) {
+    for (const StreamItem& item : unsent.items) {
+        if (item.number == 0) context_.exchange.count_lost(messages_in(item.message.text()));
+    }
+}
+
+bool NodeLoopPort::request_receipt(std::string_view topic, uint64_t token) {
+    if (!owner_distributes() || !has(Feature::PublishOrder)) return false;
+    const ShardId shard = shard_of_topic(topic, context_.layout);
+    // Without an owner the message was dropped, and nothing has to wait for it.
+    if (outbound_.leader_place(group_of(shard)).node == NodeId()) return false;
+    receipts_.push_back({shard, token, std::string(topic)});
+    return true;
+}
+
+bool NodeLoopPort::transferring(std::string_view topic) const {
+    return pauses_ && pauses_->contains(shard_of_topic(topic, context_.layout));
+}
+
+void NodeLoopPort::on_notice(const PortRef& from, const TransferNotice& notice) {
+    if (notice.step == TransferNotice::Step::Resume) {
+        if (pauses_->resume(notice)) sink_.on_credit();
+        return;
+    }
+    if (notice.step == TransferNotice::Step::PausePublishes)
+        pauses_->pause(notice, places_[notice.shard.value()], context_.others->clock.now());
+    transfer_acks_.push_back({from.node, {notice.shard, notice.round, context_.exchange.loops()}});
+}
+
+void NodeLoopPort::send_markers() {
+    for (Receipt& request : receipts_)
+        outbound_.leader(group_of(request.shard)).receipts.push_back(std::move(request));
+    receipts_.clear();
+    for (const auto& [node, ack] : transfer_acks_)
+        outbound_.shard_on(node, ack.shard).transfer_acks.push_back(ack);
+    transfer_acks_.clear();
+}
+
+void NodeLoopPort::hold(LoopParcel& parcel) {
+    const uint64_t bytes = parcel.message_bytes();
+    LoopParcel kept;
+    kept.from = parcel.from;
+    Exchange& exchange = context_.exchange;
+    if (exchange.unread(outbound_.self()) <= exchange.unread_bytes_max()) {
+        kept.deliveries = std::move(parcel.deliveries);
+    } else {
+        // Of QoS 0, which nobody asks about, there is enough.
+        keep_answered(parcel.publishes);
+        parcel.deliveries.for_each([&](const DeliveryView& delivery) {
+            if (delivery.number.value() != 0) return kept.deliveries.add(delivery);
+            exchange.count_drop();
+        });
+    }
+    kept.publishes = std::move(parcel.publishes);
+    kept.retained = std::move(parcel.retained);
+    kept.shared = std::move(parcel.shared);
+    const bool any = !kept.retained.empty() || kept.publishes.count > 0 ||
+                     kept.deliveries.count > 0 || !kept.shared.empty();
+    exchange.done(outbound_.self(), bytes - kept.message_bytes());
+    if (any) held_.push_back({std::make_unique<LoopParcel>(std::move(kept))});
+}
+
+void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
+    if (!shared_) return sink_.on_shared(delivery);
+    SharedDelivery mine = delivery;
+    if (delivery.number == 0) {
+        mine.qos = mqtt::QoS::AtMostOnce;
+        mine.ticket = 0;
+        if (!shared_->hear(delivery.shard, delivery.term)) return count_stale_qos0();
+        return sink_.on_shared(mine);
+    }
+    SharedName name{delivery.shard, delivery.term, delivery.number, delivery.done, delivery.source};
+    const SharedFilter::Verdict verdict = shared_->arrived(name, delivery.ticket);
+    // To be answered here: for another member.
+    SharedAck ack{delivery.shard, delivery.ticket, SharedAck::Kind::Unsent, {}, delivery.term};
+    switch (verdict.kind) {
+        case SharedFilter::Kind::New:
+            mine.ticket = verdict.ticket;
+            sink_.on_shared(mine);
+            return;
+        case SharedFilter::Kind::Settled:
+            // That there was room again has been told already: so it is not waited for.
+            if (verdict.outcome != static_cast<SharedFilter::Outcome>(SharedAck::Kind::NoRoom))
+                ack.kind = static_cast<SharedAck::Kind>(verdict.outcome);
+            break;
+        case SharedFilter::Kind::Full:
+            break;
+        case SharedFilter::Kind::Waiting:
+        case SharedFilter::Kind::Stale:
+            return;
+    }
+    outbound_.leader(group_of(ack.shard)).shared_acks.push_back(ack);
+}
+
+void NodeLoopPort::publisher_gone(uint64_t publisher) {
+    for (const ShardId shard : used_)
+        streams_[shard.value()]->items.connection_gone(publisher);
+}
+
+bool NodeLoopPort::awaits_gone(uint64_t publisher) const {
+    return std::ranges::any_of(used_, [&](ShardId shard) {
+        return streams_[shard.value()]->items.awaits_gone(publisher);
+    });
+}
+
+}  // namespace quorate::cluster

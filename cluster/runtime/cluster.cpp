@@ -1,0 +1,649 @@
+// Long, because it is the one place that builds all groups and starts and stops them in order.
+#include "cluster/runtime/cluster.h"
+
+#include <algorithm>
+#include <atomic>
+#include <functional>
+#include <future>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/backup/backup_maker.h"
+#include "cluster/backup/restore.h"
+#include "cluster/exchange/exchange.h"
+#include "cluster/group/group_ids.h"
+#include "cluster/meta/replica_id.h"
+#include "cluster/node/alone.h"
+#include "cluster/node/names.h"
+#include "cluster/port/node_loop_port.h"
+#include "cluster/routes/directory.h"
+#include "cluster/runtime/cluster_nodes.h"
+#include "cluster/runtime/node_look.h"
+#include "cluster/worker/flow/budget_enforcer.h"
+#include "cluster/worker/leader/count_sums.h"
+#include "cluster/worker/leader/shard_runner.h"
+#include "cluster/worker/leader/user_tally.h"
+#include "cluster/worker/leader/wildcards_runner.h"
+#include "cluster/worker/worker_router.h"
+#include "proto/base/assert.h"
+
+namespace quorate::cluster {
+namespace {
+
+// How often workers report their counts.
+constexpr std::chrono::milliseconds kReportEvery{1000};
+constexpr std::chrono::seconds kIncarnationLimit{30};
+constexpr std::chrono::seconds kStartLimit{60};
+constexpr std::chrono::seconds kChangeLimit{15};  // beyond an election and a whole lease
+constexpr std::chrono::seconds kReplaceLimit{2};
+constexpr std::chrono::milliseconds kStartPoll{2};
+constexpr ReplicaId kOnlyReplica = replica_id(NodeId(1), kFoundingReplica);
+
+}  // namespace
+
+class Cluster::Impl {
+  public:
+    Impl(ClusterOptions given, const Log& to) : options(std::move(given)), log(to) {}
+
+    Status open();
+    // Which node of which cluster this is.
+    Status enter();
+    void make_threads();
+    Status make_groups();
+    [[nodiscard]] StateMachine* machine(GroupId group);
+    void group_here(GroupId id, Group* group);
+    Result<Incarnation> begin();
+    [[nodiscard]] std::string not_ready() const;
+    void hook_turns();
+    void on_each_worker(const std::function<void(WorkerId)>& work);
+    Status show_tables();
+    std::string unsound_groups();
+    Status start();
+    void stop();
+    void report(WorkerId worker);
+    void log_unread_drops();
+    [[nodiscard]] MetaView meta_view() const;
+    [[nodiscard]] Result<MetaCode> change(const MetaCommandBody& command,
+                                          std::chrono::seconds limit = kChangeLimit);
+
+    ClusterOptions options;
+    Log log;
+    std::unique_ptr<QueueBudgets> budgets;
+    std::unique_ptr<ClusterNodes> nodes;  // null: alone
+    std::unique_ptr<GroupHost> host;
+    std::unique_ptr<Exchange> exchange;
+    std::unique_ptr<Directory> directory;
+    std::vector<std::unique_ptr<WorkerRouter>> routers;
+    std::vector<std::unique_ptr<BudgetEnforcer>> enforcers;  // by worker
+    std::unique_ptr<MetaRunner> meta;
+    std::unique_ptr<MetaAsker> asker;
+    std::unique_ptr<WildcardsRunner> wildcards;
+    std::vector<std::unique_ptr<ShardRunner>> shards;
+    std::unique_ptr<StateCuts> cuts;
+    std::unique_ptr<NodeLook> look;
+    BrokerAnswer brokers;
+    Incarnation incarnation;
+    bool running = false;
+    std::atomic<int64_t> retained{0};  // topics with a retained message, over all shards,
+    std::vector<std::atomic<uint64_t>> retained_in;  // and by shard
+    std::atomic<int64_t> sessions{0};                // over all shards
+    std::unique_ptr<UserTally> users;                // null: nobody asks
+
+    uint64_t unread_drops_logged = 0;  // both: the first worker's
+    std::chrono::nanoseconds unread_drops_quiet_until{0};
+    mutable std::mutex mutex;
+    std::vector<WorkerCounts> reports;  // by worker; guarded by mutex
+};
+
+Status Cluster::Impl::open() {
+    if (options.node.clustered) {
+        nodes = std::make_unique<ClusterNodes>(options, log);
+        options.host.messages = &nodes->messages();
+    }
+    auto opened = GroupHost::open(options.host);
+    if (!opened.ok()) return opened.error();
+    host = std::move(opened).value();
+    Status named = nodes ? enter()
+                         : name_alone(*host, options.host.storage.data_dir,
+                                      DiskName{options.seed, options.layout});
+    if (!named.ok()) return named;
+    make_threads();
+    if (Status status = make_groups(); !status.ok()) return status;
+    hook_turns();
+    cuts = std::make_unique<StateCuts>(*host, [this](WorkerId worker, bool held) {
+        for (const auto& shard : shards) {
+            if (shard->router().id() == worker) shard->hold(held);
+        }
+    });
+    if (nodes) nodes->answer_backups(*cuts);
+    look = std::make_unique<NodeLook>(*host, shards, options.layout);
+    return {};
+}
+
+Status Cluster::Impl::enter() {
+    const auto identity = nodes->enter(
+        *host, [this](GroupId group) { return machine(group); },
+        [this](GroupId id, Group* group) { group_here(id, group); });
+    if (!identity.ok()) return identity.error();
+    options.layout = identity->layout;
+    return {};
+}
+
+void Cluster::Impl::make_threads() {
+    const auto workers = static_cast<uint16_t>(host->workers());
+    exchange = std::make_unique<Exchange>(options.loops, workers, options.unread_bytes_max);
+    directory = std::make_unique<Directory>(exchange->ports());
+    exchange->set_workers([this](WorkerId worker, std::unique_ptr<WorkerParcel> parcel) {
+        host->worker(worker).post_reserved([router = routers[worker.value()].get(),
+                                            held = std::move(parcel)] { router->receive(*held); });
+    });
+    reports.resize(workers);
+    retained_in = std::vector<std::atomic<uint64_t>>(options.layout.shards);
+    if (options.count_users || options.retained_user_max != 0) {
+        users = std::make_unique<UserTally>(options.layout.shards);
+        options.shard.users = users.get();
+    }
+    QueueBudgetLimits limits{options.queue_disk_bytes, options.queue_index_bytes};
+    if (limits.disk == 0)
+        limits.disk = storage::disk_use(options.host.storage.data_dir).bytes_total / 2;
+    if (limits.disk == 0) limits.disk = UINT64_MAX;  // the file system does not say
+    budgets = std::make_unique<QueueBudgets>(limits, workers);
+    for (uint16_t w = 0; w < workers; ++w) {
+        routers.push_back(std::make_unique<WorkerRouter>(WorkerRouter::Context{
+            *exchange, *directory, options.layout, WorkerId(w), workers, &retained, retained_in,
+            options.retained_max, users.get(),
+            options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
+            nodes ? &nodes->others() : nullptr,
+            options.may_publish_will ? &options.may_publish_will : nullptr, &log,
+            options.host.metrics, options.node.feature_level, budgets.get()}));
+        enforcers.push_back(
+            std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
+    }
+}
+
+// Every machine is made, also of groups that have no copy here yet.
+Status Cluster::Impl::make_groups() {
+    const auto router_of = [&](GroupId group) -> WorkerRouter& {
+        return *routers[exchange->worker_of(group).value()];
+    };
+    wildcards = std::make_unique<WildcardsRunner>(router_of(kWildcardsGroup), log.as("wildcards"));
+    if (nodes) wildcards->set_lease(&nodes->wildcards_lease());
+    router_of(kWildcardsGroup).add_runner(kWildcardsGroup, *wildcards);
+    SharedLeaderOptions shared;
+    shared.strategy = options.shared_strategy;
+    shared.member_window = options.shared_member_window;
+    shared.waiting_max = options.shard.group_messages_max;
+    for (uint32_t s = 0; s < options.layout.shards; ++s) {
+        WorkerRouter& router = router_of(group_of(ShardId(s)));
+        shards.push_back(std::make_unique<ShardRunner>(ShardId(s), options.shard, shared, router,
+                                                       log.as("shard")));
+        shards.back()->set_worker(&host->worker(router.id()));
+        router.add_runner(group_of(ShardId(s)), *shards.back());
+        enforcers[router.id().value()]->add_shard(*shards.back());
+    }
+    if (nodes) return nodes->add_groups();
+    meta = std::make_unique<MetaRunner>(log.as("meta"));
+    // What the only node obeys is made.
+    meta->answer_when_made([this](LogIndex index) { meta->made(index); }, options.rights_changed);
+    asker = std::make_unique<MetaAsker>(*host, *meta);
+    const auto add = [this](GroupId group) {
+        GroupOptions group_options;
+        group_options.id = group;
+        group_options.self = kOnlyReplica;
+        group_options.configuration = {{kOnlyReplica}};
+        group_options.seed = options.seed;
+        return host->add_group(group_options, *machine(group), exchange->worker_of(group));
+    };
+    for (const GroupId group : {kMetaGroup, kWildcardsGroup}) {
+        if (Status status = add(group); !status.ok()) return status;
+    }
+    for (uint32_t s = 0; s < options.layout.shards; ++s) {
+        if (Status status = add(group_of(ShardId(s))); !status.ok()) return status;
+    }
+    return {};
+}
+
+StateMachine* Cluster::Impl::machine(GroupId group) {
+    if (group == kMetaGroup) return meta.get();
+    if (group == kWildcardsGroup) return wildcards.get();
+    const auto shard = shard_of_group(group);
+    return shard && shard->value() < shards.size() ? shards[shard->value()].get() : nullptr;
+}
+
+void Cluster::Impl::group_here(GroupId id, Group* group) {
+    if (auto* runner = dynamic_cast<GroupRunnerBase*>(machine(id))) runner->set_group(group);
+}
+
+void Cluster::Impl::hook_turns() {
+    for (uint16_t w = 0; w < exchange->workers(); ++w) {
+        Worker& worker = host->worker(WorkerId(w));
+        worker.on_turn_end([this, w, router = routers[w].get(), &worker] {
+            if (enforcers[w]->has_work() && router->incarnation() != Incarnation()) {
+                enforcers[w]->enforce(
+                    std::chrono::duration_cast<std::chrono::milliseconds>(SystemClock().now()));
+            }
+            // What was proposed after the groups had run needs another turn.
+            if (router->end_turn()) worker.post_reserved([] {});
+        });
+    }
+}
+
+Status Cluster::Impl::start() {
+    if (Status status = host->start(); !status.ok()) return status;
+    running = true;
+    const auto allotted = begin();
+    if (!allotted.ok()) return allotted.error();
+    incarnation = *allotted;
+    on_each_worker([this](WorkerId w) {
+        WorkerRouter& router = *routers[w.value()];
+        router.set_incarnation(incarnation);
+        if (nodes) return;
+        router.for_each_runner(
+            [this](GroupRunnerBase& runner) { runner.set_group(host->group(runner.group_id())); });
+    });
+    if (!nodes) {
+        if (Status status = show_tables(); !status.ok()) return status;
+    }
+    on_each_worker([this](WorkerId w) {
+        routers[w.value()]->start_serving();
+        report(w);
+    });
+    return {};
+}
+
+// Groups exist from now on; their runners learn of them on their own threads.
+Result<Incarnation> Cluster::Impl::begin() {
+    if (nodes) return nodes->join(*exchange);
+    // The only replica of each group is here: without it nothing could ever serve.
+    if (const std::string unsound = unsound_groups(); !unsound.empty()) {
+        return Error{ErrorCode::Corrupt,
+                     "the data directory is damaged, and no other node has a copy: " + unsound +
+                         "restore it from a backup, or start with an empty directory"};
+    }
+    const DiskName name{options.seed, options.layout};
+    return start_alone(*host, *meta, *asker,
+                       decode_disk_name(host->engine().cluster_id()).value_or(name),
+                       options.node.name, options.node.feature_level, kIncarnationLimit);
+}
+
+void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {
+    std::vector<std::future<void>> done;
+    for (uint16_t w = 0; w < exchange->workers(); ++w) {
+        auto finished = std::make_unique<std::promise<void>>();
+        done.push_back(finished->get_future());
+        host->worker(WorkerId(w)).post_reserved([&work, w, finished = std::move(finished)] {
+            work(WorkerId(w));
+            finished->set_value();
+        });
+    }
+    for (auto& each : done)
+        each.get();
+}
+
+// Before anything is owed or accepted, every route that is committed must be in the table: a
+// message matched against less would be done without having reached its subscribers.
+Status Cluster::Impl::show_tables() {
+    const auto deadline = std::chrono::steady_clock::now() + kStartLimit;
+    std::atomic<uint32_t> unled{1};
+    while (unled.load() > 0) {
+        if (std::chrono::steady_clock::now() > deadline) {
+            return Error{ErrorCode::Unavailable, "a group has no leader: " + unsound_groups()};
+        }
+        unled = 0;
+        on_each_worker([&](WorkerId w) {
+            routers[w.value()]->for_each_runner([&](GroupRunnerBase& runner) {
+                if (!runner.led()) ++unled;
+            });
+        });
+        if (unled.load() > 0) std::this_thread::sleep_for(kStartPoll);
+    }
+    std::promise<void> shown;
+    std::atomic<uint32_t> waiting{1};
+    const auto arrived = [&shown, &waiting] {
+        if (--waiting == 0) shown.set_value();
+    };
+    on_each_worker([&](WorkerId w) {
+        routers[w.value()]->for_each_runner([&](GroupRunnerBase& runner) {
+            ++waiting;
+            directory->change(runner.table_ops(), arrived);
+        });
+    });
+    arrived();
+    shown.get_future().get();
+    return {};
+}
+
+std::string Cluster::Impl::unsound_groups() {
+    std::string text;
+    for (const GroupReport& report : host->reports()) {
+        if (report.health == GroupHealth::Sound) continue;
+        text += fmt::format("group {}: {}; ", report.id.value(), report.failure);
+    }
+    return text;
+}
+
+// These messages are dropped before they are matched, so no client can be named.
+void Cluster::Impl::log_unread_drops() {
+    const std::chrono::nanoseconds now = SystemClock().now();
+    const uint64_t dropped = exchange->dropped();
+    if (dropped == unread_drops_logged || now < unread_drops_quiet_until) return;
+    unread_drops_quiet_until = now + LimitLog::kEpisode;
+    log.warn("QoS 0 messages dropped: a thread or a link of the broker is overloaded",
+             {{"count", dropped - std::exchange(unread_drops_logged, dropped)}});
+}
+
+void Cluster::Impl::report(WorkerId worker) {
+    if (worker == WorkerId(0)) log_unread_drops();
+    WorkerCounts made;
+    made.healthy = true;
+    made.cut_off = routers[worker.value()]->owner().cut_off();
+    made.not_retained = routers[worker.value()]->owner().not_retained();
+    made.disk_refusals = routers[worker.value()]->disk_refusals();
+    if (const WorkerNodes* of = routers[worker.value()]->nodes()) made.cut_off += of->refused();
+    const auto count_group = [&](GroupRunnerBase& runner) {
+        ++made.groups;
+        if (runner.leading()) ++made.leading;
+        // Among other nodes somebody else may lead; see not_ready().
+        made.healthy = made.healthy && (nodes != nullptr || runner.serving());
+    };
+    routers[worker.value()]->for_each_runner(count_group);
+    for (auto& shard : shards) {
+        if (&shard->router() != routers[worker.value()].get()) continue;
+        add(made.counters, shard->counted());
+        if (!shard->serving()) continue;
+        ShardCounts counts = shard->state().counts(shard->time());
+        counts.pacing_queues = shard->supervisor().pacing_queues();
+        if (counts.sessions > counts.attached) shard->stamp_time();
+        add(made.shards, counts);
+        const KeptQos0& kept = shard->kept_qos0();
+        made.shards.queued_messages += kept.messages();
+        made.shards.queued_bytes += kept.bytes();
+    }
+    {
+        const std::lock_guard lock(mutex);
+        reports[worker.value()] = made;
+    }
+    Worker& thread = host->worker(worker);
+    // Until every group serves, readiness waits for it: look again soon.
+    const auto next = made.healthy ? kReportEvery : std::chrono::milliseconds(10);
+    const auto timer = thread.call_later(next, [this, worker] { report(worker); });
+    if (!timer.ok()) {
+        log.error("counts are no longer reported: too many timers", {{"worker", worker.value()}});
+    }
+}
+
+void Cluster::Impl::stop() {
+    if (exchange) exchange->note_loops_stopped();
+    if (nodes && running) nodes->leave();
+    if (nodes) nodes->stop();
+    if (!std::exchange(running, false)) return;
+    cuts->stop();
+    host->stop();
+    directory->stop();
+}
+
+Cluster::Cluster(Passkey, std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+Cluster::~Cluster() {
+    stop();
+}
+
+Result<std::unique_ptr<Cluster>> Cluster::open(ClusterOptions options, const Log& log) {
+    auto impl = std::make_unique<Impl>(std::move(options), log);
+    auto made = std::make_unique<Cluster>(Passkey{}, std::move(impl));  // it stops what was begun
+    if (Status status = made->impl_->open(); !status.ok()) return status.error();
+    return made;
+}
+
+Status Cluster::start() {
+    return impl_->start();
+}
+
+bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
+    const SystemClock clock;
+    const auto deadline = clock.now() + limit;
+    while (!not_ready().empty() ||
+           (impl_->nodes && !impl_->nodes->all_shards_led(impl_->options.layout))) {
+        if (clock.now() > deadline) return false;
+        std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    }
+    return true;
+}
+
+void Cluster::hand_over() {
+    if (impl_->nodes && impl_->running) impl_->nodes->hand_over();
+}
+
+void Cluster::stop() {
+    impl_->stop();
+}
+
+NodeWish Cluster::wish() const {
+    return impl_->nodes ? impl_->nodes->wish() : NodeWish::Serve;
+}
+
+Result<ClusterSummary> Cluster::summary() const {
+    if (impl_->nodes) return impl_->nodes->summary();
+    // A lone voter leads whatever it has.
+    const NodeId self = node_of(impl_->incarnation);
+    ClusterSummary out = summarize(*impl_->meta_view().state, [self](GroupId) { return self; });
+    out.self = self;
+    out.not_ready = impl_->not_ready();
+    return out;
+}
+
+Result<ClusterSummary> Cluster::asked_summary() const {
+    if (!impl_->nodes) return summary();
+    return impl_->nodes->asked_summary();
+}
+
+Result<MetaCode> Cluster::order(const NodeOrder& order) {
+    if (order.dry_run) return rehearse(*impl_->meta_view().state, order);
+    if (impl_->nodes) return impl_->nodes->order(order);
+    return impl_->change(command_of(order));
+}
+
+Result<MetaCode> Cluster::place(const PlaceGroup& group) {
+    return impl_->change(group);
+}
+
+void Cluster::answer_brokers(BrokerAnswer answer) {
+    impl_->brokers = std::move(answer);
+    if (impl_->nodes) impl_->nodes->answer_brokers(impl_->brokers);
+}
+
+void Cluster::ask_broker(NodeId node, std::string question, BrokerReply reply) {
+    if (node == node_of(impl_->incarnation)) {
+        return impl_->brokers(std::move(question), std::move(reply));
+    }
+    if (impl_->nodes) return impl_->nodes->ask_broker(node, std::move(question), std::move(reply));
+    reply(Error{ErrorCode::NotFound, "there is no such node"});
+}
+
+std::vector<NodeId> Cluster::running() const {
+    return impl_->nodes ? impl_->nodes->running() : std::vector{node_of(impl_->incarnation)};
+}
+
+const NodeLook& Cluster::look() const {
+    return *impl_->look;
+}
+
+Status Cluster::backup(const std::string& version,
+                       const std::function<bool(std::string_view)>& sink) {
+    const NodeId self = node_of(impl_->incarnation);
+    BackupMaker maker(
+        {[this] { return running(); },
+         [this, self](NodeId node, const CutRequest& request, StateCuts::Reply reply) {
+             if (node == self) return impl_->cuts->ask(request, std::move(reply));
+             impl_->nodes->ask_backup(node, request, std::move(reply));
+         }});
+    const MetaView meta = impl_->meta_view();
+    const auto now = std::chrono::system_clock::now().time_since_epoch();
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now).count();
+    return maker.make(
+        {meta.state->cluster_id(), impl_->options.layout.shards,
+         impl_->options.layout.topic_hash_levels, static_cast<uint64_t>(seconds), version},
+        sink);
+}
+
+Status restore_backup(const ClusterOptions& options, const std::string& file) {
+    return restore({options.host.storage, options.layout, options.shard,
+                    std::max<uint64_t>(options.seed, 1), options.node.name},
+                   file);
+}
+
+MetaView Cluster::Impl::meta_view() const {
+    return nodes ? nodes->view() : meta->view();
+}
+
+Result<MetaCode> Cluster::Impl::change(const MetaCommandBody& command, std::chrono::seconds limit) {
+    MetaAsker& door = nodes ? nodes->asker() : *asker;
+    const auto answer = door.ask_and_wait(new_token(), command, limit);
+    if (!answer.ok()) return answer.error();
+    return answer->code;
+}
+
+// style-exempt(shared_ptr): see there.
+std::shared_ptr<const MetaUsers> Cluster::users() const {
+    return (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view().state->users();
+}
+
+// style-exempt(shared_ptr): see there.
+std::shared_ptr<const MetaRules> Cluster::rules() const {
+    const MetaView view = (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view();
+    const NodeId self = node_of(impl_->incarnation);
+    const MetaNode* node = view.state->node(self);
+    const bool started =
+        node != nullptr && impl_->incarnation < make_incarnation(self, node->next_incarnation);
+    return started ? view.state->rules() : nullptr;
+}
+
+// style-exempt(shared_ptr): see users().
+void Cluster::obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules) {
+    MetaRunner& meta = impl_->nodes ? impl_->nodes->meta() : *impl_->meta;
+    impl_->host->worker_of(kMetaGroup)
+        .post_reserved([&meta, users = std::move(users), rules = std::move(rules)]() mutable {
+            meta.obey(std::move(users), std::move(rules));
+        });
+}
+
+Result<MetaCode> Cluster::change_user(const std::string& name,
+                                      const std::optional<std::string>& text) {
+    return impl_->change(text ? MetaCommandBody(PutUser{name, *text})
+                              : MetaCommandBody(RemoveUser{name}));
+}
+
+Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
+    const uint32_t level = impl_->meta_view().state->cluster().feature_level;
+    if (!allows(level, Feature::ReplaceUser)) return MetaCode::TooOld;
+    return impl_->change(command, kReplaceLimit);
+}
+
+Result<MetaCode> Cluster::change_rules(const std::string& name,
+                                       const std::optional<std::string>& text) {
+    return impl_->change(text ? MetaCommandBody(PutRules{name, *text})
+                              : MetaCommandBody(RemoveRules{name}));
+}
+
+std::unique_ptr<LoopPort> Cluster::make_port(
+    LoopId loop, LoopSink& sink, std::function<void(std::optional<LoopId> sender)> tell) {
+    impl_->exchange->set_loop(loop, std::move(tell));
+    NodeLoopPort::Context context{*impl_->exchange,
+                                  *impl_->directory,
+                                  impl_->options.layout,
+                                  loop,
+                                  impl_->incarnation,
+                                  impl_->host->workers(),
+                                  LoopCredit{},
+                                  impl_->retained_in,
+                                  impl_->nodes ? &impl_->nodes->others() : nullptr,
+                                  impl_->options.publish_timeout};
+    context.feature_level = impl_->options.node.feature_level;
+    return std::make_unique<NodeLoopPort>(context, sink);
+}
+
+Incarnation Cluster::incarnation() const {
+    return impl_->incarnation;
+}
+
+const ShardLayout& Cluster::layout() const {
+    return impl_->options.layout;
+}
+
+ClusterCounts Cluster::counts() const {
+    ClusterCounts counts;
+    const std::lock_guard lock(impl_->mutex);
+    for (const WorkerCounts& report : impl_->reports) {
+        add(counts.shards, report.shards);
+        add(counts.counters, report.counters);
+        counts.groups += report.groups;
+        counts.groups_leading += report.leading;
+        counts.publishes_cut_off += report.cut_off;
+        counts.not_retained += report.not_retained;
+        counts.disk_refusals += report.disk_refusals;
+    }
+    counts.queue_disk_used = impl_->budgets->used(QueueBudget::Disk);
+    counts.queue_disk_limit = impl_->budgets->limits().disk;
+    counts.queue_index_used = impl_->budgets->used(QueueBudget::Index);
+    counts.queue_index_limit = impl_->budgets->limits().index;
+    counts.groups_unsound = counts.groups - counts.groups_leading;
+    counts.filters = impl_->directory->filters();
+    for (uint16_t loop = 0; loop < impl_->exchange->loops(); ++loop) {
+        counts.loop_parcels += impl_->exchange->mailbox(LoopId(loop)).size();
+    }
+    counts.unread_bytes = impl_->exchange->unread();
+    counts.unread_dropped = impl_->exchange->dropped();
+    counts.leader_change_dropped = impl_->exchange->lost();
+    if (impl_->nodes != nullptr) {
+        counts.link_dropped = impl_->nodes->dropped();
+        counts.link_strange = impl_->nodes->refused();
+    }
+    return counts;
+}
+
+std::vector<link::LinkState> Cluster::links() const {
+    return impl_->nodes ? impl_->nodes->link_states() : std::vector<link::LinkState>();
+}
+
+const UserTally* Cluster::tally() const {
+    return impl_->users.get();
+}
+
+const std::atomic<int64_t>& Cluster::retained() const {
+    return impl_->retained;
+}
+
+const std::atomic<int64_t>& Cluster::sessions() const {
+    return impl_->sessions;
+}
+
+std::string Cluster::Impl::not_ready() const {
+    // Before that clients come to empty their queues, which is what frees the disk.
+    if (host->disk_state() == storage::DiskState::Stop) return "the disk is full";
+    {
+        const std::lock_guard lock(mutex);
+        for (const WorkerCounts& report : reports) {
+            if (!report.healthy) return "a group has no leader here";
+        }
+    }
+    return nodes ? nodes->not_ready() : "";
+}
+
+std::string Cluster::not_ready() const {
+    return impl_->not_ready();
+}
+
+std::vector<GroupReport> Cluster::reports() {
+    return impl_->host->reports();
+}
+
+GroupHost& Cluster::host() {
+    return *impl_->host;
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,222 @@
+// The cluster as the broker sees it: the one header of this folder tree that a front-end includes
+// besides loop_port.h.
+//
+// Opens the data directory, recovers all groups, gives this start of the node its incarnation, and
+// hands every front-end loop its port. On a single node every group has this one voter; the rules
+// are those of a cluster of many.
+//
+// Thread: one at a time, the program's main thread, unless a method says otherwise. Owner: the
+// broker. Errors: of `open` and `start`: Locked, Corrupt, Io with text for the operator (exit 3).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/group/group_host.h"
+#include "cluster/link/link.h"
+#include "cluster/node/node_summary.h"
+#include "cluster/port/loop_port.h"
+#include "cluster/sessions/shared_dispatcher.h"
+#include "cluster/shard/shard_state.h"
+#include "cluster/worker/leader/will_judge.h"
+#include "proto/base/environment.h"
+#include "proto/base/ids.h"
+#include "proto/base/log.h"
+#include "proto/base/metrics.h"
+#include "proto/base/result.h"
+
+namespace quorate::cluster {
+
+// What makes this process one node of many.
+struct NodeOptions {
+    struct TlsFiles {
+        std::string cert;  // PEM
+        std::string key;   // PEM
+        std::string ca;    // PEM
+    };
+
+    bool clustered = false;    // false: alone; it opens no link and reads nothing else here
+    Logger* logger = nullptr;  // of the links; outlives the cluster
+    // The cluster has ended this incarnation: stop() is all that is left. A new Cluster may take
+    // the next one, unless another process has. Once, on a thread of its own.
+    std::function<void(const link::Fencing&)> fenced;
+    bool rejoins = false;            // this process has had an incarnation before
+    std::string name;                // unique in the cluster
+    std::string listen;              // of the links: a numeric address and a port
+    std::string advertise;           // host:port that others use to reach it
+    std::vector<std::string> seeds;  // host:port of any nodes
+    uint32_t expect = 1;             // nodes with empty disks that form a new cluster
+    uint32_t replication_factor = 3;
+    uint32_t feature_level = kFeatureLevel;  // the most that this node offers, also when alone
+    std::optional<TlsFiles> tls;
+    bool allow_plaintext = false;  // links without TLS beyond loopback
+    uint64_t abandoned = 0;        // a cluster that is given up; 0: none
+    // Called some times a second, on another thread, while open() or start() waits for other nodes,
+    // with what for, for people. False ends the wait: Unavailable.
+    std::function<bool(const std::string& waits_for)> waiting{};
+};
+
+struct ClusterOptions {
+    GroupHostOptions host;
+    NodeOptions node;
+    uint16_t loops = 1;
+    ShardLayout layout{64, 0};  // as stored in the data directory, once it has been made
+    ShardOptions shard;
+    // Budgets of the node for the queues of all its replicas (G11).
+    uint64_t queue_disk_bytes = 0;  // 0: half the size of the data directory's file system
+    uint64_t queue_index_bytes = UINT64_MAX;
+    uint64_t retained_max = 1'000'000;   // topics with a retained message, over all shards
+    uint64_t retained_user_max = 0;      // the same of one user; 0: no limit
+    bool count_users = false;            // so that users() can be asked
+    uint32_t shared_member_window = 32;  // messages a connection may have from a shared group
+    SharedStrategy shared_strategy = SharedStrategy::RoundRobin;
+    uint64_t unread_bytes_max = 32ULL << 20;            // of each thread, see Exchange
+    std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
+    WillJudge may_publish_will{};                       // null: everybody may
+    // Users or access rules have changed; see Cluster::obey(). Called on a worker, perhaps often.
+    std::function<void()> rights_changed{};
+    uint64_t seed = 1;
+};
+
+// Begins the data directory of `options`, which must be empty, with a backup: see
+// cluster/backup/restore.h. Thread: main, in place of a Cluster.
+[[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file);
+
+// Sums over all shards, for metrics and $SYS.
+struct ClusterCounts {
+    ShardCounts shards;
+    ShardCounters counters;
+    uint64_t filters = 0;         // in the directory
+    uint64_t unread_bytes = 0;    // of messages between threads, see Exchange
+    uint64_t unread_dropped = 0;  // QoS 0, because of them
+    // QoS 0; see Exchange::lost.
+    uint64_t leader_change_dropped = 0;
+    uint64_t publishes_cut_off = 0;  // at owners, see Owner::cut_off; or CopyDesk::refused
+    uint64_t not_retained = 0;       // at owners, see Owner::not_retained
+    uint64_t disk_refusals = 0;      // see WorkerRouter::disk_refusals
+    uint64_t link_dropped = 0;       // items for other nodes, see PostOffice::dropped
+    uint64_t link_strange = 0;       // items of theirs that are nobody's
+    uint64_t queue_disk_used = 0;    // these four: see QueueBudgets
+    uint64_t queue_disk_limit = 0;
+    uint64_t queue_index_used = 0;
+    uint64_t queue_index_limit = 0;
+    uint32_t groups = 0;
+    uint32_t groups_leading = 0;
+    uint32_t groups_unsound = 0;
+    uint64_t loop_parcels = 0;  // that wait for the loops
+};
+
+// Called once, on any thread.
+using BrokerReply = std::function<void(Result<std::string>)>;
+using BrokerAnswer = std::function<void(std::string question, BrokerReply reply)>;
+
+class NodeLook;
+class UserTally;
+
+class Cluster {
+    struct Passkey {};  // only open() makes one
+    class Impl;
+
+  public:
+    Cluster(Passkey, std::unique_ptr<Impl> impl);
+    [[nodiscard]] static Result<std::unique_ptr<Cluster>> open(ClusterOptions options,
+                                                               const Log& log);
+    ~Cluster();
+    Cluster(const Cluster&) = delete;
+    Cluster& operator=(const Cluster&) = delete;
+
+    // Recovers and begins to serve; afterwards ports can be made.
+    [[nodiscard]] Status start();
+    // Every group led and every owed NodeDown proposed: a broker that is ready serves at once.
+    [[nodiscard]] bool wait_until_serving(std::chrono::milliseconds limit);
+    // Before the clients are told of a wanted stop: other nodes shall lead from now on.
+    void hand_over();
+    // After the loops have stopped. Idempotent.
+    void stop();
+
+    // What the cluster wants of this node; alone: to serve. Thread: any.
+    [[nodiscard]] NodeWish wish() const;
+    // For administrators: what they see, and what they ask of any node. Blocks for some seconds at
+    // most; Unavailable without a leader of `meta`.
+    // Thread: any but those of the cluster.
+    [[nodiscard]] Result<ClusterSummary> summary() const;
+    // What nodes on their way out lead they are asked themselves. Blocks for some seconds at most.
+    [[nodiscard]] Result<ClusterSummary> asked_summary() const;
+    [[nodiscard]] Result<MetaCode> order(const NodeOrder& order);
+    [[nodiscard]] Result<MetaCode> place(const PlaceGroup& group);
+
+    // What brokers ask each other for administrators; the bytes are theirs. `answer` gets the
+    // questions of other nodes and of this one, on whatever thread, which it must not hold up.
+    // Once, when the loops are made; what it needs lives until stop().
+    void answer_brokers(BrokerAnswer answer);
+    // Of a node of running(). `reply` is called within the call or within some seconds. Thread:
+    // any.
+    void ask_broker(NodeId node, std::string question, BrokerReply reply);
+    // This one too, ascending. Thread: any.
+    [[nodiscard]] std::vector<NodeId> running() const;
+    // What the shards that are led here know: shard_look.h.
+    [[nodiscard]] const NodeLook& look() const;
+
+    // A backup of all nodes as one (cluster/backup): `sink` gets it piece by piece and ends it with
+    // false. Blocks until then. Unavailable without a leader of every group. As order().
+    [[nodiscard]] Status backup(const std::string& version,
+                                const std::function<bool(std::string_view)>& sink);
+
+    // Users of the brokers, as `meta` knows them here; another object after each change. Thread:
+    // any. style-exempt(shared_ptr): readers on many threads.
+    [[nodiscard]] std::shared_ptr<const MetaUsers> users() const;
+    // Lists of access rules, in the same way. Null: what was decided before this node started has
+    // not arrived here yet. style-exempt(shared_ptr): as users().
+    [[nodiscard]] std::shared_ptr<const MetaRules> rules() const;
+    // All clients of this node are treated as these say, which users() and rules() gave. From the
+    // first call on the cluster waits for the next one after each change: this node acts on
+    // no PUBLISH when it has not come in time. Thread: any.
+    // style-exempt(shared_ptr): as users().
+    void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules);
+    // Puts a user in the place of one of that name, or removes him when there is no `text`. Answers
+    // when every node obeys that, or has lost the right to act. As order(), but alone as well.
+    [[nodiscard]] Result<MetaCode> change_user(const std::string& name,
+                                               const std::optional<std::string>& text);
+    // The same for what can be tried again another time: it waits for two seconds at most.
+    [[nodiscard]] Result<MetaCode> replace_user(const ReplaceUser& command);
+    // The same for a list of rules.
+    [[nodiscard]] Result<MetaCode> change_rules(const std::string& name,
+                                                const std::optional<std::string>& text);
+
+    // One for each loop, before its thread runs. `tell` is called when something has come for
+    // LoopPort::receive(), by the thread that sent it: with the sender's loop when it was sent in
+    // that loop's turn, with nothing when it came from another thread.
+    [[nodiscard]] std::unique_ptr<LoopPort> make_port(
+        LoopId loop, LoopSink& sink, std::function<void(std::optional<LoopId> sender)> tell);
+
+    [[nodiscard]] Incarnation incarnation() const;
+    [[nodiscard]] const ShardLayout& layout() const;
+    // The counts as the workers last reported them, at most a second old. Thread: any.
+    [[nodiscard]] ClusterCounts counts() const;
+    // To other nodes. Thread: any but that of the links, which it waits for.
+    [[nodiscard]] std::vector<link::LinkState> links() const;
+    // Sessions of all shards, as of the last applied entries. Thread: any.
+    [[nodiscard]] const std::atomic<int64_t>& sessions() const;
+    // The same for topics with a retained message.
+    [[nodiscard]] const std::atomic<int64_t>& retained() const;
+    // What each user has; null: not counted. Thread: any.
+    [[nodiscard]] const UserTally* tally() const;
+    // Why this node should be sent no clients, for people; empty: it should. A group is unsound or
+    // not led, the disk is full, or among other nodes: no quorum, suspended. There a shard without
+    // a leader does not count, since no other node could serve it either. Thread: any.
+    [[nodiscard]] std::string not_ready() const;
+    [[nodiscard]] std::vector<GroupReport> reports();
+    [[nodiscard]] GroupHost& host();
+
+  private:
+    std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace quorate::cluster

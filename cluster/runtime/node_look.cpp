@@ -1,0 +1,142 @@
+#include "cluster/runtime/node_look.h"
+
+#include <algorithm>
+#include <latch>
+
+#include "cluster/meta/replica_id.h"
+#include "proto/base/hash.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::cluster {
+
+SessionLook look_at_session(const ShardRunner& shard, const SessionView& session) {
+    return {session, {}, time_away(session, shard.time()), shard.supervisor().hold_ms(session.id)};
+}
+
+void NodeLook::on_workers(const std::function<void(WorkerId)>& read) const {
+    for (uint32_t at = 0; at < host_.workers(); ++at) {
+        const WorkerId worker(static_cast<uint16_t>(at));
+        std::latch done(1);
+        host_.worker(worker).post_reserved([&] {
+            read(worker);
+            done.count_down();
+        });
+        done.wait();
+    }
+}
+
+std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& client_ids,
+                                            bool with_subscriptions) const {
+    std::vector<SessionLook> out;
+    on_workers([&](WorkerId worker) {
+        for (const std::string& client_id : client_ids) {
+            const ShardRunner& shard = *shards_[shard_of(client_id, layout_.shards).value()];
+            if (shard.router().id() != worker || !shard.serving()) continue;
+            const auto session = shard.state().session(client_id);
+            if (!session) continue;
+            SessionLook& look = out.emplace_back(look_at_session(shard, *session));
+            if (!with_subscriptions) continue;
+            for (const SubscriptionView& each : shard.state().subscriptions(session->id))
+                look.subscriptions.push_back({std::string(each.filter), each.qos});
+        }
+    });
+    return out;
+}
+
+ShardLook NodeLook::shard(ShardId id) const {
+    ShardRunner& runner = *shards_[id.value()];
+    return {host_.worker(runner.router().id()), runner};
+}
+
+void NodeLook::on_groups(const std::function<void(Group&)>& visit) const {
+    std::vector<GroupId> all{kMetaGroup, kWildcardsGroup};
+    for (const auto& shard : shards_)
+        all.push_back(shard->group_id());
+    on_workers([&](WorkerId worker) {
+        for (const GroupId id : all) {
+            if (&host_.worker_of(id) != &host_.worker(worker)) continue;
+            if (Group* group = host_.group(id)) visit(*group);
+        }
+    });
+}
+
+std::vector<ReplicaLook> NodeLook::replicas() const {
+    std::vector<ReplicaLook> out;
+    on_groups([&out](const Group& group) {
+        if (group.health() == GroupHealth::Removed) return;
+        ReplicaLook& look = out.emplace_back();
+        look.group = group.id();
+        look.sound = group.health() == GroupHealth::Sound;
+        if (!look.sound) {
+            look.failure = group.failure();
+            return;
+        }
+        const bool votes = group.configuration().votes(group.self());
+        look.role = group.leading() ? "leader" : votes ? "follower" : "learner";
+        look.term = group.term();
+        look.committed = group.committed();
+        look.applied = group.digest();
+        look.checkpoint = group.checkpoint();
+        look.log_bytes = group.log_bytes();
+        LogIndex least = look.committed;
+        for (const GroupFollower& follower : group.followers())
+            least = std::min(least, follower.match);
+        look.lag = look.committed.value() - least.value();
+    });
+    return out;
+}
+
+Status NodeLook::hand_over(GroupId id, NodeId to) const {
+    Status status = Error{ErrorCode::NotLeader, "it is not led here, or that node has no vote"};
+    on_groups([&](Group& group) {
+        if (group.id() != id || !group.leading()) return;
+        const raft::Configuration now = group.configuration();
+        for (const ReplicaId voter : now.voters) {
+            if (node_of(voter) == to) status = group.plan_transfer(voter);
+        }
+    });
+    return status;
+}
+
+TopicLook NodeLook::topic(const std::string& name) const {
+    TopicLook out;
+    out.shard = shard_of_topic(name, layout_);
+    on_workers([&](WorkerId worker) {
+        for (const auto& shard : shards_) {
+            if (shard->router().id() == worker && shard->serving()) read_topic(*shard, name, out);
+        }
+    });
+    return out;
+}
+
+void NodeLook::read_topic(const ShardRunner& shard, const std::string& name, TopicLook& out) const {
+    const ShardState& state = shard.state();
+    if (shard.shard() == out.shard) {
+        TopicOwner& owner = out.owner.emplace();
+        owner.destinations = shard.router().destinations(name);
+        // A damaged record is told by the shard itself.
+        (void)state.retained_get(name, state.now(), [&owner](const RetainedView& retained) {
+            owner.retained_bytes = retained.message.payload.size();
+        });
+    }
+    for (const SessionId id : state.subscribers(name)) {
+        if (out.subscribers.size() >= kSubscribersMax) {
+            ++out.subscribers_more;
+            continue;
+        }
+        const auto session = state.session(id);
+        for (const SubscriptionView& each : state.subscriptions(id)) {
+            const bool shared = shared_group_of(each.filter).has_value();
+            if (shared || !mqtt::filter_matches(each.filter, name)) continue;
+            out.subscribers.push_back({session->client_id, std::string(each.filter), each.qos,
+                                       session->connection.value_or(ConnectionRef()).incarnation});
+        }
+    }
+    for (const std::string& group : state.groups()) {
+        if (!mqtt::filter_matches(filter_of_group(group), name)) continue;
+        const auto view = state.group(group);
+        out.groups.push_back({group, static_cast<uint32_t>(view->members.size()), view->queued});
+    }
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,146 @@
+#include "cluster/worker/flow/budget_enforcer.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/leader/shard_runner.h"
+#include "cluster/worker/worker_router.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::milliseconds kRoundEvery{250};
+constexpr uint64_t kRoundCommandsMax = 1024;  // to one shard
+constexpr uint64_t kTrimStepsMax = 64;        // of one queue in a round
+// Caps are lifted when this part of both budgets has been free for so long.
+constexpr uint64_t kRoomParts = 10;
+constexpr std::chrono::milliseconds kLiftAfter{3'000};
+// What an offline queue keeps while other queues are larger.
+constexpr uint64_t kFloorMessages = 10'000;
+constexpr uint64_t kFloorBytes = uint64_t{64} << 20U;
+
+// `part` of `whole` as a share of `amount`, rounded down.
+uint64_t share_of(uint64_t amount, uint64_t part, uint64_t whole) {
+    if (part >= whole) return amount;
+    return static_cast<uint64_t>(static_cast<double>(amount) * static_cast<double>(part) /
+                                 static_cast<double>(whole));
+}
+
+uint64_t floor_of(uint64_t cost, uint64_t messages, uint64_t bytes) {
+    return std::min(share_of(cost, kFloorMessages, messages), share_of(cost, kFloorBytes, bytes));
+}
+
+}  // namespace
+
+void BudgetEnforcer::for_each_queue(const ShardState& state, QueueBudget budget,
+                                    const std::function<void(const Queue&)>& visit) {
+    const bool disk = budget == QueueBudget::Disk;
+    state.for_each_queue([&](const QueueStatus& status) {
+        const uint64_t cost = disk ? status.bytes : status.slots * QueueUsage::kIndexBytes;
+        const bool offline = !status.connection || status.evicted;
+        const bool first = offline && status.limits.policy != QueuePolicy::Reject;
+        const uint64_t floor = first ? floor_of(cost, status.messages, status.bytes) : cost;
+        visit({{cost, floor}, status.messages, &status, {}, 0});
+    });
+    for (const std::string& name : state.groups()) {
+        const ShardState::GroupQueue group = state.group_queue(name);
+        const uint64_t entry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
+        const uint64_t cost = disk ? group.bytes : group.messages * entry;
+        // Only its leader knows whether a member is connected, so it ranks as an offline queue.
+        if (cost != 0)
+            visit({{cost, floor_of(cost, group.messages, group.bytes)},
+                   group.messages,
+                   nullptr,
+                   name,
+                   group.cap});
+    }
+}
+
+void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
+    if (now < next_round_) return;
+    now_ = now;
+    const auto budget = budgets_.exceeded();
+    if (!budget) return lift_caps();
+    next_round_ = now + kRoundEvery;
+    relaxed_since_.reset();
+    may_have_caps_ = true;
+
+    QueueCensus census;
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded()) continue;
+        for_each_queue(shard->state(), *budget,
+                       [&](const Queue& queue) { census.add(queue.cost); });
+    }
+    const auto plan = budgets_.plan(router_.id().value(), *budget, census, now);
+    if (!plan) return;
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded() || router_.unanswered(shard->group_id(), LaneClass::Control) > 0)
+            continue;
+        uint64_t sent = 0;
+        for_each_queue(shard->state(), *budget, [&](const Queue& queue) {
+            const uint64_t allowed = plan->allowed(queue.cost);
+            if (allowed >= queue.cost.cost || sent >= kRoundCommandsMax) return;
+            sent += cut(*shard, queue, share_of(queue.messages, allowed, queue.cost.cost), *budget);
+        });
+    }
+}
+
+// Once for each time that the budgets have recovered. If another node is still above its own, that
+// node caps the queue again.
+void BudgetEnforcer::lift_caps() {
+    const QueueBudgetLimits& limits = budgets_.limits();
+    const bool room = budgets_.used(QueueBudget::Disk) <= limits.disk - limits.disk / kRoomParts &&
+                      budgets_.used(QueueBudget::Index) <= limits.index - limits.index / kRoomParts;
+    if (!room) return relaxed_since_.reset();
+    if (!relaxed_since_) relaxed_since_ = now_;
+    if (now_ - *relaxed_since_ < kLiftAfter || !std::exchange(may_have_caps_, false)) return;
+    for (const ShardRunner* shard : shards_) {
+        if (!shard->loaded()) continue;
+        for_each_queue(shard->state(), QueueBudget::Index, [&](const Queue& queue) {
+            if (queue.session != nullptr ? !queue.session->capped : queue.group_cap == 0) return;
+            const SessionId session =
+                queue.session != nullptr ? queue.session->session : SessionId();
+            router_.submit(shard->group_id(), LaneClass::Control,
+                           lane_token(LaneUser::Unwatched, 0), std::nullopt,
+                           CapQueue{session, queue.group, 0});
+        });
+    }
+}
+
+uint64_t BudgetEnforcer::cut(const ShardRunner& shard, const Queue& queue, uint64_t keep,
+                             QueueBudget budget) {
+    const ShardState& state = shard.state();
+    const auto send = [&](const CommandBody& body) {
+        router_.submit(shard.group_id(), LaneClass::Control, lane_token(LaneUser::Unwatched, 0),
+                       std::nullopt, body);
+        return uint64_t{1};
+    };
+    if (!state.limits().flow_control) {
+        const auto view =
+            queue.session != nullptr ? state.session(queue.session->session) : std::nullopt;
+        log_.note(now_, {"queue budget exceeded, but queues are not trimmed below feature level 4",
+                         view ? std::string_view(view->client_id) : queue.group, option_of(budget),
+                         queue.messages - keep});
+        return 1;
+    }
+    const auto cap = static_cast<uint32_t>(std::max<uint64_t>(keep, 1));
+    if (queue.session == nullptr) {
+        const bool capped = queue.group_cap != 0 && queue.group_cap <= cap;
+        return capped ? 0 : send(CapQueue{SessionId(), queue.group, cap, budget});
+    }
+    const QueueStatus& status = *queue.session;
+    if (status.limits.policy == QueuePolicy::Reject)
+        return status.capped ? 0 : send(CapQueue{status.session, {}, cap, budget});
+    uint64_t sent = 0;
+    if (status.limits.policy == QueuePolicy::Pace && status.connection && !status.evicted)
+        sent += send(Evict{status.session, status.epoch, budget});
+    const uint64_t excess = std::min(status.messages - keep, kTrimStepsMax * TrimQueue::kStep);
+    const MessageNumber before = state.trim_point(status.session, status.messages - excess);
+    for (uint64_t done = 0; done < excess; done += TrimQueue::kStep)
+        sent += send(TrimQueue{status.session, status.epoch, before, budget});
+    return sent;
+}
+
+}  // namespace quorate::cluster

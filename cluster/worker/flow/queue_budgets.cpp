@@ -1,0 +1,62 @@
+#include "cluster/worker/flow/queue_budgets.h"
+
+#include <algorithm>
+
+namespace quorate::cluster {
+namespace {
+
+// An idle worker has a turn once a second.
+constexpr std::chrono::milliseconds kCensusAgeMax{2'000};
+// A plan frees this part of the budget too, so that not every new message needs a trim.
+constexpr uint64_t kSlackParts = 20;
+
+}  // namespace
+
+void QueueBudgets::change(const QueueUsage& before, const QueueUsage& now) {
+    // Unsigned differences wrap there and back.
+    disk_.fetch_add(now.disk - before.disk, kRelaxed);
+    index_.fetch_add(now.index - before.index, kRelaxed);
+    connected_disk_.fetch_add(now.connected_disk - before.connected_disk, kRelaxed);
+    connected_index_.fetch_add(now.connected_index - before.connected_index, kRelaxed);
+    cache_.fetch_add(now.cache - before.cache, kRelaxed);
+}
+
+uint64_t QueueBudgets::used(QueueBudget budget) const {
+    return (budget == QueueBudget::Disk ? disk_ : index_).load(kRelaxed);
+}
+
+std::optional<QueueBudget> QueueBudgets::exceeded() const {
+    if (index_.load(kRelaxed) > limits_.index) return QueueBudget::Index;
+    if (disk_.load(kRelaxed) > limits_.disk) return QueueBudget::Disk;
+    return std::nullopt;
+}
+
+std::optional<QueueBudget> QueueBudgets::pressure() const {
+    if (connected_index_.load(kRelaxed) >= limits_.index / 2) return QueueBudget::Index;
+    if (connected_disk_.load(kRelaxed) >= limits_.disk / 2) return QueueBudget::Disk;
+    return std::nullopt;
+}
+
+std::optional<TrimPlan> QueueBudgets::plan(std::size_t worker, QueueBudget budget,
+                                           const QueueCensus& census,
+                                           std::chrono::milliseconds now) {
+    const std::lock_guard lock(mutex_);
+    reports_[worker] = {census, budget, now};
+    QueueCensus all;
+    for (const Report& report : reports_) {
+        if (!report.at || now - *report.at > kCensusAgeMax || report.budget != budget)
+            return std::nullopt;
+        all.add(report.census);
+    }
+    const uint64_t limit = budget == QueueBudget::Disk ? limits_.disk : limits_.index;
+    const uint64_t in_use = used(budget);
+    const uint64_t total = all.total();
+    // Outboxes and wills count too. If they fill the budget, emptying the queues would not help.
+    if (in_use <= limit || total <= limit / 4) return std::nullopt;
+    // Queues that share bodies each count all of them, so the excess is taken as a fraction.
+    const uint64_t goal = limit - limit / kSlackParts;
+    const double kept = static_cast<double>(goal) / static_cast<double>(in_use);
+    return all.plan(total - static_cast<uint64_t>(static_cast<double>(total) * kept));
+}
+
+}  // namespace quorate::cluster

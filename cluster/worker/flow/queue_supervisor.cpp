@@ -1,0 +1,203 @@
+#include "cluster/worker/flow/queue_supervisor.h"
+
+#include <algorithm>
+
+#include "cluster/worker/flow/queue_budgets.h"
+#include "cluster/worker/worker_router.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::milliseconds kGroupWatchFor{60'000};
+// A paced publisher's next PUBLISH comes one hold later, and some time for the network.
+constexpr std::chrono::milliseconds kPublisherHoldSlack{1'000};
+
+std::chrono::milliseconds millis_of(ClusterTime time) {
+    return std::chrono::milliseconds(static_cast<int64_t>(time.value()));
+}
+
+LogText text_of(LimitAction::Kind kind) {
+    switch (kind) {
+        case LimitAction::Kind::Dropped:
+            return "messages dropped: a queue limit was reached";
+        case LimitAction::Kind::Refused:
+            return "messages refused: a queue limit was reached";
+        case LimitAction::Kind::Evicted:
+            return "slow subscriber disconnected: its queue is full";
+        case LimitAction::Kind::Capped:
+            break;
+    }
+    return "queue takes no more messages: the node's queue budget is exceeded";
+}
+
+}  // namespace
+
+std::string_view option_of(QueueLimit limit) {
+    switch (limit) {
+        case QueueLimit::Messages:
+            return "mqtt.max_queued_messages";
+        case QueueLimit::Bytes:
+            return "mqtt.max_queued_bytes";
+        case QueueLimit::DiskBudget:
+            return "limits.queue_disk_bytes";
+        case QueueLimit::IndexBudget:
+            return "limits.queue_index_bytes";
+        case QueueLimit::Cap:
+            return "limits.queue_disk_bytes or limits.queue_index_bytes";
+        case QueueLimit::Outbox:
+            return "mqtt.max_outbox_messages";
+        case QueueLimit::Qos0:
+            break;
+    }
+    return "mqtt.max_qos0_queue";
+}
+
+std::string_view option_of(QueueBudget budget) {
+    return option_of(budget == QueueBudget::Disk ? QueueLimit::DiskBudget
+                                                 : QueueLimit::IndexBudget);
+}
+
+bool QueueSupervisor::budget_pressure() const {
+    return router_.budgets() != nullptr && router_.budgets()->pressure().has_value();
+}
+
+std::string_view QueueSupervisor::pacing_option(const QueuePacer& pacer) const {
+    const auto budget = router_.budgets() != nullptr ? router_.budgets()->pressure() : std::nullopt;
+    if (pacer.cause() == QueuePacer::Cause::Budget && budget) return option_of(*budget);
+    return option_of(pacer.cause() == QueuePacer::Cause::Bytes ? QueueLimit::Bytes
+                                                               : QueueLimit::Messages);
+}
+
+void QueueSupervisor::applied(const ShardState& state, Actions& actions, ClusterTime time) {
+    now_ = millis_of(time);
+    ++batch_;
+    for (const LongQueue& queue : actions.long_queues) {
+        Watch& watch = sessions_[queue.session];
+        if (std::exchange(watch.batch, batch_) != batch_) observe(state, queue.session, watch);
+        if (watch.hold_ms == 0 || queue.answer >= actions.answers.size()) continue;
+        if (auto* result = std::get_if<EnqueueResult>(&actions.answers[queue.answer].result))
+            result->hold_ms = std::max(result->hold_ms, watch.hold_ms);
+    }
+    for (const LimitAction& action : actions.limited)
+        note(state, action, time);
+    if (publishers_.empty()) return;
+    for (Answer& answer : actions.answers) {
+        auto* put = std::get_if<OutboxPutResult>(&answer.result);
+        const auto held = put != nullptr ? publishers_.find(put->publisher) : publishers_.end();
+        if (held != publishers_.end()) put->hold_ms = held->second.hold_ms;
+    }
+}
+
+bool QueueSupervisor::observe(const ShardState& state, SessionId session, Watch& watch) {
+    const bool held_before = std::exchange(watch.hold_ms, uint16_t{0}) != 0;
+    const auto queue = state.queue_status(session);
+    if (!queue || !queue->is_long || !queue->connection) return false;
+    if (std::exchange(watch.epoch, queue->epoch) != queue->epoch) watch.pacer = {};
+    if (queue->limits.policy != QueuePolicy::Pace) return true;
+    watch.pacer.observe(now_, {{queue->messages, queue->bytes},
+                               {queue->limits.messages_max, queue->limits.bytes_max},
+                               queue->acknowledged,
+                               budget_pressure()});
+    watch.hold_ms = watch.pacer.hold_ms(delay_max_);
+    const bool notice_due = !watch.noticed_at || now_ - *watch.noticed_at >= BacklogNotice::kRepeat;
+    if (watch.pacer.above_threshold() && notice_due &&
+        router_.reachable(queue->connection->incarnation)) {
+        watch.noticed_at = now_;
+        router_.outbound().at(*queue->connection).backlogs.push_back({*queue->connection});
+    }
+    const auto view = watch.hold_ms != 0 && !held_before ? state.session(session) : std::nullopt;
+    if (view) {
+        log_.note(now_, {"publishers are paced: the subscriber is slow", view->client_id,
+                         pacing_option(watch.pacer)});
+    }
+    return true;
+}
+
+uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample sample,
+                                     ClusterTime time) {
+    now_ = millis_of(time);
+    auto found = groups_.find(group);
+    if (found == groups_.end()) found = groups_.emplace(group, Watch{}).first;
+    Watch& watch = found->second;
+    sample.budget_pressure = budget_pressure();
+    if (const QueueBudgets* budgets = router_.budgets()) {
+        constexpr uint64_t kEntry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
+        sample.limit.messages = std::min(sample.limit.messages, budgets->limits().index / kEntry);
+        sample.limit.bytes = std::min(sample.limit.bytes, budgets->limits().disk);
+    }
+    watch.pacer.observe(now_, sample);
+    watch.observed_at = now_;
+    const bool held_before = std::exchange(watch.hold_ms, watch.pacer.hold_ms(delay_max_)) != 0;
+    if (watch.hold_ms != 0 && !held_before) {
+        log_.note(now_, {"publishers are paced: the shared group is slow", "$share/" + found->first,
+                         pacing_option(watch.pacer)});
+    }
+    return watch.hold_ms;
+}
+
+void QueueSupervisor::pace_publisher(uint64_t publisher, uint16_t hold_ms, ClusterTime time) {
+    publishers_[publisher] = {
+        hold_ms, millis_of(time) + std::chrono::milliseconds(hold_ms) + kPublisherHoldSlack};
+}
+
+// A full queue drops with every message, so only the first event between two ticks costs a lookup.
+void QueueSupervisor::note(const ShardState& state, const LimitAction& action, ClusterTime time) {
+    now_ = millis_of(time);
+    const auto [entry, first] =
+        unlogged_.try_emplace({action.session, action.name, action.kind, action.limit});
+    entry->second.count += action.count;
+    if (!first) return;
+    const auto view = action.name.empty() ? state.session(action.session) : std::nullopt;
+    entry->second.client = view ? view->client_id : action.name;
+    write_log(entry->first, entry->second);
+    entry->second.count = 0;
+}
+
+void QueueSupervisor::write_log(const LimitKey& key, const Unlogged& event) {
+    if (event.count == 0) return;
+    log_.note(now_, {text_of(std::get<LimitAction::Kind>(key)), event.client,
+                     option_of(std::get<QueueLimit>(key)), event.count});
+}
+
+void QueueSupervisor::tick(const ShardState& state, ClusterTime time) {
+    now_ = millis_of(time);
+    for (auto at = sessions_.begin(); at != sessions_.end();)
+        at = observe(state, at->first, at->second) ? std::next(at) : sessions_.erase(at);
+    for (auto& [name, watch] : groups_) {
+        if (now_ - watch.observed_at > QueuePacer::kProgressTimeout) watch.hold_ms = 0;
+    }
+    std::erase_if(groups_, [this](const auto& entry) {
+        return now_ - entry.second.observed_at > kGroupWatchFor;
+    });
+    std::erase_if(publishers_, [this](const auto& entry) { return entry.second.until < now_; });
+    for (const auto& [key, event] : std::exchange(unlogged_, {}))
+        write_log(key, event);
+    log_.tick(now_);
+}
+
+bool QueueSupervisor::active() const {
+    return !sessions_.empty() || !groups_.empty() || !publishers_.empty() || !unlogged_.empty() ||
+           !log_.idle();
+}
+
+void QueueSupervisor::clear() {
+    for (const auto& [key, event] : std::exchange(unlogged_, {}))
+        write_log(key, event);
+    log_.tick(now_ + LimitLog::kEpisode);
+    sessions_.clear();
+    groups_.clear();
+    publishers_.clear();
+}
+
+uint16_t QueueSupervisor::hold_ms(SessionId session) const {
+    const auto found = sessions_.find(session);
+    return found == sessions_.end() ? uint16_t{0} : found->second.hold_ms;
+}
+
+uint64_t QueueSupervisor::pacing_queues() const {
+    const auto holds = [](const auto& entry) { return entry.second.hold_ms != 0; };
+    return static_cast<uint64_t>(std::ranges::count_if(sessions_, holds) +
+                                 std::ranges::count_if(groups_, holds));
+}
+
+}  // namespace quorate::cluster

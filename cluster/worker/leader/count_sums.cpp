@@ -1,0 +1,52 @@
+#include "cluster/worker/leader/count_sums.h"
+
+#include <algorithm>
+
+namespace quorate::cluster {
+
+void add(ShardCounts& sum, const ShardCounts& part) {
+    sum.sessions += part.sessions;
+    sum.durable_sessions += part.durable_sessions;
+    sum.attached += part.attached;
+    sum.subscriptions += part.subscriptions;
+    sum.queued_messages += part.queued_messages;
+    sum.queued_bytes += part.queued_bytes;
+    sum.wills_pending += part.wills_pending;
+    sum.routes += part.routes;
+    sum.retained += part.retained;
+    sum.retained_bytes += part.retained_bytes;
+    sum.groups += part.groups;
+    sum.outbox += part.outbox;
+    sum.outbox_bytes += part.outbox_bytes;
+    sum.lanes += part.lanes;
+    sum.oldest_queued_s = std::max(sum.oldest_queued_s, part.oldest_queued_s);
+    sum.oldest_offline_s = std::max(sum.oldest_offline_s, part.oldest_offline_s);
+    sum.pacing_queues += part.pacing_queues;
+}
+
+void add(ShardCounters& sum, const ShardCounters& part, const ShardCounters& since) {
+    sum.queue_full += part.queue_full - since.queue_full;
+    sum.expired += part.expired - since.expired;
+    sum.offline_qos0 += part.offline_qos0 - since.offline_qos0;
+    sum.too_large += part.too_large - since.too_large;
+    sum.denied += part.denied - since.denied;
+    sum.session_ended += part.session_ended - since.session_ended;
+    sum.purged += part.purged - since.purged;
+    sum.over_budget += part.over_budget - since.over_budget;
+    sum.evictions += part.evictions - since.evictions;
+    sum.sessions_created += part.sessions_created - since.sessions_created;
+    sum.sessions_expired += part.sessions_expired - since.sessions_expired;
+    sum.takeovers += part.takeovers - since.takeovers;
+    sum.taken_local += part.taken_local - since.taken_local;
+    sum.taken_remote += part.taken_remote - since.taken_remote;
+    sum.wills_published += part.wills_published - since.wills_published;
+    sum.wills_cancelled += part.wills_cancelled - since.wills_cancelled;
+    sum.wills_dropped += part.wills_dropped - since.wills_dropped;
+    sum.group_full += part.group_full - since.group_full;
+    sum.outbox_repeats += part.outbox_repeats - since.outbox_repeats;
+    sum.commands_duplicate += part.commands_duplicate - since.commands_duplicate;
+    sum.commands_gap += part.commands_gap - since.commands_gap;
+    sum.commands_stale += part.commands_stale - since.commands_stale;
+}
+
+}  // namespace quorate::cluster

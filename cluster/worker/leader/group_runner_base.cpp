@@ -1,0 +1,217 @@
+#include "cluster/worker/leader/group_runner_base.h"
+
+#include <memory>
+#include <utility>
+
+#include "cluster/group/group_ids.h"
+#include "proto/base/assert.h"
+
+namespace quorate::cluster {
+
+void GroupRunnerBase::propose(std::string_view command) {
+    // Among other nodes whoever asked looks for the leader again; alone there is no other.
+    if (!led_ && router_.nodes() != nullptr) return;
+    if (!defers(command)) propose_now(command);
+}
+
+void GroupRunnerBase::propose_now(std::string_view command) {
+    if (refused_.empty() && try_propose(command)) {
+        proposed_ = true;
+        return;
+    }
+    refused_.emplace_back(command);
+}
+
+bool GroupRunnerBase::try_propose(std::string_view command) {
+    if (group_ == nullptr) return false;
+    const Status proposed = group_->propose(command);
+    if (proposed.ok()) return true;
+    const bool too_large = proposed.error().code == ErrorCode::InvalidArgument;
+    // Otherwise it waits: for what is in flight, or until somebody frees the last of the disk.
+    if (!too_large && group_->disk() != storage::DiskState::Full) return false;
+    // Asked late: the hot path does not look at what it proposes.
+    const auto decoded = decode_command(command);
+    if (too_large) {
+        log_.error("a command is too large to be replicated",
+                   {{"group", group_id_.value()}, {"bytes", command.size()}});
+        return !decoded.ok() || propose_refusal(decoded->header);
+    }
+    if (!decoded.ok() || !may_refuse(*decoded)) {
+        return group_->propose(command, Growth::Frees).ok();
+    }
+    if (!propose_refusal(decoded->header)) return false;
+    router_.note_disk_refusal();
+    return true;
+}
+
+bool GroupRunnerBase::propose_refusal(const CommandHeader& header) {
+    std::string refusal;
+    encode_command(refusal, header, Void{true});
+    return group_->propose(refusal, Growth::Frees).ok();
+}
+
+void GroupRunnerBase::propose_own(const CommandBody& body, uint64_t token) {
+    std::string bytes;
+    CommandHeader header;
+    header.token = token;
+    header.lane = {router_.incarnation(), router_.exchange().port_of(router_.id()).value(),
+                   LaneClass::Leader};
+    encode_command(bytes, header, body);
+    propose(bytes);
+}
+
+void GroupRunnerBase::damaged(const Error& found) {
+    log_.error("a record of the state cannot be read: this replica stops",
+               {{"group", group_id_.value()}, {"error", found.message}});
+    if (damage_.empty()) damage_ = found.message;
+}
+
+bool GroupRunnerBase::end_turn() {
+    proposed_ = false;
+    turn();
+    if (leading()) work();
+    if (transfer_) continue_transfer();
+    if (!damage_.empty()) {
+        const std::string why = std::exchange(damage_, {});
+        if (group_ != nullptr) group_->state_damaged(why);
+        return true;
+    }
+    while (!refused_.empty() && try_propose(refused_.front())) {
+        refused_.pop_front();
+        proposed_ = true;
+    }
+    return proposed_;
+}
+
+void GroupRunnerBase::on_leader(Term term) {
+    led_ = true;
+    term_ = term;
+    if (started_) begin_leading();
+}
+
+void GroupRunnerBase::on_follower(Term term) {
+    led_ = false;
+    transfer_.reset();
+    term_ = term;
+    if (WorkerNodes* nodes = router_.nodes()) {
+        nodes->follow(group_id_);
+        refused_.clear();
+    }
+    end_leading();
+}
+
+bool GroupRunnerBase::prepare_transfer(ReplicaId to) {
+    const auto shard = shard_of_group(group_id_);
+    if (!shard || !leading() || router_.nodes() == nullptr || !router_.has(Feature::PublishOrder))
+        return false;
+    if (!transfer_ || transfer_->begun) router_.nodes()->drain().begin(*shard, term_);
+    transfer_ = PlannedTransfer{*shard, to};
+    return true;
+}
+
+void GroupRunnerBase::continue_transfer() {
+    if (group_ == nullptr) return transfer_.reset();
+    TransferDrain& drain = router_.nodes()->drain();
+    if (!transfer_->begun) {
+        if (!drain.advance(transfer_->shard, !router_.holds_qos0(transfer_->shard))) return;
+        transfer_->begun = true;
+        group_->transfer(transfer_->to).ignore_because("a refusal is handled as a failure below");
+        proposed_ = true;
+    }
+    const bool stays = group_->term() == term_ && group_->leader() == group_->self();
+    if (group_->transferring() || !stays) return;
+    drain.cancel(transfer_->shard);
+    transfer_.reset();
+}
+
+void GroupRunnerBase::tables_shown(Term term) {
+    if (leading() && term == term_) router_.nodes()->lead(group_id_, term);
+}
+
+bool GroupRunnerBase::confirm(std::function<void(bool)> done) {
+    return leading() && group_ != nullptr && group_->read(std::move(done)).ok();
+}
+
+void GroupRunnerBase::start_serving() {
+    started_ = true;
+    if (led_) begin_leading();
+}
+
+DirectoryOp GroupRunnerBase::directory_op(std::string_view filter,
+                                          const std::vector<RouteEntry>& routes) {
+    DirectoryOp op;
+    op.kind = DirectoryOp::Kind::SetRoutes;
+    op.filter = filter;
+    for (const RouteEntry& route : routes) {
+        switch (route.destination.kind) {
+            case DestinationKind::Shard:
+                op.shards.push_back({route.destination.shard, route.best_qos});
+                break;
+            case DestinationKind::Group:
+                op.groups.push_back({route.destination.shard, route.destination.group});
+                break;
+            case DestinationKind::Node:
+                op.nodes.push_back(route.destination.node);
+                break;
+            case DestinationKind::Session:  // members of groups are not routes of topics
+            case DestinationKind::Connection:
+                break;
+        }
+    }
+    return op;
+}
+
+std::vector<DirectoryOp> GroupRunnerBase::all_directory_ops(const RouteTable& routes) {
+    std::vector<DirectoryOp> ops;
+    std::vector<RouteEntry> of_filter;
+    std::string filter;
+    const auto finish = [&] {
+        if (!of_filter.empty()) ops.push_back(directory_op(filter, of_filter));
+        of_filter.clear();
+    };
+    routes.for_each([&](std::string_view next, const RouteEntry& route) {
+        if (next != filter) {
+            finish();
+            filter = next;
+        }
+        of_filter.push_back(route);
+    });
+    finish();
+    return ops;
+}
+
+void GroupRunnerBase::show(std::vector<DirectoryOp> ops, std::vector<GroupAnswer> then) {
+    auto parcel = std::make_unique<WorkerParcel>();
+    parcel->shown_answers = std::move(then);
+    show(std::move(ops), std::move(parcel));
+}
+
+// What follows comes through a parcel to this worker's own mailbox: `shown` runs on the directory's
+// thread, which may only post.
+void GroupRunnerBase::show(std::vector<DirectoryOp> ops, std::unique_ptr<WorkerParcel> then) {
+    then->from = local_port(router_.outbound().self());
+    Exchange& exchange = router_.exchange();
+    const WorkerId worker = router_.id();
+    router_.directory().change(std::move(ops),
+                               [&exchange, worker, held = std::move(then)]() mutable {
+                                   exchange.post(worker, std::move(held));
+                               });
+}
+
+void GroupRunnerBase::show_all() {
+    auto parcel = std::make_unique<WorkerParcel>();
+    if (router_.nodes() != nullptr) parcel->tables_shown.emplace_back(group_id_, term_);
+    show(table_ops(), std::move(parcel));
+}
+
+void GroupRunnerBase::hide_all() {
+    std::vector<DirectoryOp> ops = table_ops();
+    for (DirectoryOp& op : ops) {
+        op.shards.clear();
+        op.groups.clear();
+        op.nodes.clear();
+    }
+    show(std::move(ops), std::vector<GroupAnswer>());
+}
+
+}  // namespace quorate::cluster

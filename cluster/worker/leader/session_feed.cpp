@@ -1,0 +1,154 @@
+#include "cluster/worker/leader/session_feed.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/sessions/queue.h"
+
+namespace quorate::cluster {
+namespace {
+
+DeliveryView delivery_of(const QueueEntryView& entry) {
+    DeliveryView delivery;
+    delivery.number = entry.number;
+    if (entry.packet_id != packet_id_of(entry.number)) delivery.packet_id = entry.packet_id;
+    delivery.dup = entry.dup;
+    delivery.pubrec_known = entry.pubrec_known;
+    delivery.retain = entry.message.retain;
+    delivery.qos = entry.message.qos;
+    delivery.message = entry.message;
+    delivery.message.message_expiry_s = entry.remaining_expiry_s;
+    delivery.subscription_ids = entry.subscription_ids;
+    return delivery;
+}
+
+}  // namespace
+
+void SessionFeed::want(const Want& want) {
+    Feed& feed = feeds_[want.session];
+    if (want.epoch < feed.epoch) return;
+    // The loop counts from what it has received; what is on its way to it is not asked for again.
+    if (want.epoch > feed.epoch || want.again) {
+        feed = {want.epoch,   want.next,     want.next,
+                want.credit,  want.received, want.received + want.room,
+                feed.touched, feed.at_window};
+    } else {
+        feed.allowed = want.received + want.room;
+        // What is still on its way to the loop takes its part of the credit. Numbers that had
+        // expired do not: nobody acknowledges them, so nobody would ask again.
+        const bool under_way = feed.told > want.next;
+        const uint64_t end = want.next.value() + want.credit;
+        feed.next = std::max(feed.next, want.next);
+        const uint64_t left = end > feed.next.value() ? end - feed.next.value() : 0;
+        feed.credit = under_way ? static_cast<uint32_t>(left) : want.credit;
+    }
+    touch(want.session);
+}
+
+void SessionFeed::touch(SessionId session) {
+    const auto found = feeds_.find(session);
+    if (found == feeds_.end() || found->second.touched) return;
+    found->second.touched = true;
+    touched_.push_back(session);
+}
+
+void SessionFeed::windows_moved() {
+    std::vector<SessionId> waiting;
+    waiting.swap(at_window_);
+    for (const SessionId session : waiting) {
+        const auto found = feeds_.find(session);
+        if (found == feeds_.end()) continue;
+        found->second.at_window = false;
+        touch(session);
+    }
+}
+
+void SessionFeed::await_window(SessionId session, Feed& feed) {
+    if (!std::exchange(feed.at_window, true)) at_window_.push_back(session);
+}
+
+Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
+                         std::vector<Expired>& expired) {
+    Status result;
+    std::vector<SessionId> sessions;
+    sessions.swap(touched_);
+    for (const SessionId session : sessions) {
+        const auto found = feeds_.find(session);
+        if (found == feeds_.end()) continue;
+        found->second.touched = false;
+        const Status sent = send_one(state, session, found->second, leader_now, expired);
+        if (!sent.ok()) result = sent;
+    }
+    return result;
+}
+
+Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
+                             ClusterTime leader_now, std::vector<Expired>& expired) {
+    const auto session = state.queue_status(id);
+    if (!session || !session->connection || session->epoch != feed.epoch ||
+        !router_.reachable(session->connection->incarnation)) {
+        if (!session || session->epoch > feed.epoch) feeds_.erase(id);
+        return {};
+    }
+    if (session->evicted) return {};  // what follows may have gaps (G11)
+    // A window that counts messages is the connection's credit too: that has room for no less.
+    if (session->counts_messages) feed.credit = UINT32_MAX;
+    // Numbers that are settled, dropped or expired are passed over; they take nothing from the
+    // credit.
+    feed.next = std::max(feed.next, session->first_unacked);
+    const uint64_t window_end = session->window_end.value() + 1;
+    if (session->counts_messages && feed.next.value() >= window_end) {
+        if (feed.next < session->next) await_window(id, feed);
+        return {};
+    }
+    DeliveryBatch& batch = router_.outbound().at(*session->connection).deliveries;
+    uint32_t read = 0;
+    bool more = false;
+    bool held = false;  // something waits that may not be sent yet
+    const Status status = state.read_queue(
+        id, feed.next, kPageEntries, kPageBytes, leader_now, [&](const QueueEntryView& entry) {
+            if (feed.sent >= feed.allowed) return false;  // it asks again when it has room
+            if (feed.credit == 0 || entry.number.value() >= window_end) {
+                held = true;
+                return false;
+            }
+            // Nothing is sent past expired entries until they are settled: the next leader would
+            // not see them, and they would keep their places in the window.
+            if (session->counts_messages && (entry.expired || held)) {
+                held = true;
+                if (entry.expired && entry.number > feed.expired_to) {
+                    expired.push_back({id, feed.epoch, entry.number});
+                    feed.expired_to = entry.number;
+                }
+                return entry.expired;
+            }
+            if (entry.expired) {
+                expired.push_back({id, feed.epoch, entry.number});
+            } else {
+                DeliveryView delivery = delivery_of(entry);
+                delivery.connection = *session->connection;
+                delivery.session = id;
+                delivery.epoch = feed.epoch;
+                delivery.from = std::exchange(feed.told, entry.number.next());
+                feed.sent += delivery_bytes(delivery);
+                --feed.credit;
+                batch.add(delivery);
+            }
+            feed.next = entry.number.next();
+            more = ++read == kPageEntries;
+            return true;
+        });
+    if (!status.ok()) return status;
+    // With credit left nobody asks again: behind numbers that were dropped or have expired a
+    // message may stand beyond the window although the window is not full.
+    const bool more_queued = !session->counts_messages || feed.next < session->next;
+    const bool waits =
+        (feed.next.value() >= window_end && more_queued) || (held && feed.credit > 0);
+    if (waits) await_window(id, feed);
+    // A full page, by count or by bytes, may have more behind it.
+    const bool open = feed.credit > 0 && feed.next.value() < window_end && feed.sent < feed.allowed;
+    if ((more || read > 0) && feed.next < session->next && open) touch(id);
+    return {};
+}
+
+}  // namespace quorate::cluster

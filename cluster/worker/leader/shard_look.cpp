@@ -1,0 +1,203 @@
+#include "cluster/worker/leader/shard_look.h"
+
+#include <algorithm>
+#include <future>
+#include <memory>
+#include <string>
+#include <thread>
+#include <utility>
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::chrono::milliseconds kLetGoPoll{5};
+
+Error not_led() {
+    return {ErrorCode::NotLeader, "the shard has no leader that a quorum confirms"};
+}
+
+Error undecided() {
+    return {ErrorCode::Unavailable, "no quorum has answered in time"};
+}
+
+bool is_true_by(const std::shared_future<bool>& answer,
+                std::chrono::steady_clock::time_point until) {
+    return answer.valid() && answer.wait_until(until) == std::future_status::ready && answer.get();
+}
+
+}  // namespace
+
+std::chrono::seconds time_away(const SessionView& session, ClusterTime now) {
+    const ClusterTime since = std::min(session.offline_since.value_or(now), now);
+    return std::chrono::seconds(static_cast<int64_t>((now.value() - since.value()) / 1000));
+}
+
+Result<SessionView> find_session(const ShardState& state, std::string_view client_id) {
+    if (auto found = state.session(client_id)) return std::move(*found);
+    return Error{ErrorCode::NotFound, std::string(client_id) + " has no session"};
+}
+
+Result<SessionView> find_durable(const ShardState& state, std::string_view client_id) {
+    auto found = find_session(state, client_id);
+    if (!found.ok() || found->durable) return found;
+    return Error{ErrorCode::NotFound,
+                 found->client_id + " has no stored queue: its session ends with its connection"};
+}
+
+Status find_retained(const ShardRunner& shard, std::string_view topic,
+                     const std::function<void(const RetainedView&)>& visit) {
+    const auto found = shard.state().retained_get(topic, shard.time(), visit);
+    if (!found.ok()) return found.error();
+    if (*found) return {};
+    return Error{ErrorCode::NotFound, "nothing is retained for " + std::string(topic)};
+}
+
+Status ShardLook::on_leader(const std::function<Status()>& work) const {
+    auto done = std::make_unique<std::promise<Status>>();
+    auto answer = done->get_future();
+    worker_.post_reserved([this, &work, done = std::move(done)] {
+        done->set_value(shard_.serving() ? work() : not_led());
+    });
+    return answer.get();
+}
+
+std::shared_future<bool> ShardLook::confirm() const {
+    // style-exempt(shared_ptr): the answer may come when nobody waits any more.
+    const auto confirmed = std::make_shared<std::promise<bool>>();
+    auto answer = confirmed->get_future();
+    const Status asked = on_leader([&] {
+        const bool asks = shard_.confirm([confirmed](bool leads) { confirmed->set_value(leads); });
+        return asks ? Status() : not_led();
+    });
+    return asked.ok() ? answer.share() : std::shared_future<bool>();
+}
+
+bool ShardLook::confirmed_by(std::chrono::steady_clock::time_point until) const {
+    return is_true_by(ahead_, until);
+}
+
+Status ShardLook::read(const std::function<Status(const ShardRunner&)>& look) const {
+    if (!is_true_by(ahead_.valid() ? ahead_ : confirm(), deadline_)) return not_led();
+    return on_leader([&] { return look(shard_); });
+}
+
+Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
+    // style-exempt(shared_ptr): as in read().
+    const auto applied = std::make_shared<std::promise<Result<uint64_t>>>();
+    auto answer = applied->get_future();
+    const Status asked = on_leader([&]() -> Status {
+        // Orders go one at a time, so what the counter gains is this one's.
+        const uint64_t before = shard_.state().counters().purged;
+        const auto done = [applied, before, &shard = shard_](std::optional<AnswerCode> code) {
+            if (code == AnswerCode::Applied) {
+                applied->set_value(shard.state().counters().purged - before);
+            } else if (code == AnswerCode::NotFound) {
+                applied->set_value(Error{ErrorCode::NotFound, "the session has just ended"});
+            } else if (code == AnswerCode::StaleEpoch) {
+                applied->set_value(Error{ErrorCode::NotFound, "the client has just connected"});
+            } else {
+                applied->set_value(undecided());
+            }
+        };
+        if (shard_.order(body, done)) return {};
+        return Error{ErrorCode::NotLeader, "another change is under way"};
+    });
+    if (!asked.ok()) return asked.error();
+    if (answer.wait_until(deadline_) != std::future_status::ready) return undecided();
+    return answer.get();
+}
+
+Result<Removal> ShardLook::end_session(std::string_view client_id, Effect effect) const {
+    Removal out;
+    SessionId id;
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        const auto session = find_session(shard.state(), client_id);
+        if (!session.ok()) return session.error();
+        id = session->id;
+        out.removed = session->queued + shard.kept_qos0().messages(id);
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun) return out;
+    if (const auto done = commit(EndSession{client_id}); !done.ok()) return done.error();
+    const Error held{ErrorCode::Unavailable, "the session ends when its connection has let go"};
+    while (!on_leader([&] { return shard_.state().session(id) ? held : Status(); }).ok()) {
+        if (std::chrono::steady_clock::now() >= deadline_) return held;
+        std::this_thread::sleep_for(kLetGoPoll);
+    }
+    return out;
+}
+
+Result<Removal> ShardLook::end_away_session(std::string_view client_id, std::chrono::seconds away,
+                                            Effect effect) const {
+    Removal out;
+    EndSession command{client_id};
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        // Until then a replica may be of a version that cannot read the condition.
+        if (!shard.state().limits().flow_control)
+            return Error{ErrorCode::Unavailable, "the shard does not use feature level 4 yet"};
+        const auto session = find_session(shard.state(), client_id);
+        if (!session.ok()) return session.error();
+        if (session->connection || time_away(*session, shard.time()) < away) {
+            return Error{ErrorCode::NotFound, session->client_id + " has not been away for " +
+                                                  std::to_string(away.count()) + " s"};
+        }
+        command.only_if = EndSession::Unchanged{session->id, session->epoch};
+        out.removed = session->queued + shard.kept_qos0().messages(session->id);
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun) return out;
+    if (const auto done = commit(command); !done.ok()) return done.error();
+    return out;
+}
+
+Result<Removal> ShardLook::purge_queue(std::string_view client_id, Effect effect) const {
+    Removal out;
+    PurgeQueue purge;
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        const auto session = find_durable(shard.state(), client_id);
+        if (!session.ok()) return session.error();
+        purge = {session->id, session->next};
+        const uint64_t purgeable = shard.state().purgeable(session->id);
+        out = {purgeable + shard.kept_qos0().messages(session->id), session->queued - purgeable};
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun) return out;
+    out.removed = 0;
+    for (uint64_t last = PurgeQueue::kStep; last == PurgeQueue::kStep; out.removed += last) {
+        const auto step = commit(purge);
+        if (!step.ok() && out.removed == 0) return step.error();
+        if (!step.ok()) {
+            return Error{ErrorCode::Unavailable, "after " + std::to_string(out.removed) +
+                                                     " messages: " + step.error().message};
+        }
+        last = *step;
+    }
+    on_leader([&] {
+        out.removed += shard_.kept_qos0().messages(purge.session);
+        shard_.drop_kept_qos0(purge.session);
+        if (const auto session = shard_.state().session(purge.session)) out.kept = session->queued;
+        return Status();
+    }).ignore_because("what a leader keeps of QoS 0 ends with it");
+    return out;
+}
+
+Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {
+    const Status found = read([&](const ShardRunner& shard) {
+        return find_retained(shard, topic, [](const RetainedView&) {});
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::Real) {
+        mqtt::MessageView empty;
+        empty.topic = topic;
+        empty.retain = true;
+        std::string flat;
+        mqtt::encode_message(flat, empty);
+        if (const auto done = commit(Retain{flat}); !done.ok()) return done.error();
+    }
+    return Removal{1, 0};
+}
+
+}  // namespace quorate::cluster

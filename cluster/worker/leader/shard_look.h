@@ -1,0 +1,79 @@
+// One shard for one question of an administrator: read where it is led, and changed by commands in
+// its log.
+//
+// Thread: as NodeLook. Owner: who asks. Errors: NotLeader: nothing was done, ask again or
+// elsewhere; NotFound; Unavailable: a change was proposed and may or may not come about.
+// Bounded: all calls together wait kWithin for the quorum. Spec, G4.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <string_view>
+
+#include "cluster/group/worker.h"
+#include "cluster/worker/leader/shard_runner.h"
+#include "proto/base/result.h"
+
+namespace quorate::cluster {
+
+enum class Effect : uint8_t { Real, DryRun };
+
+// Messages.
+struct Removal {
+    uint64_t removed = 0;
+    uint64_t kept = 0;  // in a queue: they may have been sent, or came meanwhile
+};
+
+class ShardLook {
+  public:
+    static constexpr std::chrono::seconds kWithin{4};  // less than other nodes wait for an answer
+
+    ShardLook(Worker& worker, ShardRunner& shard)
+        : worker_(worker), shard_(shard), deadline_(std::chrono::steady_clock::now() + kWithin) {}
+
+    // Runs `look` on the worker once a quorum has confirmed this leader, so that it sees all that
+    // was answered before.
+    [[nodiscard]] Status read(const std::function<Status(const ShardRunner&)>& look) const;
+
+    // For who reads many shards: asks the quorum now, so that all answer at the same time.
+    void ask_ahead() { ahead_ = confirm(); }
+    // Whether that has confirmed this leader by then; read() does not ask again.
+    [[nodiscard]] bool confirmed_by(std::chrono::steady_clock::time_point until) const;
+
+    // Returns when it has ended: a connection has let go by then.
+    [[nodiscard]] Result<Removal> end_session(std::string_view client_id, Effect effect) const;
+    // NotFound unless the session has been away for `away` and still is when the command is
+    // applied.
+    [[nodiscard]] Result<Removal> end_away_session(std::string_view client_id,
+                                                   std::chrono::seconds away, Effect effect) const;
+    // Of what waits at the time of the call.
+    [[nodiscard]] Result<Removal> purge_queue(std::string_view client_id, Effect effect) const;
+    // Subscribers are not told.
+    [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
+
+  private:
+    // Not valid: the shard is not led here.
+    [[nodiscard]] std::shared_future<bool> confirm() const;
+    [[nodiscard]] Status on_leader(const std::function<Status()>& work) const;
+    // Answers how many messages it has purged.
+    [[nodiscard]] Result<uint64_t> commit(const CommandBody& body) const;
+
+    Worker& worker_;
+    ShardRunner& shard_;
+    const std::chrono::steady_clock::time_point deadline_;
+    std::shared_future<bool> ahead_;
+};
+
+// 0: it is connected, or the time is not known.
+[[nodiscard]] std::chrono::seconds time_away(const SessionView& session, ClusterTime now);
+
+// NotFound, with a text for people.
+[[nodiscard]] Result<SessionView> find_session(const ShardState& state, std::string_view client_id);
+// The same, also of one that has no queue here.
+[[nodiscard]] Result<SessionView> find_durable(const ShardState& state, std::string_view client_id);
+[[nodiscard]] Status find_retained(const ShardRunner& shard, std::string_view topic,
+                                   const std::function<void(const RetainedView&)>& visit);
+
+}  // namespace quorate::cluster

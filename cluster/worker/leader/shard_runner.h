@@ -1,0 +1,197 @@
+// A shard on this node: its state machine in its group, and what its leader does with it.
+//
+// As a StateMachine it applies every entry on every replica. What the state machine asks for
+// (Actions) is carried out by the leader alone, once a turn, after the batch was written: answers,
+// deliveries, routes, the outbox, timers. Nothing of that is needed for safety: a new leader finds
+// what is owed in the state.
+//
+// Thread: the shard's worker. Owner: the Cluster. Errors: see StateMachine.
+// Spec.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "cluster/shard/shard_state.h"
+#include "cluster/worker/flow/publish_gate.h"
+#include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/leader/group_runner_base.h"
+#include "cluster/worker/leader/kept_qos0.h"
+#include "cluster/worker/leader/let_go_driver.h"
+#include "cluster/worker/leader/outbox_watch.h"
+#include "cluster/worker/leader/route_driver.h"
+#include "cluster/worker/leader/session_feed.h"
+#include "cluster/worker/leader/shared_leader.h"
+
+namespace quorate::cluster {
+
+class ShardRunner final : public GroupRunnerBase {
+  public:
+    ShardRunner(ShardId shard, const ShardOptions& options, const SharedLeaderOptions& shared,
+                WorkerRouter& router, const Log& log);
+    // Where timers run; before serving. Without one (a simulation) its owner calls on_timer().
+    void set_worker(Worker* worker) { worker_ = worker; }
+    // A deadline of the state may have passed: proposes a Tick.
+    void on_timer();
+    ~ShardRunner() override;
+
+    Status load(storage::StateStore& store, LogIndex applied, ClusterTime time) override;
+    Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
+    void applied(LogIndex index) override;
+    void unloaded() override;
+    std::vector<DirectoryOp> table_ops() const override;
+    void tables_shown(Term term) override;
+    void moved(GroupId group) override;
+    void peers_changed(const std::vector<NodeId>& linked) override;
+
+    // From parcels; ignored while this replica does not lead:
+    void want(const Want& want);
+    void publish_live(const mqtt::MessageView& message);
+    void publish_group(const GroupPublish& publish);
+    void shared_ack(const SharedAck& ack);
+    void presence(const SharedPresence& presence);
+    void query_outbox(const OutboxQuery& query) { outbox_watch_.query(query, *state_); }
+    // Adds a page of at most `room` messages; false when this shard has more (see `page.next`).
+    // Corrupt: nobody knows what it has.
+    [[nodiscard]] Result<bool> retained(const RetainedQuery& query, uint32_t room,
+                                        RetainedPage& page);
+    // See ShardState::replay_room.
+    [[nodiscard]] uint32_t replay_room(SessionId session) const;
+    [[nodiscard]] bool has_retained(std::string_view topic) const;
+    void route_answered(uint32_t token);
+    void hand_over_answered(uint32_t token);
+    void hand_over_done(const HandOverDone& done);
+    // Outbox targets for which this leader keeps a position.
+    [[nodiscard]] std::size_t outbox_positions() const { return handed_over_.size(); }
+    void group_answered(uint32_t token, const Answer& answer);
+
+    // For a backup: while held it sends other shards nothing, and commits nothing of what they
+    // answer. What follows from that waits in the state.
+    void hold(bool held) { held_ = held; }
+
+    // Proposes what an administrator asks for. `done` is called once: when it is applied, or with
+    // nothing when this leader ends before, and it may yet be. False: another one is under way.
+    // Requires: serving().
+    using OrderDone = std::function<void(std::optional<AnswerCode>)>;
+    [[nodiscard]] bool order(const CommandBody& body, OrderDone done);
+    void drop_kept_qos0(SessionId session) { kept_qos0_.drop(session); }
+    // What expiry is compared with. Requires: serving().
+    [[nodiscard]] ClusterTime time() const { return group_->time(); }
+
+    // What happened while this process led the shard. Every replica counts all of it, so only this
+    // never falls, and adds up over the nodes.
+    [[nodiscard]] ShardCounters counted() const;
+    // For metrics and administration; the worker's thread. Requires: loaded.
+    [[nodiscard]] const ShardState& state() const { return *state_; }
+    [[nodiscard]] bool loaded() const { return state_ != nullptr; }
+    [[nodiscard]] const QueueSupervisor& supervisor() const { return supervisor_; }
+    // Cluster time is stored only with entries. Without one now and then, a restart would take
+    // from offline sessions the time that they have been away. Requires: serving().
+    void stamp_time();
+    [[nodiscard]] ShardId shard() const { return shard_; }
+    [[nodiscard]] const KeptQos0& kept_qos0() const { return kept_qos0_; }
+    [[nodiscard]] const SharedLeader& shared() const { return shared_; }
+
+  private:
+    // An outbox entry that a session of another shard takes over by command.
+    struct SessionHandOver {
+        OutboxTarget target;
+        OutboxNumber number;
+        std::string group;
+        Destination member;
+    };
+
+    // What this leader has handed over in its present attempt.
+    struct HandingOver {
+        uint32_t attempt = 0;
+        OutboxNumber read;  // up to here,
+        OutboxNumber sent;  // and what went out last; 0: nothing
+    };
+
+    void begin_leading() override;
+    void end_leading() override;
+    void work() override;
+    bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
+    bool defers(std::string_view command) override;
+    // This node's limits, as far as the cluster's feature level allows them.
+    void propose_limits();
+    void report_usage(const QueueUsage& now);
+    void open_gate();
+    void schedule_flow();
+    void note_route_changes(std::string_view command, std::size_t first);
+    void note_waiting_answers(std::string_view command, std::size_t first);
+    void count_retained();
+    void count_sessions();
+    // What shards owe each other: routes, outboxes, members of shared groups.
+    void deal_with_others();
+    void send_live(const LiveCopy& copy);
+    void keep_qos0(SessionId session, const SharedBytes& flat, bool retain,
+                   std::span<const uint32_t> subscription_ids, std::optional<uint32_t> expiry_s);
+    void send_kept(const Want& want);
+    void send_answers();
+    // Whether the target is an incarnation that is down.
+    [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
+    void drive_outbox();
+    void take_entry(const OutboxTarget& target, const OutboxEntryView& entry, HandingOver& to);
+    // Drives the outbox again a little later, when the rights of somebody may be known.
+    void judge_later();
+    void repeat_let_gos();
+    void schedule_repeat();
+    // Tells the leaders of a session's shared groups whether it is connected.
+    void tell_presence(SessionId session);
+    void settle_expired();
+    void schedule();
+    void owe_node_downs();
+
+    ShardId shard_;
+    ShardOptions options_;
+    Worker* worker_ = nullptr;
+    std::unique_ptr<ShardState> state_;
+    Actions actions_;
+
+    RouteDriver routes_;
+    SessionFeed feed_;
+    LetGoDriver let_gos_;
+    OutboxWatch outbox_watch_{router_};
+    SharedLeader shared_;
+    KeptQos0 kept_qos0_;
+    QueueSupervisor supervisor_;
+    PublishGate gate_;
+    QueueUsage usage_;           // as last told to the node's budgets
+    bool limits_final_ = false;  // no higher feature level would change what this leader proposed
+    bool flow_scheduled_ = false;
+    bool gate_scheduled_ = false;
+    ShardCounters counted_;                     // in earlier terms
+    std::optional<ShardCounters> before_term_;  // the state's; nothing while it is not led
+    OrderDone order_done_;                      // null: no order is under way
+    std::vector<std::string> changed_filters_;
+    // Positions in actions_.answers of those that wait for routes, and for which.
+    std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
+    std::map<OutboxTarget, HandingOver> handed_over_;
+    uint32_t attempts_ = 0;
+    std::map<OutboxTarget, std::vector<OutboxNumber>> done_;
+    std::map<OutboxTarget, std::vector<OutboxNumber>> back_;  // for their groups' queues
+    uint32_t next_hand_over_ = 0;
+    std::map<uint32_t, SessionHandOver> session_hand_overs_;
+    std::vector<SessionFeed::Expired> expired_;
+    uint64_t retained_count_ = 0;  // as last told to the router
+    uint64_t session_count_ = 0;   // the same
+    // Other nodes know who leads. What they answer to this shard's leader found nobody before.
+    bool announced_ = false;
+    bool held_ = false;
+    bool outbox_dirty_ = false;
+    bool routes_dirty_ = false;
+    bool presence_dirty_ = false;    // some shared group has a new leader
+    bool repeat_scheduled_ = false;  // of let_gos_
+    bool judge_scheduled_ = false;
+    std::optional<ClusterTime> timer_at_;
+    TimerId timer_;
+};
+
+}  // namespace quorate::cluster

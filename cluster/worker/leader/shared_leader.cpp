@@ -1,0 +1,601 @@
+// Long, because both kinds of groups are led here, and a group changes from one to the other.
+#include "cluster/worker/leader/shared_leader.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "cluster/group/group_ids.h"
+#include "cluster/worker/flow/queue_supervisor.h"
+#include "proto/base/assert.h"
+#include "proto/base/hash.h"
+
+namespace quorate::cluster {
+namespace {
+
+// Without Feature::FlowControl, durable members take what they are given into their queues.
+constexpr uint32_t kDurableCredit = 1U << 30;
+constexpr uint32_t kPickPage = 256;
+constexpr std::size_t kPicksMax = 1024;  // of a group, on their way through the log
+
+mqtt::MessageView view_of(const SharedBytes& flat) {
+    const auto message = mqtt::decode_message(flat.text());
+    ASSERT(message.has_value(), "a message of this process is well formed");
+    return *message;
+}
+
+SharedMessage seen(const mqtt::MessageView& message, ClusterTime now = ClusterTime()) {
+    return {message.publisher, hash64(message.topic), message.qos, now.value()};
+}
+
+}  // namespace
+
+LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy)
+    : name(text), hash(hash64(text)), dispatcher(strategy, hash64(text)) {}
+
+void SharedLeader::end() {
+    WorkerNodes* nodes = router_.nodes();
+    for (const auto& [name, group] : groups_) {
+        while (const auto message = take_waiting(*group)) {
+            if (nodes != nullptr) {
+                nodes->pass_to_leader({shard_, name}, message->message);
+            } else {
+                ++dropped_;
+            }
+        }
+    }
+    flights_.clear();
+    asked_.clear();
+    picks_.clear();
+    touched_.clear();
+    no_room_.clear();
+    groups_.clear();
+}
+
+SharedLeader::Group& SharedLeader::group(std::string_view name) {
+    const auto found = groups_.find(name);
+    if (found != groups_.end()) return *found->second;
+    auto made = std::make_unique<Group>(name, options_.strategy);
+    Group& added = *groups_.emplace(std::string(name), std::move(made)).first->second;
+    look_at(added);  // which forgets it if there is nothing to it
+    return added;
+}
+
+void SharedLeader::touch(std::string_view name) {
+    Group& to = group(name);
+    to.loaded = false;
+    to.outbox_full = false;
+    look_at(to);
+}
+
+void SharedLeader::restore(std::string_view name, const ShardState& state) {
+    Group& to = group(name);
+    load(to, state);
+    to.dispatcher.all_durable_away();
+    look_at(to);
+}
+
+void SharedLeader::presence(const SharedPresence& presence, const ShardState& state) {
+    const auto found = groups_.find(presence.group);
+    if (found == groups_.end()) return;
+    if (!found->second->loaded) load(*found->second, state);
+    if (presence.room && !found->second->dispatcher.hears(presence.member, presence.term)) return;
+    found->second->dispatcher.set_connected(presence.member, presence.connected);
+    if (presence.room) {
+        found->second->dispatcher.set_room(presence.member, *presence.room, clock_().value());
+    }
+    look_at(*found->second);
+}
+
+void SharedLeader::look_at(Group& group) {
+    if (group.touched) return;
+    group.touched = true;
+    touched_.push_back(&group);
+}
+
+uint32_t SharedLeader::under_way(const Group& group, const Destination& member) const {
+    const auto flying = flights_.count(group, member);
+    const auto picked = std::ranges::count_if(picks_, [&](const auto& entry) {
+        return entry.second.group == &group && entry.second.member == member;
+    });
+    const auto refused = no_room_.find(member.connection);
+    const auto held =
+        refused == no_room_.end() ? 0 : std::ranges::count(refused->second, group.name);
+    return static_cast<uint32_t>(flying) + static_cast<uint32_t>(picked + held);
+}
+
+void SharedLeader::load(Group& group, const ShardState& state) {
+    group.loaded = true;
+    const auto view = state.group(group.name);
+    std::vector<GroupMember> members;
+    if (view) members = view->members;
+    // Connections of an earlier start of this node: their NodeDown is on its way.
+    std::erase_if(members, [this](const GroupMember& member) {
+        return !member.durable() && !router_.reachable(member.member.connection.incarnation);
+    });
+    group.any_durable = view && view->any_durable;
+    const QueuePolicy policy = state.limits().queue_full;
+    group.drops_oldest = policy == QueuePolicy::Pace || policy == QueuePolicy::DropOldest;
+    std::vector<Destination> fresh;
+    for (const GroupMember& member : members) {
+        if (group.dispatcher.credit(member.member) == 0) fresh.push_back(member.member);
+    }
+    group.dispatcher.set_members(members);
+    if (state.limits().flow_control) group.dispatcher.bound_durable_members();
+    forget_room(group);
+    for (const GroupMember& member : members) {
+        if (member.durable()) group.dispatcher.set_credit(member.member, kDurableCredit);
+    }
+    for (const Destination& member : fresh) {
+        if (member.kind == DestinationKind::Session) continue;
+        // What a known member still has in flight stays taken from its window.
+        const uint32_t has = under_way(group, member);
+        group.dispatcher.set_credit(
+            member, options_.member_window > has ? options_.member_window - has : 0);
+    }
+}
+
+void SharedLeader::publish(const GroupPublish& publish, const ShardState& state) {
+    Group& to = group(publish.group.group);
+    if (!to.loaded) load(to, state);
+    const mqtt::MessageView message = view_of(publish.message);
+    const bool once = message.qos == mqtt::QoS::ExactlyOnce && publish.source;
+    if (once && state.group_had(to.name, *publish.source)) {
+        answer(publish, 1, mqtt::ReasonCode::Success);
+        return;
+    }
+    // What a member gave back may be in the replicated queue already: only the log knows.
+    const bool returned =
+        publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
+    const bool may_come_again = once && router_.nodes() != nullptr && to.dispatcher.members() > 0;
+    if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
+        commit(to, publish);
+    } else {
+        forward(to, publish, message, state);
+    }
+}
+
+void SharedLeader::handed_over(std::string_view name, const Destination& member) {
+    const auto found = groups_.find(name);
+    if (found == groups_.end() || !found->second->dispatcher.bounded()) return;
+    found->second->dispatcher.unpick(member);
+    look_at(*found->second);
+}
+
+void SharedLeader::retry() {
+    if (!std::exchange(waits_, false)) return;
+    for (const auto& [name, group] : groups_) {
+        if (group->dispatcher.waits_for_preferred()) look_at(*group);
+    }
+}
+
+uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
+    constexpr uint64_t kShortMessages = 256;
+    if (supervisor_ == nullptr || state.limits().queue_full != QueuePolicy::Pace) return 0;
+    const auto found = groups_.find(name);
+    if (found == groups_.end()) return 0;
+    const Group& led = *found->second;
+    QueuePacer::Sample sample{{led.waiting.size(), led.waiting_bytes},
+                              {options_.waiting_max, options_.waiting_bytes_max},
+                              led.consumed};
+    if (led.waiting.empty()) {
+        const ShardState::GroupQueue queue = state.group_queue(name);
+        sample.size = {queue.messages, queue.bytes};
+        sample.limit = {queue.limits.messages_max, queue.limits.bytes_max};
+    }
+    const bool is_short =
+        sample.size.messages <= std::min(kShortMessages, sample.limit.messages / 4) &&
+        sample.size.bytes <= sample.limit.bytes / 64;
+    return is_short ? uint16_t{0} : supervisor_->pace_group(name, sample, clock_());
+}
+
+void SharedLeader::commit(const Group& group, const GroupPublish& publish) {
+    const uint32_t token = next_asked_++;
+    Asked& asked = asked_[token];
+    asked.publish = publish;
+    asked.from = publish.from;
+    asked.ticket = publish.ticket;
+    if (publish.to_outbox) {
+        asked.done = HandOverDone{publish.source->stream.source, publish.source->stream.target,
+                                  publish.source->number};
+    }
+    EnqueueGroup body;
+    body.group = publish.group.group;
+    body.message = publish.message.text();
+    body.source = publish.source;
+    body.drop_oldest =
+        group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
+    const uint64_t rest = (static_cast<uint64_t>(shard_.value()) << 32) | token;
+    router_.submit(group_of(shard_), LaneClass::Publish, lane_token(LaneUser::Group, rest),
+                   std::nullopt, body);
+}
+
+void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardState& state) {
+    const auto found = asked_.find(token);
+    if (found == asked_.end()) return;
+    const Asked asked = std::move(found->second);
+    asked_.erase(found);
+    const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
+    const bool applied = result != nullptr && answer.code == AnswerCode::Applied;
+    if (applied && !result->queued && !result->repeat) {
+        // The last durable member left meanwhile: the others get it without a commit, unless there
+        // is a new one by now.
+        touch(asked.publish.group.group);
+        publish(asked.publish, state);
+        return;
+    }
+    const bool taken = result != nullptr && (result->queued || result->repeat);
+    const uint16_t hold_ms = taken ? hold_of(asked.publish.group.group, state) : uint16_t{0};
+    if (asked.done) {
+        HandOverDone done = *asked.done;
+        done.hold_ms = hold_ms;
+        router_.answer_hand_over(done);
+        return;
+    }
+    if (asked.ticket == 0) return;
+    const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
+                                                               : mqtt::ReasonCode::Success;
+    router_.answer_taken(asked.from, {asked.ticket, taken ? 1U : 0U, code, hold_ms});
+}
+
+// Nothing of it is in the log, and a later leader may know a durable member.
+void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code,
+                          uint16_t hold_ms) {
+    const auto tell = [this](const WorkerRouter::Unconfirmed& what) {
+        confirms_ ? router_.answer_confirmed(shard_, what) : router_.give(what);
+    };
+    if (publish.to_outbox) {
+        const OutboxSource& from = *publish.source;
+        tell(HandOverDone{from.stream.source, from.stream.target, from.number, hold_ms});
+    } else if (publish.ticket != 0) {
+        tell(std::pair(publish.from, TakenBatch::Taken{publish.ticket, receivers, code, hold_ms}));
+    }
+}
+
+void SharedLeader::forward(Group& group, const GroupPublish& publish,
+                           const mqtt::MessageView& message, const ShardState& state) {
+    const bool answered = message.qos != mqtt::QoS::AtMostOnce;
+    const bool anyone = group.dispatcher.members() > 0;
+    if (!anyone) {
+        answer(publish, 0, mqtt::ReasonCode::Success);
+        return;
+    }
+    // Those that wait go first.
+    WaitingShared held = waiting(publish.message, message);
+    const bool sent = group.waiting.empty() && dispatch(group, held, message);
+    if (!sent && answered) {
+        if (group.waiting.size() >= options_.waiting_max ||
+            group.waiting_bytes >= options_.waiting_bytes_max) {
+            if (supervisor_ != nullptr) {
+                supervisor_->note(state,
+                                  {LimitAction::Kind::Refused, QueueLimit::Messages, SessionId(),
+                                   "$share/" + group.name, 1},
+                                  clock_());
+            }
+            answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
+            return;
+        }
+        group.waiting.push_back(std::move(held));
+        group.waiting_bytes += publish.message.size();
+    }
+    answer(publish, 1, mqtt::ReasonCode::Success,
+           !sent && answered ? hold_of(group.name, state) : uint16_t{0});
+}
+
+WaitingShared SharedLeader::waiting(const SharedBytes& flat,
+                                    const mqtt::MessageView& message) const {
+    ClusterTime expires_at;
+    if (message.message_expiry_s) {
+        expires_at = ClusterTime(clock_().value() + uint64_t{*message.message_expiry_s} * 1000);
+    }
+    return {flat, expires_at};
+}
+
+void SharedLeader::wait_first(Group& group, WaitingShared message) {
+    group.waiting_bytes += message.message.size();
+    group.waiting.push_front(std::move(message));
+}
+
+void SharedLeader::age_waiting(Group& group) {
+    while (!group.waiting.empty() && group.waiting.front().expires_at != ClusterTime()) {
+        WaitingShared& first = group.waiting.front();
+        const ClusterTime now = clock_();
+        if (first.expires_at > now) {
+            mqtt::MessageView message = view_of(first.message);
+            const auto left =
+                static_cast<uint32_t>((first.expires_at.value() - now.value() + 999) / 1000);
+            if (message.message_expiry_s == left) return;
+            message.message_expiry_s = left;
+            std::string flat;
+            mqtt::encode_message(flat, message);
+            first.message = SharedBytes(as_bytes(flat));
+            return;
+        }
+        ++dropped_;
+        group.waiting_bytes -= first.message.size();
+        group.waiting.pop_front();
+    }
+}
+
+bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
+                            const mqtt::MessageView& message) {
+    const SharedBytes& flat = held.message;
+    const auto member = group.dispatcher.pick(seen(message));
+    if (!member) return false;
+    if (member->member.kind != DestinationKind::Connection) {
+        group.dispatcher.unpick(member->member);
+        send_live(group, *member, flat);
+        return true;
+    }
+    SharedFlight flight{&group, member->member, flat, held.expires_at,
+                        std::min(message.qos, member->qos)};
+    if (flight.qos == mqtt::QoS::AtMostOnce) {
+        group.dispatcher.unpick(member->member);
+        if (router_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
+        return true;
+    }
+    ++group.consumed;
+    const uint64_t ticket = flights_.take_off(std::move(flight));
+    send(ticket, *flights_.find(ticket));
+    return true;
+}
+
+void SharedLeader::send(uint64_t ticket, const SharedFlight& flight) {
+    SharedDelivery delivery;
+    delivery.connection = flight.member.connection;
+    delivery.ticket = ticket;
+    delivery.shard = shard_;
+    delivery.qos = flight.qos;
+    delivery.group_hash = flight.group->hash;
+    delivery.message = flight.message;
+    if (router_.nodes() != nullptr) {
+        delivery.term = term_;
+        delivery.number = flight.number;
+        delivery.done = flights_.done();
+        delivery.source = flight.source;
+    }
+    router_.outbound().at(delivery.connection).shared.push_back(std::move(delivery));
+}
+
+void SharedLeader::send_live(const Group& group, const GroupMember& member,
+                             const SharedBytes& flat) {
+    if (!router_.admit_unanswered(group_of(member.member.shard), flat.size())) return;
+    const std::string filter = "$share/" + group.name;
+    Enqueue body;
+    body.message = flat.text();
+    body.only = Restriction{{member.member.session}, filter};
+    router_.submit(group_of(member.member.shard), LaneClass::Publish,
+                   lane_token(LaneUser::Unwatched, 0), std::nullopt, body);
+}
+
+void SharedLeader::room(const ConnectionRef& connection) {
+    const auto found = no_room_.find(connection);
+    if (found == no_room_.end()) return;
+    for (const std::string& name : found->second) {
+        Group& to = group(name);
+        to.dispatcher.unpick(Destination::to_connection(connection));
+        look_at(to);
+    }
+    no_room_.erase(found);
+}
+
+void SharedLeader::forget_room(const Group& group) {
+    for (auto at = no_room_.begin(); at != no_room_.end();) {
+        if (!group.dispatcher.granted(Destination::to_connection(at->first))) {
+            std::erase(at->second, group.name);
+        }
+        at = at->second.empty() ? no_room_.erase(at) : std::next(at);
+    }
+}
+
+void SharedLeader::send_picked(const OutboxTarget& target, const OutboxEntryView& entry,
+                               SharedBytes message) {
+    if (!router_.reachable(entry.member.connection.incarnation)) return;
+    Group& from = group(entry.group);
+    const mqtt::QoS granted =
+        from.dispatcher.granted(entry.member).value_or(mqtt::QoS::ExactlyOnce);
+    SharedFlight flight{&from,
+                        entry.member,
+                        std::move(message),
+                        ClusterTime(),
+                        std::min(entry.message.qos, granted),
+                        entry.source};
+    if (flight.qos == mqtt::QoS::AtMostOnce) {
+        // Nobody answers it: handed over with the parcel.
+        from.dispatcher.unpick(entry.member);
+        done_(target, entry.source.number, HandedOver::Taken);
+        send(0, flight);
+        return;
+    }
+    const uint64_t ticket = flights_.take_off(std::move(flight));
+    send(ticket, *flights_.find(ticket));
+}
+
+void SharedLeader::ack(const SharedAck& ack) {
+    if (ack.kind == SharedAck::Kind::Room) {
+        room(ack.connection);
+        return;
+    }
+    // A ticket of an earlier leader is another message's here.
+    if (ack.term != Term() && ack.term != term_) return;
+    if (flights_.find(ack.ticket) == nullptr) return;
+    const SharedFlight flight = flights_.land(ack.ticket);
+    const bool no_room = ack.kind == SharedAck::Kind::NoRoom;
+    if (no_room) {
+        no_room_[flight.member.connection].push_back(flight.group->name);
+    } else {
+        flight.group->dispatcher.unpick(flight.member);
+        room(flight.member.connection);
+    }
+    const bool again =
+        no_room || ack.kind == SharedAck::Kind::Unsent || ack.kind == SharedAck::Kind::UnackedQos1;
+    if (flight.source) {
+        done_(flight.source->stream.target, flight.source->number,
+              again ? HandedOver::Returned : HandedOver::Taken);
+    } else if (again) {
+        wait_first(*flight.group, {flight.message, flight.expires_at});
+    }
+    look_at(*flight.group);
+}
+
+void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
+    for (const uint64_t ticket : flights_.tickets()) {
+        const SharedFlight& flight = *flights_.find(ticket);
+        const Incarnation of = flight.member.connection.incarnation;
+        if (router_.ended(of)) {
+            member_ended(ticket);
+        } else if (std::ranges::find(linked, node_of(of)) != linked.end()) {
+            send(ticket, flight);
+        }
+    }
+    // The state forgets members of a node that has ended with its NodeDown, and tells nobody.
+    for (const auto& [name, group] : groups_) {
+        group->loaded = false;
+        look_at(*group);
+    }
+    // That they have room again may be lost as well; who has none says so again.
+    std::vector<ConnectionRef> asked;
+    for (const auto& [connection, groups] : no_room_) {
+        if (std::ranges::find(linked, node_of(connection.incarnation)) != linked.end())
+            asked.push_back(connection);
+    }
+    for (const ConnectionRef& connection : asked)
+        room(connection);
+}
+
+// What was picked from the replicated queue is settled by the shard, with NodeDown.
+void SharedLeader::member_ended(uint64_t ticket) {
+    SharedFlight flight = flights_.land(ticket);
+    if (!flight.source && flight.qos == mqtt::QoS::AtLeastOnce) {
+        wait_first(*flight.group, {std::move(flight.message), flight.expires_at});
+    } else if (!flight.source) {
+        ++dropped_;  // it may have been delivered [MQTT-4.8.2-5]
+    }
+    flight.group->loaded = false;
+    look_at(*flight.group);
+}
+
+std::optional<WaitingShared> SharedLeader::take_waiting(Group& group) {
+    age_waiting(group);
+    if (group.waiting.empty()) return std::nullopt;
+    WaitingShared message = std::move(group.waiting.front());
+    group.waiting_bytes -= message.message.size();
+    group.waiting.pop_front();
+    return message;
+}
+
+void SharedLeader::commit_waiting(Group& group) {
+    for (uint32_t i = 0; i < kPickPage; ++i) {
+        const auto message = take_waiting(group);
+        if (!message) return;
+        GroupPublish publish;
+        publish.from = local_port(router_.outbound().self());
+        publish.group = {shard_, group.name};
+        publish.message = message->message;
+        commit(group, publish);
+    }
+    if (!group.waiting.empty()) look_at(group);
+}
+
+void SharedLeader::drain(Group& group) {
+    if (group.any_durable) {
+        commit_waiting(group);
+        return;
+    }
+    if (group.dispatcher.members() == 0) {
+        dropped_ += group.waiting.size();
+        group.waiting.clear();
+        group.waiting_bytes = 0;
+        return;
+    }
+    while (true) {
+        age_waiting(group);
+        if (group.waiting.empty()) return;
+        const WaitingShared& first = group.waiting.front();
+        if (!dispatch(group, first, view_of(first.message))) return;
+        group.waiting_bytes -= first.message.size();
+        group.waiting.pop_front();
+    }
+}
+
+Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
+    Status result;
+    std::vector<Group*> touched;
+    touched.swap(touched_);
+    for (Group* to : touched) {
+        to->touched = false;
+        if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
+            load(*to, state);
+        if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
+        drain(*to);
+        const bool over = to->dispatcher.members() == 0 && to->waiting.empty() &&
+                          to->picking.empty() && !to->touched;
+        if (over && !flights_.any(*to)) groups_.erase(groups_.find(to->name));
+    }
+    return result;
+}
+
+// Whoever the members are: what was queued for a durable one outlives it.
+Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime leader_now) {
+    group.more = false;
+    if (group.outbox_full || group.dispatcher.members() == 0) return {};
+    if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
+    uint32_t read = 0;
+    const Status status = state.read_group(
+        group.name, group.picked.next(), kPickPage, leader_now,
+        [&](MessageNumber number, const mqtt::MessageView& message) {
+            if (!group.picking.contains(number)) {
+                group.more = group.picking.size() >= kPicksMax;
+                if (group.more) return false;
+                const auto member = group.dispatcher.pick(seen(message, leader_now));
+                waits_ = waits_ || group.dispatcher.waits_for_preferred();
+                if (!member) return false;
+                propose_pick(group, number, *member);
+            }
+            group.picked = number;
+            ++read;
+            return true;
+        });
+    if (status.ok() && read == kPickPage) look_at(group);
+    return status;
+}
+
+void SharedLeader::propose_pick(Group& group, MessageNumber number, const GroupMember& member) {
+    if (member.durable() && !group.dispatcher.bounded()) group.dispatcher.unpick(member.member);
+    ++group.consumed;
+    const uint64_t token = next_pick_++;
+    picks_[token] = {&group, number, member.member};
+    group.picking.insert(number);
+    propose_(GroupPick{group.name, number, member.member}, token);
+}
+
+void SharedLeader::on_pick(uint64_t token, AnswerCode code) {
+    const auto found = picks_.find(token);
+    if (found == picks_.end()) return;
+    const Pick pick = found->second;
+    picks_.erase(found);
+    Group& group = *pick.group;
+    group.picking.erase(pick.number);
+    if (code != AnswerCode::Applied) {
+        // Its member is gone, it has expired, or the outbox is full. If it is still queued, it is
+        // picked again, by the members as they are now.
+        if (pick.member.kind == DestinationKind::Connection || group.dispatcher.bounded())
+            group.dispatcher.unpick(pick.member);
+        group.picked = std::min(group.picked, MessageNumber(pick.number.value() - 1));
+        if (code == AnswerCode::LimitExceeded) group.outbox_full = any_outbox_full_ = true;
+        group.loaded = false;
+    }
+    if (code != AnswerCode::Applied || group.more) look_at(group);
+}
+
+void SharedLeader::outbox_moved() {
+    if (!any_outbox_full_) return;
+    any_outbox_full_ = false;
+    for (auto& [name, group] : groups_) {
+        if (!group->outbox_full) continue;
+        group->outbox_full = false;
+        look_at(*group);
+    }
+}
+
+}  // namespace quorate::cluster

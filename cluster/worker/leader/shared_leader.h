@@ -1,0 +1,212 @@
+// The leader's work for the shared groups of one shard.
+//
+// A group with a durable member commits: a message waits in the group's replicated queue, a pick
+// moves it through the shard's outbox into the member's queue, exactly once. A group of connections
+// only forwards without a commit: the message is held here until the member has settled it, and
+// goes to another member when the one it was given to ends without having acknowledged it. When the
+// last member of a group has left, so has every session it was for: what waits is dropped.
+//
+// Among other nodes QoS 2 is committed for any group: only the log can tell the next leader that
+// what an owner or an outbox brings a second time has gone to a member before.
+//
+// Among other nodes what a link may have lost is sent again, to be filtered at the member's loop;
+// when a node ends, what its connections had of QoS 1 goes to other members, while what they had of
+// QoS 2 ends with them; and what waits here when another node comes to lead goes there.
+//
+// Thread: the shard's worker. Owner: the shard's runner. Bounded: messages held per group; beyond
+// that the publish is refused with Quota Exceeded. Groups: those with a member or a message.
+// Errors: work() answers Corrupt with the key of a damaged record. Spec: MQTT 5 §4.8.2
+// [MQTT-4.8.2-3] to [MQTT-4.8.2-6].
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "cluster/exchange/traffic.h"
+#include "cluster/sessions/shared_dispatcher.h"
+#include "cluster/shard/shard_state.h"
+#include "cluster/worker/leader/shared_flights.h"
+#include "cluster/worker/worker_router.h"
+
+namespace quorate::cluster {
+
+class QueueSupervisor;
+
+// What became of an outbox entry: gone, or to be back in its group's queue.
+enum class HandedOver : uint8_t { Taken, Returned };
+
+struct SharedLeaderOptions {
+    SharedStrategy strategy = SharedStrategy::RoundRobin;
+    uint32_t waiting_max = 100'000;  // messages of a group that no member has room for
+    uint64_t waiting_bytes_max = 64ULL << 20;
+    uint32_t member_window = 32;  // messages a connection may have from a group
+};
+
+// A message that no member has room for.
+struct WaitingShared {
+    SharedBytes message;
+    ClusterTime expires_at;  // 0: never
+};
+
+// One group, as its leader sees it.
+struct LedSharedGroup {
+    explicit LedSharedGroup(std::string_view text, SharedStrategy strategy);
+    std::string name;
+    uint64_t hash = 0;
+    SharedDispatcher dispatcher;
+    bool loaded = false;   // the members are those of the state
+    bool touched = false;  // has a place in SharedLeader::touched_
+    bool any_durable = false;
+    bool drops_oldest = false;          // when it is full and no member is connected
+    std::deque<WaitingShared> waiting;  // memory only
+    uint64_t waiting_bytes = 0;
+    MessageNumber picked;             // of the replicated queue, up to here
+    std::set<MessageNumber> picking;  // picks on their way through the log
+    bool more = false;                // picking goes on when one of them is through
+    uint64_t consumed = 0;            // messages given to members
+    bool outbox_full = false;         // picking goes on when the outbox moves
+};
+
+class SharedLeader {
+  public:
+    // The token comes back with on_pick().
+    using Propose = std::function<void(const CommandBody&, uint64_t token)>;
+    using Done = std::function<void(const OutboxTarget&, OutboxNumber, HandedOver)>;
+    using Clock = std::function<ClusterTime()>;
+
+    SharedLeader(ShardId shard, WorkerRouter& router, const SharedLeaderOptions& options,
+                 Propose propose, Done done, Clock clock)
+        : shard_(shard),
+          router_(router),
+          options_(options),
+          propose_(std::move(propose)),
+          done_(std::move(done)),
+          clock_(std::move(clock)),
+          flights_(router.nodes() != nullptr) {}
+
+    // Who paces and logs; it outlives this object's use. Without one nothing is paced.
+    void set_supervisor(QueueSupervisor& supervisor) { supervisor_ = &supervisor; }
+    // A picked message has reached the queue of its durable member, or never will.
+    void handed_over(std::string_view group, const Destination& member);
+    // Some group waits for a member that may have hung: retry() is to be called soon.
+    [[nodiscard]] bool waits() const { return waits_; }
+    void retry();
+
+    // Leads in this term.
+    void start(Term term) { term_ = term; }
+    // Leads no more.
+    void end();
+    // A group that a new leader finds: its durable members are away until they say otherwise.
+    void restore(std::string_view group, const ShardState& state);
+    // Its members have changed, or its replicated queue has something to pick.
+    void touch(std::string_view group);
+    void presence(const SharedPresence& presence, const ShardState& state);
+
+    void publish(const GroupPublish& publish, const ShardState& state);
+    void ack(const SharedAck& ack);
+    void on_command(uint32_t token, const Answer& answer, const ShardState& state);
+    // A proposed pick was applied. One that was refused left its message in the queue.
+    void on_pick(uint64_t token, AnswerCode code);
+    // The shard's outbox may have room again.
+    void outbox_moved();
+    // An outbox entry whose picked member is a connection of this node. One of an earlier start
+    // waits for its NodeDown, which alone knows what may have been sent.
+    void send_picked(const OutboxTarget& target, const OutboxEntryView& entry, SharedBytes message);
+    [[nodiscard]] bool idle() const { return touched_.empty(); }
+    // Groups that are held here.
+    [[nodiscard]] std::size_t groups() const { return groups_.size(); }
+    // Messages that waited when the last member of their group left or that expired meanwhile, that
+    // a connection had when its node ended and that nobody else may get, or that waited when a
+    // leader without other nodes ended. Since the start.
+    [[nodiscard]] uint64_t dropped() const { return dropped_; }
+    // Links to these nodes broke, or starts of nodes ended.
+    void peers_changed(const std::vector<NodeId>& linked);
+    // Once a turn: members as they are now, picks from replicated queues.
+    [[nodiscard]] Status work(const ShardState& state, ClusterTime leader_now);
+
+    // Where another node may come to lead: see WorkerRouter::answer_confirmed.
+    void confirm_answers() { confirms_ = true; }
+
+  private:
+    using Group = LedSharedGroup;
+    struct Pick {
+        Group* group = nullptr;
+        MessageNumber number;
+        Destination member;
+    };
+    struct Asked {
+        PortRef from;
+        Ticket ticket = 0;
+        std::optional<HandOverDone> done;
+        GroupPublish publish;  // to forward, when no durable member is left by then
+    };
+
+    Group& group(std::string_view name);
+    void look_at(Group& group);
+    void load(Group& group, const ShardState& state);
+    void commit(const Group& group, const GroupPublish& publish);
+    // For a message that the group has just taken (G11).
+    [[nodiscard]] uint16_t hold_of(std::string_view name, const ShardState& state);
+    void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message,
+                 const ShardState& state);
+    // To the member of a flight; also again.
+    void send(uint64_t ticket, const SharedFlight& flight);
+    void member_ended(uint64_t ticket);
+    // False when no member has room.
+    bool dispatch(Group& group, const WaitingShared& flat, const mqtt::MessageView& message);
+    [[nodiscard]] WaitingShared waiting(const SharedBytes& flat,
+                                        const mqtt::MessageView& message) const;
+    // Drops the group's first messages that have expired; the next one says what time it has left
+    // [MQTT-3.3.2-6].
+    void age_waiting(Group& group);
+    static void wait_first(Group& group, WaitingShared message);
+    // The first that has not expired; nothing when none waits.
+    [[nodiscard]] std::optional<WaitingShared> take_waiting(Group& group);
+    void drain(Group& group);
+    [[nodiscard]] Status pick(Group& group, const ShardState& state, ClusterTime leader_now);
+    void propose_pick(Group& group, MessageNumber number, const GroupMember& member);
+    // What waits in memory for a member goes to the replicated queue, now that there is one.
+    void commit_waiting(Group& group);
+    // Messages a member has from the group, or that are on their way to it.
+    [[nodiscard]] uint32_t under_way(const Group& group, const Destination& member) const;
+    // Gives back the credits of a connection that had no room.
+    void room(const ConnectionRef& connection);
+    // Connections that are members no more will never say that they have room.
+    void forget_room(const Group& group);
+    // QoS 0 for a durable member: a live copy, if it is connected.
+    void send_live(const Group& group, const GroupMember& member, const SharedBytes& flat);
+    void answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code,
+                uint16_t hold_ms = 0);
+
+    ShardId shard_;
+    WorkerRouter& router_;
+    Term term_;
+    SharedLeaderOptions options_;
+    Propose propose_;
+    Done done_;
+    Clock clock_;
+    std::map<std::string, std::unique_ptr<Group>, std::less<>> groups_;
+    std::vector<Group*> touched_;
+    SharedFlights flights_;
+    std::map<ConnectionRef, std::vector<std::string>> no_room_;  // groups to give a credit back to
+    std::unordered_map<uint32_t, Asked> asked_;
+    uint32_t next_asked_ = 0;
+    std::unordered_map<uint64_t, Pick> picks_;
+    bool any_outbox_full_ = false;
+    uint64_t dropped_ = 0;
+    uint64_t next_pick_ = 1;  // of this process, so that no answer is taken for a later one's
+    bool confirms_ = false;
+    bool waits_ = false;
+    QueueSupervisor* supervisor_ = nullptr;
+};
+
+}  // namespace quorate::cluster

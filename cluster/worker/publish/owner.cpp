@@ -1,0 +1,478 @@
+#include "cluster/worker/publish/owner.h"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <optional>
+
+#include "cluster/stream/flat_run.h"
+#include "proto/base/assert.h"
+#include "proto/base/log.h"
+#include "proto/base/metrics.h"
+
+namespace quorate::cluster {
+namespace {
+
+SharedBytes flatten(const mqtt::MessageView& message) {
+    std::string flat;
+    mqtt::encode_message(flat, message);
+    return SharedBytes(as_bytes(flat));
+}
+
+mqtt::MessageView unflatten(const SharedBytes& flat) {
+    const auto message = mqtt::decode_message(flat.text());
+    ASSERT(message.has_value(), "a message kept by this process is well formed");
+    return *message;
+}
+
+// Of a command that was answered without a result.
+mqtt::ReasonCode reason_of(AnswerCode code) {
+    if (code == AnswerCode::LimitExceeded) return mqtt::ReasonCode::QuotaExceeded;
+    const bool applied = code == AnswerCode::Applied || code == AnswerCode::Duplicate;
+    return applied ? mqtt::ReasonCode::Success : mqtt::ReasonCode::ImplementationSpecificError;
+}
+
+}  // namespace
+
+void Owner::publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
+                    const OutboxSource* source) {
+    Waiting item;
+    item.asker = LoopAsker{asker, ticket};
+    item.skip_loops = skip_loops;
+    if (source != nullptr) item.source = *source;
+    accept(std::move(item), message);
+}
+
+void Owner::pass_on(const Series& series) {
+    if (!held_.empty() && held_.contains(series.first.topic))
+        return series.for_each([this](const auto& message) { publish({}, 0, message, false); });
+    const ShardId shard = shard_of_topic(series.first.topic, layout_);
+    if (!host_.owns(shard)) return host_.count_lost(messages_in(series.bytes));
+    destinations_.clear();
+    // Who the match did not reach before it was cut off goes without.
+    if (!match(series.first, false)) cut_off_ += messages_in(series.bytes);
+    host_.pass_to_loops(destinations_.loops, series);
+    for (const Incarnation node : destinations_.nodes)
+        host_.pass_on(node, series.bytes, shard);
+    if (destinations_.shards.empty() && destinations_.groups.empty()) return;
+    series.for_each([this](const mqtt::MessageView& message) {
+        for (const ShardRoute& route : destinations_.shards)
+            (void)host_.to_live(route.shard, 0, message);
+        if (destinations_.groups.empty()) return;
+        const SharedBytes flat = flatten(message);
+        for (const GroupRoute& group : destinations_.groups)
+            host_.to_group(group, 0, flat, nullptr);
+    });
+}
+
+void Owner::hand_over(const HandOver& entry, const std::optional<LoopAsker>& asker) {
+    Waiting item;
+    item.asker =
+        HandOverDone{entry.source.stream.source, entry.source.stream.target, entry.source.number};
+    if (asker) item.asker = *asker;
+    item.from_outbox = true;
+    item.source = entry.source;
+    item.message = entry.message;
+    const mqtt::MessageView message = unflatten(item.message);
+    accept(std::move(item), message);
+}
+
+void Owner::write(PortRef asker, Ticket ticket, const mqtt::MessageView& message) {
+    Waiting item;
+    item.asker = LoopAsker{asker, ticket};
+    item.job = Job::Write;
+    accept(std::move(item), message);
+}
+
+void Owner::distribute_now(PortRef asker, Ticket ticket, const mqtt::MessageView& message,
+                           bool skip_loops) {
+    const uint64_t token = open(LoopAsker{asker, ticket});
+    Operation& operation = *find(token);
+    operation.shard = shard_of_topic(message.topic, layout_);
+    operation.skip_loops = skip_loops;
+    distribute(token, message);
+}
+
+void Owner::request_receipt(PortRef loop, const Receipt& request) {
+    Waiting item;
+    item.asker = LoopAsker{loop, request.token};
+    item.job = Job::Receipt;
+    mqtt::MessageView marker;
+    marker.topic = request.topic;
+    accept(std::move(item), marker);
+}
+
+void Owner::probe_destinations(uint64_t token, const mqtt::MessageView& message) {
+    Operation& operation = *find(token);
+    operation.awaited = 1;
+    destinations_.clear();
+    (void)match(message, false);
+    for (const ShardRoute& route : destinations_.shards) {
+        if (host_.probe(route.shard, token)) ++operation.awaited;
+    }
+    for (const Incarnation node : destinations_.nodes) {
+        if (host_.probe(node, operation.shard, token)) ++operation.awaited;
+    }
+    arrived(token, 0, mqtt::ReasonCode::Success);
+}
+
+uint64_t Owner::waiting_qos0(ShardId shard) const {
+    const auto is_qos0 = [](const SharedBytes& flat) {
+        return unflatten(flat).qos == mqtt::QoS::AtMostOnce;
+    };
+    uint64_t count = 0;
+    for (const auto& [topic, items] : held_) {
+        if (shard_of_topic(topic, layout_) != shard) continue;
+        for (const Waiting& item : items) {
+            if (item.job == Job::Publish && is_qos0(item.message)) ++count;
+        }
+    }
+    for (const Operation& operation : operations_) {
+        const bool writing = operation.open && operation.retaining && !operation.abandoned;
+        if (writing && operation.shard == shard && is_qos0(operation.message)) ++count;
+    }
+    return count;
+}
+
+bool Owner::Waiting::droppable() const {
+    const auto* loop = std::get_if<LoopAsker>(&asker);
+    return job == Job::Receipt || (job == Job::Publish && loop != nullptr && loop->ticket == 0);
+}
+
+uint64_t& Owner::account_of(const Waiting& item, std::string_view topic) {
+    if (item.droppable()) return unanswered_bytes_;
+    return backlog_bytes_[shard_of_topic(topic, layout_).value()];
+}
+
+void Owner::accept(Waiting&& item, const mqtt::MessageView& message) {
+    const auto held = held_.find(message.topic);
+    if (held == held_.end()) {
+        start(item, message);
+        return;
+    }
+    if (item.message.empty()) item.message = flatten(message);
+    uint64_t& used = account_of(item, message.topic);
+    if (item.droppable() && used > 0 && used + item.bytes() > limits_.unanswered_bytes_max) {
+        // A loop stops waiting for a receipt after a timeout.
+        if (item.job == Job::Publish) host_.count_dropped(1);
+        return;
+    }
+    used += item.bytes();
+    held->second.push_back(std::move(item));
+    ++held_count_;
+}
+
+bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
+    const uint64_t token = open(item.asker);
+    Operation& operation = *find(token);
+    operation.shard = shard_of_topic(message.topic, layout_);
+    operation.skip_loops = item.skip_loops;
+    operation.from_outbox = item.from_outbox;
+    if (item.from_outbox || message.qos == mqtt::QoS::ExactlyOnce) operation.source = item.source;
+    operation.job = item.job;
+    if (item.job == Job::Receipt) {
+        probe_destinations(token, message);
+        return false;
+    }
+    if (item.job == Job::Write && !message.retain) {
+        held_.try_emplace(std::string(message.topic));
+        operation.awaited = 1;
+        arrived(token, 0, mqtt::ReasonCode::Success);
+        return true;
+    }
+    if (!message.retain) {
+        distribute(token, message);
+        return false;
+    }
+    const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
+    const bool lasts = item.source && !item.from_outbox && host_.refusals_last(operation.shard);
+    if (!room && !lasts) ++not_retained_;  // else with the shard's answer
+    if (!room && !lasts && !item.from_outbox) {
+        operation.awaited = 1;
+        arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
+        return false;
+    }
+    operation.retaining = true;
+    operation.message = item.message.empty() ? flatten(message) : item.message;
+    backlog_bytes_[operation.shard.value()] += operation.message.size();
+    held_.try_emplace(std::string(message.topic));
+    Retain command;
+    command.message = operation.message.text();
+    command.source = item.source;
+    if (lasts) command.refusal = room ? Retain::Refusal::Lasts : Retain::Refusal::Decided;
+    SharedBytes nothing;
+    if (!room) {
+        // The shard remembers that it had this one: brought again when there is room, it would
+        // replace a newer value.
+        mqtt::MessageView without;
+        without.topic = message.topic;
+        nothing = flatten(without);
+        command.message = nothing.text();
+    }
+    host_.retain(operation.shard, token, command);
+    return true;
+}
+
+bool Owner::match(const mqtt::MessageView& message, bool from_outbox) {
+    if (message.stamp == 0 || log_ == nullptr) [[likely]]
+        return host_.match(message.topic, destinations_, from_outbox);
+    const auto began = std::chrono::steady_clock::now();
+    const bool whole = host_.match(message.topic, destinations_, from_outbox);
+    metrics_->observe<Metric::Match>(std::chrono::steady_clock::now() - began);
+    const uint64_t places = destinations_.shards.size() + destinations_.groups.size() +
+                            destinations_.nodes.size() +
+                            static_cast<uint64_t>(std::popcount(destinations_.loops));
+    metrics_->observe<Metric::RoutingFanout>(places);
+    if (log_->debug_enabled()) {
+        log_->debug("message", {{"request_id", std::to_string(message.stamp)},
+                                {"event", "route"},
+                                {"topic", message.topic},
+                                {"destinations", places}});
+    }
+    return whole;
+}
+
+void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
+    destinations_.clear();
+    Operation& operation = *find(token);
+    operation.awaited = 1;  // this function, so that no answer ends it early
+    if (!host_.owns(operation.shard)) return abandon(token);
+    const OutboxSource* source = operation.source ? &*operation.source : nullptr;
+    const bool committed = message.qos != mqtt::QoS::AtMostOnce;
+    // Of QoS 0, who the match did not reach before it was cut off goes without.
+    if (!match(message, operation.from_outbox)) {
+        ++cut_off_;
+        if (committed) return arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
+    }
+    const bool here = !operation.skip_loops && destinations_.loops != 0 &&
+                      (source == nullptr || host_.first_time(*source));
+    if (here) {
+        for (uint64_t loops = destinations_.loops; loops != 0; loops &= loops - 1) {
+            if (committed) ++operation.awaited;
+            host_.to_loop(LoopId(static_cast<uint16_t>(std::countr_zero(loops))),
+                          committed ? token : 0, message, source);
+        }
+    }
+    if (destinations_.replicated()) to_sessions(token, message, committed);
+    arrived(token, 0, mqtt::ReasonCode::Success);
+}
+
+// Where no loop of this node matches again: shards, groups, other nodes.
+void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool committed) {
+    Operation& operation = *find(token);
+    const OutboxSource* source = operation.source ? &*operation.source : nullptr;
+    const ShardId of = operation.shard;
+    std::string flat;
+    mqtt::encode_message(flat, message);
+    const auto refuse = [&](ShardId shard) {
+        const bool refused = !operation.from_outbox && !host_.may_enqueue(shard);
+        if (refused) operation.code = mqtt::ReasonCode::QuotaExceeded;
+        return refused;
+    };
+    // Handed over again, QoS 2 would come twice to who has subscribed for QoS 0: by its source a
+    // shard knows it.
+    const bool once = message.qos == mqtt::QoS::ExactlyOnce;
+    for (const ShardRoute& route : destinations_.shards) {
+        if (!committed || (route.best_qos == mqtt::QoS::AtMostOnce && !once)) {
+            if (host_.to_live(route.shard, token, message)) ++operation.awaited;
+            continue;
+        }
+        if (refuse(route.shard)) continue;
+        Enqueue command;
+        command.message = flat;
+        command.source = operation.source;
+        ++operation.awaited;
+        host_.enqueue(route.shard, token, command, of);
+    }
+    if (!committed && !destinations_.nodes.empty()) {
+        std::string run;
+        append_to_run(run, flat);
+        for (const Incarnation node : destinations_.nodes)
+            host_.pass_on(node, run, of);
+    }
+    if (destinations_.groups.empty() && destinations_.nodes.empty()) return;
+    const SharedBytes shared{as_bytes(flat)};
+    for (const GroupRoute& group : destinations_.groups) {
+        if (committed && refuse(group.shard)) continue;
+        if (committed) ++operation.awaited;
+        host_.to_group(group, committed ? token : 0, shared, source);
+    }
+    if (!committed) return;
+    for (const Incarnation node : destinations_.nodes) {
+        ++operation.awaited;  // before: what a limit drops is answered at once
+        if (!host_.to_node(node, token, shared, source, of)) --operation.awaited;
+    }
+}
+
+void Owner::on_command(uint64_t token, const Answer& answer) {
+    Operation* operation = find(token);
+    if (operation == nullptr) return;
+    if (operation->retaining) {
+        operation->retaining = false;
+        backlog_bytes_[operation->shard.value()] -= operation->message.size();
+        if (answer.code == AnswerCode::StaleSource) operation->abandoned = true;
+        if (operation->abandoned) return close(token);  // what it held was dropped with it
+        if (const auto* result = std::get_if<RetainResult>(&answer.result)) {
+            operation->code = result->code;
+            if (!operation->from_outbox && result->code == mqtt::ReasonCode::QuotaExceeded)
+                ++not_retained_;
+        } else if (answer.code != AnswerCode::Applied && answer.code != AnswerCode::Duplicate) {
+            operation->code = mqtt::ReasonCode::QuotaExceeded;
+        }
+        if (operation->from_outbox && operation->code == mqtt::ReasonCode::QuotaExceeded) {
+            ++not_retained_;
+            operation->code = mqtt::ReasonCode::Success;
+        }
+        const SharedBytes kept = std::move(operation->message);
+        const mqtt::MessageView message = unflatten(kept);
+        // What was written before has been sent on: of QoS 0 it goes to nobody again.
+        const bool again =
+            answer.code == AnswerCode::Duplicate && message.qos == mqtt::QoS::AtMostOnce;
+        if (operation->job == Job::Write && operation->code == mqtt::ReasonCode::Success) {
+            operation->awaited = 1;
+            return arrived(token, 0, mqtt::ReasonCode::Success);  // the topic stays held
+        }
+        if (operation->code == mqtt::ReasonCode::Success && !again) {
+            distribute(token, message);
+        } else {
+            operation->awaited = 1;
+            arrived(token, 0, operation->code);
+        }
+        release_topic(message.topic);
+        return;
+    }
+    if (answer.code == AnswerCode::StaleSource) return abandon(token);
+    const auto* result = std::get_if<EnqueueResult>(&answer.result);
+    if (result == nullptr) {
+        arrived(token, 0, reason_of(answer.code));
+        return;
+    }
+    operation->hold_ms = std::max(operation->hold_ms, result->hold_ms);
+    // To whom it went the first time is not known any more: somebody may have it.
+    const bool again = answer.code == AnswerCode::Duplicate || result->repeat;
+    arrived(token, again ? 1 : result->queued + result->live_qos0,
+            result->rejected > 0 ? mqtt::ReasonCode::QuotaExceeded : mqtt::ReasonCode::Success);
+}
+
+void Owner::on_taken(const TakenBatch::Taken& taken) {
+    if (Operation* operation = taken.hold_ms != 0 ? find(taken.ticket) : nullptr)
+        operation->hold_ms = std::max(operation->hold_ms, taken.hold_ms);
+    arrived(taken.ticket, taken.receivers, taken.code);
+}
+
+void Owner::on_copied(const TakenBatch::Taken& taken, bool stale) {
+    if (stale) return abandon(taken.ticket);
+    on_taken(taken);
+}
+
+void Owner::abandon(uint64_t token) {
+    Operation* operation = find(token);
+    if (operation == nullptr) return;
+    operation->abandoned = true;
+    arrived(token, 0, mqtt::ReasonCode::Success);
+}
+
+// Nobody sends these again.
+uint64_t Owner::count_unanswered(const std::deque<Waiting>& items) {
+    return static_cast<uint64_t>(std::ranges::count_if(items, [](const Waiting& item) {
+        const auto* loop = std::get_if<LoopAsker>(&item.asker);
+        return loop != nullptr && loop->ticket == 0;
+    }));
+}
+
+void Owner::follow(ShardId shard) {
+    for (Operation& operation : operations_) {
+        if (operation.open && operation.shard == shard) operation.abandoned = true;
+    }
+    for (auto at = held_.begin(); at != held_.end();) {
+        if (shard_of_topic(at->first, layout_) != shard) {
+            ++at;
+            continue;
+        }
+        for (const Waiting& item : at->second)
+            account_of(item, at->first) -= item.bytes();
+        held_count_ -= at->second.size();
+        host_.count_lost(count_unanswered(at->second));
+        at = held_.erase(at);
+    }
+}
+
+void Owner::arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code) {
+    Operation* operation = find(token);
+    if (operation == nullptr) return;
+    ASSERT(operation->awaited > 0, "an answer that nobody waits for");
+    operation->receivers += receivers;
+    if (code != mqtt::ReasonCode::Success) operation->code = code;
+    if (--operation->awaited > 0) return;
+    finish(*operation);
+    close(token);
+}
+
+void Owner::finish(Operation& operation) {
+    if (operation.abandoned) return;
+    if (const auto* loop = std::get_if<LoopAsker>(&operation.asker)) {
+        if (operation.job == Job::Receipt) {
+            host_.receipt(loop->port, {operation.shard, loop->ticket});
+        } else if (loop->ticket != 0) {
+            host_.answer(loop->port,
+                         {loop->ticket, operation.receivers, operation.code, operation.hold_ms});
+        }
+    } else {
+        // An outbox entry is done also when a limit dropped it: the drop was counted.
+        HandOverDone done = std::get<HandOverDone>(operation.asker);
+        done.hold_ms = operation.hold_ms;
+        host_.answer(done);
+    }
+}
+
+void Owner::release_topic(std::string_view topic) {
+    const auto held = held_.find(topic);
+    if (held == held_.end()) return;
+    while (!held->second.empty()) {
+        const Waiting item = std::move(held->second.front());
+        held->second.pop_front();
+        --held_count_;
+        account_of(item, topic) -= item.bytes();
+        const mqtt::MessageView message = unflatten(item.message);
+        if (start(item, message)) return;  // it holds the topic again
+    }
+    held_.erase(held);
+}
+
+uint64_t Owner::open(Asker asker) {
+    uint32_t index = 0;
+    if (free_.empty()) {
+        index = static_cast<uint32_t>(operations_.size());
+        operations_.emplace_back();
+    } else {
+        index = free_.back();
+        free_.pop_back();
+    }
+    Operation& operation = operations_[index];
+    const uint32_t generation = operation.generation;
+    operation = Operation{};
+    operation.generation = generation;
+    operation.open = true;
+    operation.asker = std::move(asker);
+    // 24 bits of generation and 32 of index: lane tokens keep the top byte for themselves.
+    return (static_cast<uint64_t>(generation & 0xFFFFFFU) << 32) | (uint64_t{index} + 1);
+}
+
+Owner::Operation* Owner::find(uint64_t token) {
+    const uint64_t index = (token & 0xFFFFFFFFU) - 1;
+    if (index >= operations_.size()) return nullptr;
+    Operation& operation = operations_[index];
+    if ((operation.generation & 0xFFFFFFU) != token >> 32) return nullptr;
+    return &operation;
+}
+
+void Owner::close(uint64_t token) {
+    const auto index = static_cast<uint32_t>((token & 0xFFFFFFFFU) - 1);
+    ++operations_[index].generation;
+    operations_[index].open = false;
+    operations_[index].message = {};
+    operations_[index].source = {};
+    free_.push_back(index);
+}
+
+}  // namespace quorate::cluster
