@@ -217,7 +217,11 @@ class Logger::Impl {
 
     void report(LogLevel level, std::string_view component, std::string_view message,
                 uint64_t count) {
-        post({level, component, "lines suppressed", {{"cause", message}, {"lines", count}}});
+        post({level,
+              component,
+              "lines suppressed",
+              {{"cause", message}, {"lines", count}},
+              "log_lines_suppressed"});
     }
 
     void post(const LogLine& line) {
@@ -267,11 +271,11 @@ bool Logger::enabled(LogLevel level) const {
     return impl_->enabled(level);
 }
 
-void Logger::write(LogLevel level, LogText component, LogText message,
+void Logger::write(LogLevel level, LogText component, LogMessage message,
                    std::initializer_list<LogField> fields) {
     if (!impl_->enabled(level)) return;
     try {
-        impl_->write({level, component.view(), message.view(), fields});
+        impl_->write({level, component.view(), message.text.view(), fields, message.event.view()});
     } catch (...) {  // out of memory or a failed lock: a log line is never worth more than that
         impl_->count_lost();
     }

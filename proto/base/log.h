@@ -1,4 +1,5 @@
-// The structured log: one line per event, with a component, a constant message and fields.
+// The structured log: one line per event, with a component, an event name, a constant message and
+// fields.
 #pragma once
 
 #include <cstdint>
@@ -34,12 +35,25 @@ struct LogOptions {
 class LogText {
   public:
     template <size_t N>
-    // NOLINTNEXTLINE(google-explicit-constructor): log.info("listening") is the whole point.
+    // NOLINTNEXTLINE(google-explicit-constructor): a literal is the whole point.
     consteval LogText(const char (&text)[N]) : text_(text, N - 1) {}
     [[nodiscard]] constexpr std::string_view view() const { return text_; }
 
   private:
     std::string_view text_;
+};
+
+// What a line says. Alerts and log queries match `event` (snake_case), so it never changes once
+// released; `text` is for people and may be reworded.
+struct LogMessage {
+    constexpr LogMessage(LogText event_name, LogText sentence)
+        : event(event_name), text(sentence) {}
+    template <size_t N>
+    // NOLINTNEXTLINE(google-explicit-constructor): for callers that name no event.
+    consteval LogMessage(const char (&sentence)[N]) : event("unnamed"), text(sentence) {}
+
+    LogText event;
+    LogText text;
 };
 
 // One key and value of a line. Views must outlive the call only.
@@ -112,7 +126,7 @@ class Logger {
     void set_level(LogLevel level);
     [[nodiscard]] bool enabled(LogLevel level) const;
 
-    void write(LogLevel level, LogText component, LogText message,
+    void write(LogLevel level, LogText component, LogMessage message,
                std::initializer_list<LogField> fields);
 
     // Opens the file anew under its name, for log rotation; done by the writer thread.
@@ -145,17 +159,17 @@ class Log {
   public:
     Log(Logger& logger, LogText component) : logger_(&logger), component_(component) {}
 
-    void error(LogText message, std::initializer_list<LogField> fields = {}) const {
+    void error(LogMessage message, std::initializer_list<LogField> fields = {}) const {
         logger_->write(LogLevel::Error, component_, message, fields);
     }
-    void warn(LogText message, std::initializer_list<LogField> fields = {}) const {
+    void warn(LogMessage message, std::initializer_list<LogField> fields = {}) const {
         logger_->write(LogLevel::Warn, component_, message, fields);
     }
-    void info(LogText message, std::initializer_list<LogField> fields = {}) const {
+    void info(LogMessage message, std::initializer_list<LogField> fields = {}) const {
         logger_->write(LogLevel::Info, component_, message, fields);
     }
     // Per packet: where making the fields costs something, ask debug_enabled() first.
-    void debug(LogText message, std::initializer_list<LogField> fields = {}) const {
+    void debug(LogMessage message, std::initializer_list<LogField> fields = {}) const {
         if (debug_enabled()) {
             logger_->write(LogLevel::Debug, component_, message, fields);
         }
@@ -175,6 +189,7 @@ struct LogLine {
     std::string_view component;
     std::string_view message;
     std::initializer_list<LogField> fields;
+    std::string_view event;
 };
 
 // How a line looks, with the bounds and escapes above and without a newline at its end.

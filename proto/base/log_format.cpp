@@ -123,7 +123,11 @@ std::string format_text(const LogLine& line) {
         out += '=';
         append_value(out, field, LogFormat::Text);
     }
-    if (out.size() > kLineBytesMax) out.replace(kLineBytesMax - 3, std::string::npos, "...");
+    // The event comes last and survives a cut.
+    const std::string event = fmt::format(" event={}", line.event);
+    const size_t room = kLineBytesMax - event.size();
+    if (out.size() > room) out.replace(room - 3, std::string::npos, "...");
+    out += event;
     return out;
 }
 
@@ -132,6 +136,8 @@ std::string format_json(const LogLine& line) {
     std::string out = fmt::format(R"({{"time":"{}","level":"{}","component":")", timestamp(),
                                   to_string(line.level));
     append_escaped(out, line.component, LogFormat::Json);
+    out += R"(","event":")";
+    out += line.event;
     out += R"(","message":")";
     append_escaped(out, line.message, LogFormat::Json);
     out += '"';

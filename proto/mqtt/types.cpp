@@ -113,6 +113,12 @@ const char* to_string(ReasonCode code) {
     return "unknown";
 }
 
+std::string describe(ReasonCode code) {
+    constexpr std::string_view digits = "0123456789ABCDEF";
+    std::string out{'0', 'x', digits[number(code) / 16U], digits[number(code) % 16U], ' ', '('};
+    return out.append(to_string(code)).append(")");
+}
+
 namespace {
 
 // The codes of 0x80 and above that each packet may carry, as bits from 0x80 on. MQTT 5 §2.4.

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 namespace quorate::mqtt {
 
@@ -87,6 +88,8 @@ enum class ReasonCode : uint8_t {
 [[nodiscard]] const char* to_string(ProtocolVersion version);
 // The name of the specification's table; 0x00 is "Success".
 [[nodiscard]] const char* to_string(ReasonCode code);
+// As people read it in logs and errors: "0x87 (Not authorized)".
+[[nodiscard]] std::string describe(ReasonCode code);
 
 [[nodiscard]] constexpr uint8_t number(ReasonCode code) {
     return static_cast<uint8_t>(code);
