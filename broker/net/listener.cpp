@@ -430,7 +430,7 @@ void Listener::note_delay(Pause reason, const PeerAddress& peer) {
     }
 }
 
-void Listener::report(LogText message, const PeerAddress& peer, std::string_view option) const {
+void Listener::report(LogMessage message, const PeerAddress& peer, std::string_view option) const {
     if (report_) report_({message, peer.host(), option});
 }
 

@@ -195,7 +195,7 @@ class Listener final : public PollHandle::Target {
     // False: no further socket can wait.
     [[nodiscard]] bool make_room();
     void note_delay(Pause reason, const PeerAddress& peer);
-    void report(LogText message, const PeerAddress& peer, std::string_view option) const;
+    void report(LogMessage message, const PeerAddress& peer, std::string_view option) const;
     void pause_because(Pause reason);
     void try_again();
     void update_watch();

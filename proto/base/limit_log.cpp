@@ -6,7 +6,7 @@ namespace quorate {
 
 void LimitLog::note(std::chrono::milliseconds now, const LimitEvent& event) {
     tick(now);
-    const uint64_t cause = hash64(event.message.view()) * 31 + hash64(event.option);
+    const uint64_t cause = hash64(event.message.text.view()) * 31 + hash64(event.option);
     uint64_t key = cause * 31 + hash64(event.client);
     const bool shared = episodes_.size() >= kEpisodesMax && !episodes_.contains(key);
     if (shared) key = cause;

@@ -19,7 +19,7 @@
 namespace quorate {
 
 struct LimitEvent {
-    LogText message;
+    LogMessage message;
     std::string_view client;  // client id; the name of a shared group; an address before CONNECT
     std::string_view option;  // the option that decided, such as "mqtt.max_queued_messages"
     uint64_t count = 1;
@@ -39,7 +39,7 @@ class LimitLog {
 
   private:
     struct Episode {
-        LogText message;
+        LogMessage message;
         std::string client;
         std::string option;
         std::chrono::milliseconds began;
