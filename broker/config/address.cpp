@@ -115,7 +115,7 @@ Result<ListenerUrl> parse_listener_url(std::string_view text) {
     }
     if (path.size() > kRequestPathBytesMax ||
         !std::all_of(path.begin(), path.end(), is_path_character)) {
-        return invalid("expected a path of printable characters, at most 1024, without ? and #");
+        return invalid("expected a path of at most 1024 printable characters, without ? or #");
     }
     url.path = path.empty() ? kDefaultRequestPath : path;
     return url;

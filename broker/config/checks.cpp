@@ -29,8 +29,8 @@ void check_dual_stack(const Config& config, const ListenerConfig& listener,
     if (listener.url.host != kDualStackHost || listener.url.port == 0) return;
     for (const ListenerConfig& other : config.listeners) {
         if (other.url.port != listener.url.port || other.url.host == kDualStackHost) continue;
-        problems.push_back(
-            {option, "expected a port of its own, because * includes " + other.url.text()});
+        problems.push_back({option, "expected a different port, because the host * overlaps with " +
+                                        other.url.text()});
     }
 }
 
@@ -38,7 +38,7 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
                     std::vector<ConfigProblem>& problems) {
     const ListenerUrl& url = listener.url;
     if (url.transport != Transport::Unix && !can_serve({url.host, url.port})) {
-        problems.push_back({option, "expected a numeric address or localhost, got " + url.text()});
+        problems.push_back({option, "expected an IP address or localhost, got " + url.text()});
     }
     const TlsFiles& tls = listener.tls;
     const bool complete = !tls.cert.empty() && !tls.key.empty();
@@ -65,7 +65,7 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
 
 void check_listeners(const Config& config, std::vector<ConfigProblem>& problems) {
     if (config.listeners.empty()) {
-        problems.push_back({"listeners", "expected at least one"});
+        problems.push_back({"listeners", "expected at least one listener"});
     }
     std::set<std::string> seen;
     for (size_t i = 0; i < config.listeners.size(); ++i) {
@@ -78,7 +78,7 @@ void check_listeners(const Config& config, std::vector<ConfigProblem>& problems)
         const std::string place =
             url.transport == Transport::Unix ? url.path : url.host + ":" + std::to_string(url.port);
         if (!chosen_by_system && !seen.insert(place).second) {
-            problems.push_back({option, "expected an address of its own, " + place + " is taken"});
+            problems.push_back({option, place + " is already used by another listener"});
         }
     }
 }
@@ -95,18 +95,18 @@ bool is_name(const std::string& text) {
 void check_links(const ClusterConfig& cluster, std::vector<ConfigProblem>& problems) {
     const HostPort listen = cluster.listens_at();
     if (!listen.numeric() || listen.port == 0) {
-        problems.push_back({"cluster.listen", "expected a numeric address and a port of its own"});
+        problems.push_back({"cluster.listen", "expected an IP address and a port other than 0"});
     }
     const bool everywhere = listen.host == "0.0.0.0" || listen.host == "::";
     if (everywhere && cluster.advertise.empty()) {
         problems.push_back({"cluster.advertise",
-                            "expected what other nodes use to reach this one, because "
-                            "cluster.listen is every address",
+                            "must be set to the host:port at which other nodes reach this one, "
+                            "because cluster.listen is a wildcard address",
                             "cluster.listen"});
     } else if (!cluster.advertise.empty() && cluster.advertise.port == 0) {
-        problems.push_back({"cluster.advertise", "expected a port"});
+        problems.push_back({"cluster.advertise", "expected a port other than 0"});
     } else if (cluster.advertise.host == kDualStackHost) {
-        problems.push_back({"cluster.advertise", "expected a name or an address, got *"});
+        problems.push_back({"cluster.advertise", "expected a host name or an IP address, got *"});
     }
     const TlsFiles& tls = cluster.tls;
     const auto unset = std::ranges::count(std::array{tls.cert, tls.key, tls.ca}, std::string());
@@ -125,19 +125,18 @@ void check_links(const ClusterConfig& cluster, std::vector<ConfigProblem>& probl
 void check_admin(const AdminConfig& admin, std::vector<ConfigProblem>& problems) {
     if (admin.listen.empty()) return;
     if (!can_listen(admin.listen)) {
-        problems.push_back({"admin.listen", "expected a numeric address and a port"});
+        problems.push_back({"admin.listen", "expected an IP address and a port"});
     }
     if (admin.tls.cert.empty() != admin.tls.key.empty()) {
-        problems.push_back({"admin.tls", "expected cert and key, or none of them"});
+        problems.push_back({"admin.tls", "expected both cert and key, or neither"});
     }
     const bool certificates =
         !admin.tls.ca.empty() && admin.tls.verify_client == VerifyClient::Require;
     const bool proven = !admin.tls.cert.empty() && (certificates || !admin.tokens_file.empty());
     if (admin.listen.local() || proven) return;
     problems.push_back({"admin.tls",
-                        "expected cert and key, and ca with verify_client: require or "
-                        "admin.tokens_file, because admin.listen can be reached from other "
-                        "machines",
+                        "admin.listen can be reached from other machines; set cert and key, and "
+                        "either admin.tokens_file or ca with verify_client: require",
                         "admin.listen"});
 }
 
@@ -154,8 +153,8 @@ void check_cluster(const Config& config, std::vector<ConfigProblem>& problems) {
     }
     if (config.storage.sync.interval) {
         problems.push_back({"storage.sync",
-                            "expected always in a cluster: another node counts on what this one "
-                            "has acknowledged",
+                            "expected always in a cluster, because replication relies on "
+                            "acknowledged writes being on disk",
                             "cluster.seeds"});
     }
 }
@@ -171,12 +170,13 @@ void check_chains(const Config& config, std::vector<ConfigProblem>& problems) {
         for (const AuthMethodOption method : chain) {
             if (holds(configured, method)) continue;
             problems.push_back(
-                {option, fmt::format("expected no {}, because its options are not set",
-                                     auth_method_name(method))});
+                {option,
+                 fmt::format("the method {} is not configured; set its options or remove it",
+                             auth_method_name(method))});
         }
         const auto hook = std::ranges::find(chain, AuthMethodOption::Hook);
         if (hook != chain.end() && hook + 1 != chain.end()) {
-            problems.push_back({option, "expected hook to be the last, because it always decides"});
+            problems.push_back({option, "hook must be last, because it always decides"});
         }
     };
     check("auth.chain", config.auth.chain);
@@ -188,7 +188,8 @@ void check_chains(const Config& config, std::vector<ConfigProblem>& problems) {
         });
         if (asked) continue;
         problems.push_back(
-            {"auth.chain", fmt::format("expected {} among its methods, because its options are set",
+            {"auth.chain", fmt::format("the method {} is configured but no listener uses it; add "
+                                       "it to a chain or remove its options",
                                        auth_method_name(method))});
     }
 }
@@ -196,7 +197,7 @@ void check_chains(const Config& config, std::vector<ConfigProblem>& problems) {
 void check_pair(const std::string& cert, const std::string& key, const std::string& section,
                 std::vector<ConfigProblem>& problems) {
     if (cert.empty() == key.empty()) return;
-    problems.push_back({section + ".cert", "expected cert and key, or none of them",
+    problems.push_back({section + ".cert", "expected both cert and key, or neither",
                         section + (cert.empty() ? ".key" : ".cert")});
 }
 
@@ -206,9 +207,10 @@ void check_hook(const HookConfig& hook, std::vector<ConfigProblem>& problems) {
     const bool own = std::ranges::any_of(
         kOwn, [&](std::string_view each) { return hook.target.starts_with(each); });
     if (!hook.target.empty() && !own && hook.ca.empty()) {
-        problems.push_back({"auth.hook.ca",
-                            "expected an authority, because passwords leave this machine",
-                            "auth.hook.target"});
+        problems.push_back(
+            {"auth.hook.ca",
+             "must be set to a CA file, because passwords sent to a remote auth hook require TLS",
+             "auth.hook.target"});
     }
     check_pair(hook.cert, hook.key, "auth.hook", problems);
 }
@@ -231,7 +233,11 @@ void check_auth(const Config& config, std::vector<ConfigProblem>& problems) {
     });
     problems.push_back(
         {"auth.allow_anonymous",
-         "expected true or false, because a listener can be reached from other machines",
+         "must be set, because the listener " + open->url.text() +
+             " can be reached from other machines and no authentication is configured. To accept "
+             "clients without credentials, add `auth: {allow_anonymous: true}` to the "
+             "configuration file or pass --set auth.allow_anonymous=true. To require credentials, "
+             "set auth.password_file or another authentication method",
          fmt::format("listeners[{}]", open - config.listeners.begin())});
 }
 
@@ -246,10 +252,10 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
                             "storage.disk_high_water"});
     }
     if (!config.metrics.listen.empty() && !can_serve(config.metrics.listen)) {
-        problems.push_back({"metrics.listen", "expected a numeric address and a port"});
+        problems.push_back({"metrics.listen", "expected an IP address and a port"});
     }
     if (!config.metrics.grpc_health.empty() && !can_listen(config.metrics.grpc_health)) {
-        problems.push_back({"metrics.grpc_health", "expected a numeric address and a port"});
+        problems.push_back({"metrics.grpc_health", "expected an IP address and a port"});
     }
     check_admin(config.admin, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);

@@ -1,7 +1,5 @@
 #include "broker/config/command_line.h"
 
-#include <algorithm>
-
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
@@ -24,11 +22,11 @@ std::string options_text() {
 // What makes lines for files of secrets.
 void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
     app.add_option("--hash-password", password.user,
-                   "Ask for a password, print a line for auth.password_file and exit")
+                   "Prompt for a password, print a line for auth.password_file and exit")
         ->type_name("USER");
     app.add_option("--hash-as", password.form,
-                   "With --hash-password: argon2id, or for clients that authenticate so "
-                   "scram-sha-256 or scram-sha-512")
+                   "Hash format for --hash-password: argon2id (default), or scram-sha-256 or "
+                   "scram-sha-512 for clients that use SCRAM")
         ->type_name("FORM")
         ->needs("--hash-password")
         ->check(CLI::IsMember({"argon2id", "scram-sha-256", "scram-sha-512"}));
@@ -37,7 +35,7 @@ void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
                    "and exit")
         ->type_name("NAME");
     app.add_option("--role", token.role,
-                   "With --hash-token: read, operate (what can be taken back) or admin")
+                   "Role for --hash-token: read (default), operate (reversible actions) or admin")
         ->type_name("ROLE")
         ->needs("--hash-token")
         ->check(CLI::IsMember({"read", "operate", "admin"}));
@@ -56,7 +54,7 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     bool print_reference = false;
     HashPassword hash;
     HashToken token;
-    app.add_option("--config", sources.file, "YAML file with options")->type_name("FILE");
+    app.add_option("--config", sources.file, "Configuration file (YAML)")->type_name("FILE");
     // Each --set takes one text, which may itself hold commas and brackets.
     app.add_option("--set", sources.sets, "Override one option; the value is YAML")
         ->type_name("PATH=VALUE")
@@ -66,13 +64,13 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     app.add_flag("--check-config", check_only, "Check the configuration and exit");
     std::vector<std::string> question;
     app.add_option("--check-acl", question,
-                   "Say whether access rules allow it, by which rule, and exit: publish TOPIC or "
-                   "subscribe FILTER, then user=, client_id= and the like")
+                   "Test publish TOPIC or subscribe FILTER against the ACL, print the deciding "
+                   "rule and exit; describe the client with user=, client_id= and so on")
         ->type_name("ACTION TOPIC [NAME=VALUE ...]")
         ->expected(2, 32);
     std::string backup;
     app.add_option("--restore", backup,
-                   "Begin an empty data directory with this backup and exit: see quoratectl backup")
+                   "Restore a backup into an empty data directory and exit; see quoratectl backup")
         ->type_name("FILE")
         ->check(CLI::ExistingFile);
     app.add_flag("--print-config-reference", print_reference,

@@ -44,7 +44,8 @@ Result<std::vector<OptionChange>> HeldOptions::carry_out(const OptionOrder& orde
         if (!can_be_set(row)) {
             return Error{
                 ErrorCode::InvalidArgument,
-                path + " changes in the node's file alone: see quoratectl explain " + path};
+                path + " can only be changed in the configuration file; see quoratectl explain " +
+                    path};
         }
         changes.push_back({path, value_text(row, running), value_text(row, *fresh)});
         held.insert(row.path);
@@ -64,7 +65,8 @@ Result<Config> HeldOptions::over(const Config& loaded, const Config& running) {
         copy_option(*find_option(path), running, out);
     if (const std::vector<ConfigProblem> problems = check_rules(out); !problems.empty()) {
         return Error{ErrorCode::InvalidArgument,
-                     "with what quoratectl has set: " + problem_text(problems.front(), {})};
+                     "conflict with options set by quoratectl config set: " +
+                         problem_text(problems.front(), {})};
     }
     loaded_ = loaded;
     // The file has caught up with these.

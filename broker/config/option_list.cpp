@@ -5,6 +5,9 @@
 #include <array>
 #include <limits>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 namespace quorate::broker {
 namespace {
 
@@ -41,453 +44,489 @@ constexpr uint64_t kMib = 1024 * kKib;
 constexpr uint64_t kTib = 1024 * 1024 * kMib;
 
 // The path is the member's own name, so that both cannot differ.
-#define OPTION(member, min, max, change, text)                                               \
-    OptionRow {                                                                              \
-        #member, [](Config& c) -> OptionRef { return &c.member; }, min, max, Change::change, \
-            false, text                                                                      \
+#define OPTION(member, min, max, change, text)                                                    \
+    OptionRow {                                                                                   \
+        #member, [](Config& c) -> OptionRef { return &c.member; }, min, max, Change::change, text \
     }
 #define CHOICE(member, names, change, text)                                            \
     OptionRow {                                                                        \
         #member, [](Config& c) -> OptionRef { return choice(c.member, names); }, 0, 0, \
-            Change::change, false, text                                                \
+            Change::change, text                                                       \
     }
-#define FILTERS(member, max, change, text)                                                        \
-    OptionRow {                                                                                   \
-        #member, [](Config& c) -> OptionRef { return &c.member; }, 0, max, Change::change, false, \
-            text, ListOf::TopicFilters                                                            \
+#define FILTERS(member, max, change, text)                                                       \
+    OptionRow {                                                                                  \
+        #member, [](Config& c) -> OptionRef { return &c.member; }, 0, max, Change::change, text, \
+            ListOf::TopicFilters                                                                 \
     }
 
 constexpr auto kRows = std::to_array<OptionRow>({
-    OPTION(
-        node.name, 0, 0, Restart,
-        "Name of this node in logs and status, and of its certificate for links; in a cluster of "
-        "its own. Empty: the host's name, and on loopback the port of `cluster.listen` as well, "
-        "so that several nodes of one machine differ."),
+    OPTION(node.name, 0, 0, Restart,
+           "Name of this node in logs, status output and its link certificate; must be unique in "
+           "the cluster. Empty: the host name, plus the port of `cluster.listen` if that is a "
+           "loopback address, so that nodes on one machine get different names."),
     OPTION(node.data_dir, 0, 0, Restart,
-           "Directory of everything durable; made with mode 0700. One process holds it at a time."),
+           "Directory for all durable data, created with mode 0700. Only one process can use it at "
+           "a time."),
     OPTION(node.drain_timeout, 0, kHour, Live,
-           "How long a stop waits for clients to be told and handed over before it cuts them off; "
-           "also the time over which a node that drains tells its clients."),
-    OPTION(
-        node.server_reference, 0, 0, Restart,
-        "What clients of version 5 are told to use instead (Server Reference, 0x9C or 0x9D) when "
-        "this node drains, leaves its cluster or stops; empty: they are told 0x8B."),
+           "How long a shutdown waits for clients to be notified and handed off before it closes "
+           "their connections. A draining node spreads its disconnects over this time."),
+    OPTION(node.server_reference, 0, 0, Restart,
+           "Server Reference sent to MQTT 5 clients, with 0x9C (Use another server) or 0x9D "
+           "(Server moved), when this node drains, leaves the cluster or stops. Empty: they "
+           "receive 0x8B (Server shutting down)."),
     OPTION(node.loops, 0, 64, Restart,
-           "Front-end loops (threads); 0: one per usable CPU (cpuset and CPU quota), 64 at most."),
+           "Number of event loop threads that serve clients. 0: one per usable CPU (by cpuset and "
+           "CPU quota), at most 64."),
     OPTION(node.workers, 0, 256, Restart,
-           "Shard workers (threads); 0: one per usable CPU, in a cluster one for two. More of them "
-           "than "
-           "shards have nothing to do."),
+           "Number of shard worker threads. Workers beyond the number of shards stay idle. 0: one "
+           "per usable CPU, or one per two CPUs in a cluster."),
     OPTION(listeners, 0, 64, Restart,
-           "Where MQTT clients connect; see the table of listener keys. On SIGHUP the certificates "
-           "are read again and `max_connections` takes effect."),
+           "Endpoints that accept MQTT clients; their keys are in the table of listener keys. "
+           "SIGHUP reloads the certificates and applies `max_connections`."),
 
-    OPTION(
-        cluster.listen, 0, 0, Restart,
-        "Address of the links between nodes, a numeric one. A node is one of a cluster when this "
-        "is set, or `cluster.seeds`, or `cluster.bootstrap_expect` is above 1; then empty means "
-        "127.0.0.1:7400. Otherwise it is alone and opens no link."),
+    OPTION(cluster.listen, 0, 0, Restart,
+           "IP address and port for links between nodes. The node runs in a cluster if this or "
+           "`cluster.seeds` is set or `cluster.bootstrap_expect` is above 1; empty then means "
+           "127.0.0.1:7400. Otherwise the node is standalone and opens no link port."),
     OPTION(cluster.advertise, 0, 0, Restart,
-           "Address that other nodes use to reach this one; empty: `cluster.listen`. Needed when "
-           "that is every address of the machine."),
-    OPTION(cluster.seeds, 0, 64, Restart,
-           "host:port of any nodes of the cluster, names or addresses. A node with an empty disk "
-           "finds through them a cluster to join, or the others to form one with."),
-    OPTION(cluster.bootstrap_expect, 1, 64, Bootstrap,
-           "Nodes with empty disks that must see each other to form a new cluster. With one it is "
-           "formed by a node whose seeds are empty, or none but itself."),
-    OPTION(cluster.shards, 1, 512, Bootstrap,
-           "Shards that the client ids and topics are spread over. Of a cluster: what the node "
-           "that proposed it said."),
-    OPTION(cluster.replication_factor, 1, 7, Restart,
-           "Copies of each shard, the largest odd number of nodes at most; a single node holds one "
-           "whatever this says."),
-    OPTION(cluster.feature_level, 0, 1000, Restart,
-           "The highest level of features that this node offers; 0: all of its version. The "
-           "cluster uses what all its nodes offer, and from then on starts no node that offers "
-           "less. Set it to the present level before an upgrade that you may want to take back."),
-    OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
-           "How many first levels of a topic choose its shard; 0: the whole topic."),
-    OPTION(cluster.tls.cert, 0, 0, Restart,
-           "Certificate for links, PEM. It names the node as a URI, quorate:///name/NAME or "
-           "quorate://CLUSTER/node/ID. The three files are read again when they change."),
-    OPTION(cluster.tls.key, 0, 0, Restart, "Key of that certificate, PEM."),
-    OPTION(cluster.tls.ca, 0, 0, Restart, "Authority that signs the certificates of nodes, PEM."),
-    OPTION(cluster.allow_plaintext, 0, 0, Restart,
-           "Whether links without TLS may leave the machine. Whoever reaches them is a node then."),
-    OPTION(cluster.abandon, 0, std::numeric_limits<uint64_t>::max(), Restart,
-           "Number of a cluster that is given up for good, because the disks of a majority are "
-           "lost: its members count for nothing any more, and a disk of it is not used. Only an "
-           "operator can know that; 0: none."),
-
+           "Address that other nodes use to reach this one. Required if `cluster.listen` is a "
+           "wildcard address. Empty: `cluster.listen`."),
     OPTION(
-        admin.listen, 0, 0, Restart,
-        "Address of the administration service, a numeric one; empty: none. Beyond loopback only "
-        "with `admin.tls`, and `verify_client: require` or `admin.tokens_file`. When the "
-        "default is in use already, the node goes without and says so."),
+        cluster.seeds, 0, 64, Restart,
+        "Link addresses of any nodes of the cluster, as host names or IP addresses with a port. A "
+        "node with an empty data directory uses them to join the cluster or to form a new one."),
+    OPTION(cluster.bootstrap_expect, 1, 64, Bootstrap,
+           "Number of nodes with empty data directories that must reach each other to form a new "
+           "cluster. With 1, a node forms a cluster if its seeds are empty or name only itself."),
+    OPTION(cluster.shards, 1, 512, Bootstrap,
+           "Number of shards over which client IDs and topics are distributed. A cluster uses the "
+           "value of the node that proposed forming it."),
+    OPTION(cluster.replication_factor, 1, 7, Restart,
+           "Replicas per shard, capped at the number of nodes and rounded down to an odd number. A "
+           "single node always holds one replica."),
+    OPTION(
+        cluster.feature_level, 0, 1000, Restart,
+        "Highest feature level that this node offers. 0: the highest of its version. The cluster "
+        "uses the highest level that all nodes offer, after which a node that offers less cannot "
+        "start. Set it to the current level before an upgrade that you may want to roll back."),
+    OPTION(cluster.topic_hash_levels, 0, 64, Bootstrap,
+           "Number of leading topic levels that determine a topic's shard. 0: the whole topic."),
+    OPTION(cluster.tls.cert, 0, 0, Restart,
+           "Certificate file (PEM) for links between nodes. It must name the node in a URI, "
+           "quorate:///name/NAME or quorate://CLUSTER/node/ID. The certificate, key and CA files "
+           "are reloaded when they change."),
+    OPTION(cluster.tls.key, 0, 0, Restart, "Private key file (PEM) for `cluster.tls.cert`."),
+    OPTION(cluster.tls.ca, 0, 0, Restart,
+           "CA file (PEM) used to verify the certificates of other nodes."),
+    OPTION(cluster.allow_plaintext, 0, 0, Restart,
+           "Allow links without TLS on a non-loopback address. Anyone who can reach the link port "
+           "can then act as a node."),
+    OPTION(cluster.abandon, 0, std::numeric_limits<uint64_t>::max(), Restart,
+           "ID, in decimal, of a cluster to give up permanently because a majority of its disks is "
+           "lost. Its members are then ignored, and a data directory that belongs to it is not "
+           "used. Only an operator can determine that the disks are lost. 0: none."),
+
+    OPTION(admin.listen, 0, 0, Restart,
+           "IP address and port of the admin API. Empty: disabled. A non-loopback address requires "
+           "`admin.tls` and either `verify_client: require` or `admin.tokens_file`. If the default "
+           "address is in use, the node logs that and runs without it."),
     OPTION(admin.socket, 0, 0, Restart,
-           "Path of a Unix socket of the same service, for root and the user that the broker runs "
-           "as, who may do everything: `quoratectl --server unix:PATH`. Empty: none."),
-    OPTION(admin.tls.cert, 0, 0, Restart, "Certificate of the administration service, PEM."),
-    OPTION(admin.tls.key, 0, 0, Restart, "Key of that certificate, PEM."),
-    OPTION(admin.tls.ca, 0, 0, Restart, "Authority that signs administrators' certificates, PEM."),
+           "Path of a Unix socket for the admin API (`quoratectl --server unix:PATH`). It gives "
+           "full access to root and to the user that runs the broker. Empty: disabled."),
+    OPTION(admin.tls.cert, 0, 0, Restart, "Certificate file (PEM) of the admin API."),
+    OPTION(admin.tls.key, 0, 0, Restart, "Private key file (PEM) for `admin.tls.cert`."),
+    OPTION(admin.tls.ca, 0, 0, Restart,
+           "CA file (PEM) used to verify the client certificates of administrators."),
     CHOICE(admin.tls.verify_client, kVerifyNames, Restart,
-           "Whether administrators show a certificate."),
+           "Whether administrators may or must present a client certificate."),
     OPTION(admin.tokens_file, 0, 0, Restart,
-           "File with the tokens of administrators, lines that `quorate --hash-token` makes. With "
-           "it, whoever shows neither a token nor a certificate is refused, also on loopback. Read "
-           "again with SIGHUP."),
+           "File of admin tokens, with lines from `quorate --hash-token`. If set, requests without "
+           "a token or certificate are refused, even on loopback. Reloaded on SIGHUP."),
 
     OPTION(metrics.listen, 0, 0, Restart,
-           "Address of /metrics, /healthz and /readyz, a numeric one, or `*:PORT` for all of IPv4 "
-           "and IPv6; empty: none."),
-    OPTION(metrics.grpc_health, 0, 0, Restart,
-           "Address of `grpc.health.v1.Health` without TLS, for probes: services `startup`, "
-           "`liveness`, `readiness`; empty: it is at `admin.listen` alone."),
+           "IP address and port that serves /metrics, /healthz and /readyz, or `*:PORT` for all "
+           "IPv4 and IPv6 addresses. Empty: disabled."),
+    OPTION(
+        metrics.grpc_health, 0, 0, Restart,
+        "IP address and port that serves `grpc.health.v1.Health` without TLS, with the services "
+        "`startup`, `liveness` and `readiness` for probes. Empty: served only on `admin.listen`."),
     OPTION(metrics.max_connections, 1, 1024, Restart,
-           "Connections to that address at a time; further ones are closed."),
+           "Maximum concurrent connections to `metrics.listen`. Further ones are closed."),
 
     OPTION(storage.sync, 0, 0, Restart,
-           "When the log is forced to disk. `always`: before anything counts as done. "
-           "`interval:100ms` is weaker: a power loss may cost what that time acknowledged."),
+           "When the log is synced to disk. `always`: before a write is acknowledged. "
+           "`interval:100ms`: periodically, so a power failure can lose the writes acknowledged in "
+           "the last interval."),
     OPTION(storage.write_buffer, kMib, 4096 * kMib, Restart,
-           "Memory of a RocksDB write buffer; up to three exist."),
-    OPTION(storage.block_cache, kMib, kTib, Restart, "Memory for blocks read from disk."),
+           "Size of one RocksDB write buffer. The log store and the state store each use up to "
+           "three."),
+    OPTION(storage.block_cache, kMib, kTib, Restart,
+           "Size of the cache for blocks read from disk."),
     OPTION(storage.flush_log_bytes, kMib, kTib, Restart,
-           "Log length above which the state is flushed so that the log can be cut; bounds the "
-           "time a restart takes."),
+           "Log size above which the state is flushed so that the log can be truncated. This "
+           "bounds the restart time."),
     OPTION(storage.flush_interval, kSecond, 24 * kHour, Restart,
-           "The state is flushed at least this often while it changes."),
+           "Maximum time between flushes of the state while it is changing."),
     OPTION(storage.disk_high_water, 1, 100, Live,
-           "Percent of the file system in use above which work that grows the data is refused "
-           "(0x97)."),
+           "File system usage, in percent, above which writes that add data are refused with 0x97 "
+           "(Quota exceeded)."),
     OPTION(storage.disk_stop, 1, 100, Live,
-           "Percent above which work that frees or repairs is refused as well."),
+           "File system usage, in percent, above which writes that free space or repair data are "
+           "also refused."),
 
     OPTION(mqtt.max_packet_size, 128, 268'435'460, Restart,
-           "Largest packet a client may send; announced to MQTT 5 clients. Larger: 0x95."),
+           "Maximum size of a packet from a client, announced to MQTT 5 clients. Larger packets "
+           "are refused with 0x95 (Packet too large)."),
     OPTION(mqtt.max_connect_packet_size, 128, kMib, Live,
-           "Largest CONNECT packet, because it comes before authentication."),
+           "Maximum size of a CONNECT packet, which is read before authentication."),
     OPTION(mqtt.max_qos, 0, 2, Restart,
-           "Highest QoS clients may publish with. Higher: 0x9B; subscriptions are granted less."),
-    OPTION(mqtt.retain, 0, 0, Restart, "Whether retained messages are available. If not: 0x9A."),
+           "Highest QoS for publishing. A higher QoS is refused with 0x9B (QoS not supported), and "
+           "subscriptions are downgraded to this one."),
+    OPTION(
+        mqtt.retain, 0, 0, Restart,
+        "Enable retained messages. If false, they are refused with 0x9A (Retain not supported)."),
     OPTION(mqtt.wildcard, 0, 0, Restart,
-           "Whether filters with wildcards are available. If not: 0xA2."),
-    OPTION(mqtt.shared, 0, 0, Restart, "Whether shared subscriptions are available. If not: 0x9E."),
-    OPTION(mqtt.receive_maximum, 1, 65'535, Live,
-           "Unacknowledged QoS 1 and 2 messages a client may have sent. More: 0x93; a version 3 "
-           "client waits while the broker owes it so many answers."),
+           "Enable wildcard subscriptions. If false, they are refused with 0xA2 (Wildcard "
+           "Subscriptions not supported)."),
+    OPTION(mqtt.shared, 0, 0, Restart,
+           "Enable shared subscriptions. If false, they are refused with 0x9E (Shared "
+           "Subscriptions not supported)."),
+    OPTION(
+        mqtt.receive_maximum, 1, 65'535, Live,
+        "Maximum unacknowledged QoS 1 and 2 messages from one client. An MQTT 5 client that sends "
+        "more gets 0x93 (Receive Maximum exceeded); an MQTT 3 client is paused at the limit."),
     OPTION(mqtt.max_inflight, 1, 65'535, Restart,
-           "Unacknowledged QoS 1 and 2 messages sent to a client; an MQTT 5 client's Receive "
-           "Maximum may lower it."),
+           "Maximum unacknowledged QoS 1 and 2 messages sent to one client. An MQTT 5 client can "
+           "lower it with Receive Maximum."),
     OPTION(mqtt.topic_alias_maximum, 0, 65'535, Restart,
-           "Topic aliases a client may set. Higher: 0x94."),
+           "Highest topic alias that a client may use. A higher one is refused with 0x94 (Topic "
+           "Alias invalid)."),
     OPTION(mqtt.topic_alias_maximum_out, 0, 65'535, Live,
-           "Topic aliases set towards a client that allows them."),
+           "Maximum topic aliases that the broker uses when sending to a client that allows them."),
     OPTION(mqtt.max_keep_alive, kSecond, kNeverMax, Live,
-           "Longest keep-alive of all clients: one that asks for more, or for none (0), is closed "
-           "after 1.5 times this without a packet. Only MQTT 5 clients can be told. `never`: MQTT "
-           "3 clients get what they ask for, and `mqtt.server_keep_alive` applies to MQTT 5."),
+           "Maximum keep-alive for all clients. A client that requests more, or none (0), is "
+           "disconnected after 1.5 times this duration without a packet; only MQTT 5 clients are "
+           "informed of the limit. `never`: MQTT 3 clients get what they request, and "
+           "`mqtt.server_keep_alive` applies to MQTT 5."),
     OPTION(mqtt.server_keep_alive, kSecond, kNeverMax, Live,
-           "Server Keep Alive that the broker sends an MQTT 5 client when it asks for more or for "
-           "none, "
-           "unless `mqtt.max_keep_alive` is set. `never`: it gets what it asks for."),
+           "Server Keep Alive sent to an MQTT 5 client that requests a longer keep-alive or none. "
+           "Ignored if `mqtt.max_keep_alive` is set. `never`: the client gets what it requests."),
     OPTION(mqtt.session_expiry_max, 0, kNeverMax, Live,
-           "Longest life of a session without its client, also of MQTT 3 sessions with Clean "
+           "Maximum time that an offline session is kept, including MQTT 3 sessions with Clean "
            "Session 0."),
     OPTION(mqtt.message_expiry_max, kSecond, kNeverMax, Live,
-           "Longest life of a message of QoS 1 and 2, of a retained one and of a will: a longer or "
-           "missing Message Expiry Interval is brought down to it."),
-    OPTION(mqtt.max_topic_levels, 1, 1024, Live, "Levels of a topic or filter. More: 0x90, 0x8F."),
-    OPTION(mqtt.max_topic_bytes, 1, 65'535, Live, "Length of a topic or filter."),
+           "Maximum lifetime of QoS 1 and 2 messages, retained messages and wills. It replaces a "
+           "longer or missing Message Expiry Interval."),
+    OPTION(mqtt.max_topic_levels, 1, 1024, Live,
+           "Maximum levels in a topic or filter. More are refused with 0x90 (Topic Name invalid) "
+           "or 0x8F (Topic Filter invalid)."),
+    OPTION(mqtt.max_topic_bytes, 1, 65'535, Live, "Maximum length of a topic or filter."),
     OPTION(mqtt.allow_control_characters, 0, 0, Live,
-           "Whether topics, will topics, filters and forwarded text properties may contain control "
-           "characters and Unicode non-characters, on which many clients disconnect. If not: 0x90 "
-           "for a topic, 0x8F for a filter, 0x81 for a property."),
+           "Allow control characters and Unicode non-characters in topics, will topics, filters "
+           "and forwarded text properties. Many clients disconnect when they receive them. If "
+           "false, a topic is refused with 0x90 (Topic Name invalid), a filter with 0x8F (Topic "
+           "Filter invalid) and a property with 0x81 (Malformed Packet)."),
     OPTION(mqtt.max_client_id_bytes, 23, 65'535, Live,
-           "Length of a client identifier. Longer: 0x85."),
-    OPTION(mqtt.max_user_properties, 0, 65'535, Live, "User properties of a packet. More: 0x97."),
+           "Maximum length of a client ID. Longer IDs are refused with 0x85 (Client Identifier not "
+           "valid)."),
+    OPTION(mqtt.max_user_properties, 0, 65'535, Live,
+           "Maximum user properties in one packet. More are refused with 0x97 (Quota exceeded)."),
     OPTION(mqtt.max_user_property_bytes, 0, kMib, Live,
-           "Length of all user properties of a packet. More: 0x97."),
-    OPTION(mqtt.max_subscriptions, 1, kCountMax, Restart, "Subscriptions of a client. More: 0x97."),
+           "Maximum total size of the user properties in one packet. More is refused with 0x97 "
+           "(Quota exceeded)."),
+    OPTION(mqtt.max_subscriptions, 1, kCountMax, Restart,
+           "Maximum subscriptions per client. More are refused with 0x97 (Quota exceeded)."),
     OPTION(mqtt.max_shared_groups, 0, kCountMax, Live,
-           "Shared subscriptions of a client. More: 0x97."),
-    OPTION(mqtt.max_queued_messages, 1, kCountMax, Restart,
-           "Messages of QoS 1 and 2 in the queue of one session or shared group."),
-    OPTION(mqtt.max_queued_bytes, kKib, kTib, Restart, "Bytes of those messages."),
+           "Maximum shared subscriptions per client. More are refused with 0x97 (Quota exceeded)."),
+    OPTION(
+        mqtt.max_queued_messages, 1, kCountMax, Restart,
+        "Maximum QoS 1 and 2 messages in the queue of one session or shared subscription group."),
+    OPTION(mqtt.max_queued_bytes, kKib, kTib, Restart,
+           "Maximum total size of the QoS 1 and 2 messages in one queue."),
     CHOICE(mqtt.queue_full, kQueueFullNames, Restart,
-           "What a queue does at its limit; each drop is counted and logged. `pace`: above half "
-           "the limit the publishers of a connected client are slowed, at 1.25 times the limit the "
-           "client is disconnected (0x97), and an offline session drops its oldest message. "
-           "`reject`: drops the newest, and the publisher gets 0x97 (version 3: closed), though "
-           "other subscribers have the message. Not told: QoS 2 of a durable session, which was "
-           "acknowledged before; what goes through a shared group; perhaps what is in flight at a "
-           "fail-over."),
+           "Policy for a full queue; every dropped message is counted and logged. `pace`: above "
+           "half the limit, the publishers to a connected client are slowed; at 1.25 times the "
+           "limit, the client is disconnected with 0x97 (Quota exceeded); an offline session drops "
+           "its oldest message. `drop_oldest`, `drop_newest`: drop that message. `reject`: drop "
+           "the new message and answer the publisher with 0x97 (MQTT 3: disconnect it), although "
+           "other subscribers receive the message. The publisher is not notified for QoS 2 from a "
+           "durable session, which is acknowledged earlier, for messages that go through a shared "
+           "subscription, and possibly for messages in flight during a failover."),
     OPTION(mqtt.max_pace_delay, 0, 60 * kSecond, Restart,
-           "Longest time that a PUBACK or PUBREC is delayed to slow a publisher. 0: never."),
-    OPTION(
-        mqtt.queue_rules, 0, 0, Live,
-        "File with queue limits and policies by user, group or client id (docs/flow-control.md). "
-        "A rule applies from a client's next CONNECT. SIGHUP reads the file again."),
+           "Maximum delay of a PUBACK or PUBREC to slow a publisher. 0: no delay."),
+    OPTION(mqtt.queue_rules, 0, 0, Live,
+           "File of queue limits and policies by user, group or client ID (docs/flow-control.md). "
+           "A rule applies from a client's next CONNECT. Reloaded on SIGHUP."),
     FILTERS(mqtt.ordered_topics, 64, Restart,
-            "Topic filters. In a cluster, what one connection publishes to matching topics is "
-            "delivered in the order sent, also across topics. One node keeps that order for all "
-            "topics."),
-    OPTION(
-        mqtt.queue_qos0, 0, 0, Restart,
-        "Whether QoS 0 messages are kept in memory for a session whose client is away. A restart "
-        "of the broker loses them. A client that is connected and reads too slowly goes without, "
-        "whatever is set here."),
+            "Topic filters for which a cluster delivers the messages of one connection in the "
+            "order sent, even across topics. A single node keeps that order for all topics."),
+    OPTION(mqtt.queue_qos0, 0, 0, Restart,
+           "Queue QoS 0 messages in memory for offline sessions. A broker restart loses them. "
+           "Regardless of this option, QoS 0 messages are dropped for a connected client that "
+           "reads too slowly."),
     OPTION(mqtt.max_qos0_queue, 0, kCountMax, Restart,
-           "QoS 0 messages kept so for one session; more: the oldest is dropped, and counted."),
+           "Maximum QoS 0 messages queued for one offline session. At the limit, the oldest is "
+           "dropped and counted."),
     OPTION(mqtt.publish_timeout, 100, kHour, Live,
-           "How long a PUBLISH may wait for its quorum before it is refused (0x97; version 3: the "
-           "connection is closed)."),
+           "How long a PUBLISH may wait for a quorum before it is refused with 0x97 (Quota "
+           "exceeded). An MQTT 3 client is disconnected instead."),
     OPTION(mqtt.max_outbox_messages, 1, kCountMax, Restart,
-           "Messages a shard has accepted at QoS 2 and not yet handed over. More: 0x97."),
-    OPTION(mqtt.retained_max, 0, kNeverMax, Restart, "Retained messages of the whole broker."),
+           "Maximum QoS 2 messages that a shard has accepted but not yet forwarded. More are "
+           "refused with 0x97 (Quota exceeded)."),
+    OPTION(mqtt.retained_max, 0, kNeverMax, Restart,
+           "Maximum retained messages in the whole broker."),
     OPTION(mqtt.retained_max_per_user, 0, kNeverMax, Restart,
-           "Retained messages of one authenticated user; 0: no limit. At the limit he may replace "
-           "and remove them; new ones are refused (0x97). Advisable as soon as strangers can "
-           "connect: `10000`."),
+           "Maximum retained messages per authenticated user. 0: no limit. At the limit, the user "
+           "can replace and delete them, but new ones are refused with 0x97 (Quota exceeded). "
+           "Recommended for untrusted clients: `10000`."),
     OPTION(mqtt.retained_max_bytes, 0, 268'435'460, Live,
-           "Payload size of one retained message. Larger: 0x97. Unless set, it is "
-           "`mqtt.max_packet_size`."),
+           "Maximum payload size of a retained message. Larger ones are refused with 0x97 (Quota "
+           "exceeded). Defaults to `mqtt.max_packet_size`."),
     OPTION(mqtt.retained_scans, 1, 65'535, Live,
-           "Scans of retained messages at a time; further subscriptions wait for theirs."),
+           "Maximum concurrent scans of retained messages. Further subscriptions wait for their "
+           "scan."),
     OPTION(mqtt.retained_scan_min_levels, 0, 64, Live,
-           "Literal levels that a filter with wildcards needs before the first of them to be sent "
+           "Number of literal levels that a filter needs before its first wildcard to receive "
            "retained messages."),
     OPTION(mqtt.response_information, 0, 0, Live,
-           "Sent as Response Information to MQTT 5 clients that ask; empty: none."),
-    OPTION(
-        mqtt.content_rules, 0, 0, Live,
-        "File that says what messages of clients have to be, by their topics: a size, text, JSON, "
-        "a schema, Protobuf, Sparkplug B (docs/access-control.md). Others are refused (0x83, "
-        "0x99), dropped or sent elsewhere. SIGHUP reads it again."),
+           "Response Information sent to MQTT 5 clients that request it. Empty: none."),
+    OPTION(mqtt.content_rules, 0, 0, Live,
+           "File of rules that validate published payloads by topic: size, text, JSON, JSON "
+           "Schema, Protobuf or Sparkplug B (docs/access-control.md). An invalid message is "
+           "dropped, redirected, or refused with 0x83 (Implementation specific error) or 0x99 "
+           "(Payload format invalid). Reloaded on SIGHUP."),
     OPTION(mqtt.sys_interval, kSecond, kNeverMax, Live,
-           "How often $SYS topics are published; `never`: not at all."),
+           "Interval at which $SYS topics are published. `never`: disabled."),
 
     CHOICE(shared.strategy, kStrategyNames, Restart,
-           "How a shared subscription picks the member that gets a message."),
+           "How a shared subscription selects the member that receives a message."),
     CHOICE(shared.handover, kHandoverNames, Restart,
-           "When unacknowledged QoS 1 messages of a member go to another: at the end of its "
-           "session, or as soon as it disconnects."),
+           "When a member's unacknowledged QoS 1 messages are redelivered to another member: when "
+           "its session ends, or as soon as it disconnects."),
 
     CHOICE(auth.allow_anonymous, kAnonymousNames, Live,
-           "Whether clients may connect without credentials. `auto`: no as soon as another method "
-           "is configured; "
-           "else yes while every listener is bound to loopback or a Unix socket, and "
-           "otherwise the start is refused until this says true or false. A session that was made "
-           "without credentials goes to the first user who resumes it once no listener lets "
-           "anonymous clients in any more; never in a cluster of several nodes."),
-    OPTION(auth.chain, 0, 0, Live,
-           "Authentication methods in the order in which they are asked; the first one that knows "
-           "the credentials decides. Empty: all that are configured, certificates first, then "
-           "tokens, users of the cluster, those of the file, and the hook. A listener may have a "
-           "chain of its own."),
+           "Allow clients to connect without credentials. `auto`: false if an authentication "
+           "method is configured, else true if all listeners are on loopback or Unix sockets; "
+           "otherwise the broker does not start until this is set to true or false. Once no "
+           "listener accepts anonymous clients, a session created anonymously belongs to the first "
+           "user who resumes it, except in a cluster of several nodes."),
+    OPTION(
+        auth.chain, 0, 0, Live,
+        "Authentication methods, in the order in which they are tried. The first that recognizes "
+        "the credentials decides. Empty: all configured methods, in the order `certificate`, "
+        "`jwt`, `cluster_users`, `password_file`, `hook`. A listener can override this."),
     CHOICE(auth.certificate_name, kCertificateNames, Live,
-           "Which name of a client's verified certificate is its user name: the subject's common "
-           "name, or the one alternative name of a kind. Needs `tls.verify_client` at a listener."),
-    OPTION(
-        auth.cluster_users, 0, 0, Restart,
-        "Whether clients may be users that administrators keep with `quoratectl user`: the same on "
-        "every node, without a file."),
+           "Field of a verified client certificate to use as the user name: the subject's common "
+           "name, or its only subject alternative name of that type. Requires `tls.verify_client` "
+           "on a listener."),
+    OPTION(auth.cluster_users, 0, 0, Restart,
+           "Authenticate clients against the users managed with `quoratectl user`. They are the "
+           "same on every node and need no file."),
     OPTION(auth.password_file, 0, 0, Live,
-           "Users and their hashed passwords, `name:HASH` or `name:HASH:group,group` a line, made "
-           "by `quorate --hash-password` or mosquitto_passwd. Read again on SIGHUP: whose line has "
-           "changed or gone is disconnected."),
+           "File of users and password hashes, one `name:HASH` or `name:HASH:group,group` per "
+           "line, from `quorate --hash-password` or mosquitto_passwd. SIGHUP reloads it and "
+           "disconnects users whose line was changed or removed."),
     OPTION(auth.password_workers, 0, 256, Restart,
-           "Threads that check passwords, each with up to 64 MiB; 0: one per usable CPU. Addresses "
-           "take "
-           "turns. When as many wait as `limits.max_unauthenticated`, CONNECT is refused (0x89)."),
-    OPTION(
-        auth.jwt.keys, 0, 0, Live,
-        "Keys that sign JSON Web Tokens, which clients give as their password: a JWK Set (RSA, "
-        "EC and oct keys for HS, RS, PS and ES algorithms) or PEM public keys. A token must have "
-        "an `exp`; the connection ends then (0xA0). Read again on SIGHUP: whose key has gone is "
-        "disconnected. An `https://` URL of a JWK Set is also fetched each minute."),
-    OPTION(auth.jwt.issuer, 0, 0, Live, "What `iss` of a token must be; empty: not asked."),
+           "Number of threads that verify passwords, each using up to 64 MiB. 0: one per usable "
+           "CPU. Client addresses are served in turn. When `limits.max_unauthenticated` checks are "
+           "waiting, CONNECT is refused with 0x89 (Server busy)."),
+    OPTION(auth.jwt.keys, 0, 0, Live,
+           "Keys that verify the JSON Web Tokens (JWT) that clients send as their password: a file "
+           "with a JWKS (RSA, EC and oct keys for the HS, RS, PS and ES algorithms) or PEM public "
+           "keys, or the `https://` URL of a JWKS, which is fetched every minute. A token must "
+           "have an `exp` claim, at which the client is disconnected with 0xA0 (Maximum connect "
+           "time). SIGHUP reloads the keys and disconnects clients whose key was removed."),
+    OPTION(auth.jwt.issuer, 0, 0, Live,
+           "Required value of a token's `iss` claim. Empty: not checked."),
     OPTION(auth.jwt.audience, 0, 0, Live,
-           "What `aud` of a token must be or list; empty: only tokens without one are taken."),
-    OPTION(auth.jwt.username_claim, 0, 0, Live, "Claim that is the user name."),
+           "Value that a token's `aud` claim must equal or contain. Empty: only tokens without "
+           "`aud` are accepted."),
+    OPTION(auth.jwt.username_claim, 0, 0, Live, "Claim that contains the user name."),
     OPTION(auth.jwt.client_id_claim, 0, 0, Live,
-           "Claim that must be the Client Identifier; empty: a token serves any client id."),
+           "Claim that must match the client ID. Empty: a token is valid for any client ID."),
     OPTION(auth.jwt.groups_claim, 0, 0, Live,
-           "Claim that lists the user's groups; a token may lack it."),
-    OPTION(
-        auth.jwt.access_claim, 0, 0, Live,
-        "Claim that says what a client may do: `{\"publish\": [...], \"subscribe\": [...]}` with "
-        "Topic "
-        "Filters. It counts behind the access rules, as if they ended with it; without rules it is "
-        "all that the client may do. A token without it allows nothing. Empty: not asked."),
-    OPTION(
-        auth.hook.target, 0, 0, Restart,
-        "A gRPC service of your own that says who may connect, `host:port` or `unix:PATH`: see "
-        "docs/authentication.md. It is asked about those whom no other method knows; without its "
-        "answer they are refused (0x88)."),
-    OPTION(
-        auth.hook.ca, 0, 0, Restart,
-        "Authority that signs its certificate, PEM; empty: no TLS, for a service on this machine "
-        "only, because it is told passwords."),
-    OPTION(auth.hook.cert, 0, 0, Restart, "Certificate to show to it, PEM; empty: none."),
-    OPTION(auth.hook.key, 0, 0, Restart, "Key of that certificate, PEM."),
-    OPTION(auth.hook.timeout, 10, kMinute, Restart, "How long an answer may take."),
+           "Claim that lists the user's groups. Tokens may omit it."),
+    OPTION(auth.jwt.access_claim, 0, 0, Live,
+           "Claim with the topic filters that a client may use: `{\"publish\": [...], "
+           "\"subscribe\": [...]}`. It is checked as if appended to the ACL rules; without rules, "
+           "it alone decides. A token without the claim grants nothing. Empty: not checked."),
+    OPTION(auth.hook.target, 0, 0, Restart,
+           "Address of your own gRPC authentication service, `host:port` or `unix:PATH` "
+           "(docs/authentication.md). It decides on credentials that no other method recognizes. "
+           "If it does not respond, those clients are refused with 0x88 (Server unavailable)."),
+    OPTION(auth.hook.ca, 0, 0, Restart,
+           "CA file (PEM) used to verify the auth hook's certificate. Empty: no TLS, which is "
+           "allowed only for a service on this machine because it receives passwords."),
+    OPTION(auth.hook.cert, 0, 0, Restart,
+           "Client certificate file (PEM) presented to the auth hook. Empty: none."),
+    OPTION(auth.hook.key, 0, 0, Restart, "Private key file (PEM) for `auth.hook.cert`."),
+    OPTION(auth.hook.timeout, 10, kMinute, Restart, "Timeout of a request to the auth hook."),
     OPTION(auth.hook.remember, 0, kHour, Restart,
-           "For how long whom it let in is let in again without asking; SIGHUP forgets them."),
-    OPTION(auth.ban_file, 0, 0, Live,
-           "Who may not connect (0x8A), a line each: `user NAME`, `client ID` or `address "
-           "10.0.0.0/8`, each perhaps with `until 2027-01-31T12:00:00Z`. Read again on SIGHUP: who "
-           "is banned then is disconnected (0x98)."),
+           "How long a successful auth hook result is cached. SIGHUP clears the cache."),
     OPTION(
-        auth.client_ids, 0, 0, Restart,
-        "Which Client Identifiers are a user's, so that nobody takes one that is another's: "
-        "`${username}` for one client a user, `${username}:*` for as many as he likes. Others are "
-        "refused (0x85); clients that give none are called so by the broker, and anonymous ones "
-        "may give none. Empty: any client may use any that is free. Advisable as soon as users "
-        "do not trust each other."),
+        auth.ban_file, 0, 0, Live,
+        "File of bans, one per line: `user NAME`, `client ID` or `address 10.0.0.0/8`, optionally "
+        "followed by `until 2027-01-31T12:00:00Z`. Banned clients are refused with 0x8A (Banned). "
+        "SIGHUP reloads the file and disconnects them with 0x98 (Administrative action)."),
+    OPTION(auth.client_ids, 0, 0, Restart,
+           "Pattern that binds client IDs to users, so that no user can take another's ID: "
+           "`${username}` allows one client per user, `${username}:*` any number. Other IDs are "
+           "refused with 0x85 (Client Identifier not valid). A client that sends no ID is assigned "
+           "one from the pattern, and anonymous clients must send none. Empty: any client may use "
+           "any free ID. Recommended if users do not trust each other."),
     OPTION(auth.acl, 0, 0, Live,
-           "File with access rules: who may publish and subscribe where, in Quorate's own form or "
-           "mosquitto's (docs/access-control.md). With one, what no rule allows is denied; "
-           "without, everything is allowed. SIGHUP reads it again."),
+           "File of ACL rules for publishing and subscribing, in Quorate's or mosquitto's format "
+           "(docs/access-control.md). If set, anything that no rule allows is denied. Empty: "
+           "everything is allowed. Reloaded on SIGHUP."),
     CHOICE(auth.deny_action, kDenyNames, Live,
-           "What follows when access rules deny a PUBLISH. `ignore`: it is dropped, and version 5 "
-           "clients are told 0x87; version 3 has no such answer, so it is acknowledged. "
-           "`disconnect`: the connection is closed."),
+           "Action when the ACL denies a PUBLISH. `ignore`: drop the message; MQTT 5 clients "
+           "receive 0x87 (Not authorized), and MQTT 3 clients, which have no such code, a normal "
+           "acknowledgement. `disconnect`: close the connection."),
 
     OPTION(limits.connect_timeout, 100, 10 * kMinute, Live,
-           "From the accept of a socket to a complete CONNECT, TLS and HTTP included."),
+           "Maximum time from accepting a socket to receiving a complete CONNECT, including the "
+           "TLS and HTTP handshakes."),
     OPTION(limits.connect_rate, 0, kCountMax, Live,
-           "New connections a core; further ones wait, and their addresses take turns."),
+           "Maximum rate of new connections per event loop. Further connections wait, and their "
+           "addresses are served in turn."),
     OPTION(limits.connect_rate_per_address, 0, kCountMax, Live,
-           "Hard limit on new connections of one address; of further ones a few a second get "
-           "0x9F, the rest is reset. Leave it off where many devices share an address."),
-    OPTION(limits.max_unauthenticated, 1, kCountMax, Live,
-           "Sockets that have not completed CONNECT; the newest is closed. Above three quarters of "
-           "it, new connections of an address that has 32 of them wait."),
+           "Hard limit on the rate of new connections from one address. Above it, a few per second "
+           "are refused with 0x9F (Connection rate exceeded) and the rest are reset. Leave it off "
+           "if many devices share an address."),
+    OPTION(
+        limits.max_unauthenticated, 1, kCountMax, Live,
+        "Maximum sockets that have not completed CONNECT. Above it, the newest is closed. Above "
+        "three quarters of it, new connections wait if their address already has 32 such sockets."),
     OPTION(limits.max_unauthenticated_bytes, kMib, kTib, Live,
-           "Bytes received on those sockets and not yet used; whoever exceeds it is closed."),
+           "Maximum unprocessed input of all unauthenticated sockets. The socket that exceeds it "
+           "is closed."),
     OPTION(limits.max_tls_handshakes, 0, kCountMax, Live,
-           "TLS connections whose handshake is open; above it new ones wait, and above a quarter "
-           "of it those of an address with 32 unauthenticated sockets. 0: 500 a loop. Whatever is "
-           "set here, at most four a loop are computed in one turn, which is four a core."),
+           "Maximum TLS handshakes in progress. Above it, new connections wait; above a quarter of "
+           "it, those from an address with 32 unauthenticated sockets wait. 0: 500 per event loop. "
+           "Regardless of this option, each event loop computes at most four handshakes per "
+           "iteration."),
     OPTION(limits.takeover_rate, 0, kCountMax, Live,
-           "How often one client id may take its session over before it is slowed down."),
+           "Maximum rate of session takeovers per client ID. Further takeovers are delayed."),
     OPTION(limits.flapping_rate, 0, kCountMax, Live,
-           "How often one client id may connect; more: refused (0x8A) until the rate allows "
-           "another. Advisable as soon as strangers can connect: `15/min`."),
+           "Maximum rate of connects per client ID. Above it, connects are refused with 0x8A "
+           "(Banned) until the rate allows another. Recommended for untrusted clients: `15/min`."),
     OPTION(limits.auth_failure_rate, 0, kCountMax, Live,
-           "Failed authentications of one user and address; more: refused unseen (0x8A) until the "
-           "rate allows another attempt. A wrong password that is repeated counts once against "
-           "the user, so a device with an old password does not lock out others."),
-    OPTION(
-        limits.publish_rate, 0, kCountMax, Live,
-        "PUBLISH packets of one client; above it limits.publish_rate_exceeded says what happens."),
+           "Maximum rate of failed authentications per user and address. Above it, attempts are "
+           "refused unchecked with 0x8A (Banned) until the rate allows another. Repeats of the "
+           "same wrong password count once against the user, so a device with an old password does "
+           "not lock out others."),
+    OPTION(limits.publish_rate, 0, kCountMax, Live,
+           "Maximum rate of PUBLISH packets per client; see `limits.publish_rate_exceeded`."),
     OPTION(limits.publish_bytes, 0, kTib, Live,
-           "Bytes of topics, properties and payloads that one client publishes; above it "
-           "limits.publish_rate_exceeded says what happens."),
+           "Maximum rate of published bytes (topics, properties and payloads) per client; see "
+           "`limits.publish_rate_exceeded`."),
     CHOICE(limits.publish_rate_exceeded, kRateExceededNames, Live,
-           "`wait`: the broker stops taking PUBLISH of a client above its rate until the rate "
-           "allows it. `disconnect`: its connection is ended (0x96)."),
+           "Action when a client exceeds its publish rate. `wait`: pause its PUBLISH packets until "
+           "the rate allows more. `disconnect`: disconnect it with 0x96 (Message rate too high)."),
     OPTION(limits.connect_rate_per_user, 0, kCountMax, Live,
-           "CONNECT packets of one user on this node, counted once they are authenticated. More: "
-           "0x9F."),
+           "Maximum rate of CONNECT packets per user on this node, counted after authentication. "
+           "More are refused with 0x9F (Connection rate exceeded)."),
     OPTION(limits.publish_rate_per_user, 0, kCountMax, Live,
-           "PUBLISH packets of all clients of one user on this node; above it they wait, and take "
-           "turns."),
-    OPTION(limits.publish_bytes_per_user, 0, kTib, Live,
-           "The same for the bytes of topics, properties and payloads of one user."),
+           "Maximum rate of PUBLISH packets from all clients of one user on this node. Above it, "
+           "the clients wait and are served in turn."),
+    OPTION(
+        limits.publish_bytes_per_user, 0, kTib, Live,
+        "Like `limits.publish_rate_per_user`, for the bytes of topics, properties and payloads."),
     OPTION(limits.connect_rate_per_listener, 0, kCountMax, Live,
-           "CONNECT packets of one listener, counted before they are authenticated. More: 0x9F."),
+           "Maximum rate of CONNECT packets per listener, counted before authentication. More are "
+           "refused with 0x9F (Connection rate exceeded)."),
     OPTION(limits.publish_rate_per_listener, 0, kCountMax, Live,
-           "PUBLISH packets of all clients of one listener; above it they wait, and take turns."),
+           "Maximum rate of PUBLISH packets from all clients of one listener. Above it, the "
+           "clients wait and are served in turn."),
     OPTION(limits.publish_bytes_per_listener, 0, kTib, Live,
-           "The same for the bytes of topics, properties and payloads of one listener."),
+           "Like `limits.publish_rate_per_listener`, for the bytes of topics, properties and "
+           "payloads."),
     OPTION(limits.max_connections_per_address, 0, kCountMax, Live,
-           "Connections of one address (IPv6: of a /64) to this node, from their CONNECT on. More: "
-           "0x97. 0: no limit, and who comes meanwhile is not counted."),
-    OPTION(limits.output_buffer, kKib, 4096 * kMib, Live,
-           "Bytes that wait to be written to one client; above it QoS 1 and 2 wait in the queue, "
-           "and QoS 0 is dropped unless limits.output_burst allows it."),
+           "Maximum connections from one address (IPv6: one /64) to this node, counted from their "
+           "CONNECT. More are refused with 0x97 (Quota exceeded). 0: no limit; connections made "
+           "while it is 0 are never counted."),
     OPTION(
-        limits.output_burst, 0, 4096 * kMib, Live,
-        "Bytes that may wait for one client during a burst of QoS 0, as long as the client keeps "
-        "reading and limits.queue_memory_bytes has room. 0: no bursts."),
+        limits.output_buffer, kKib, 4096 * kMib, Live,
+        "Maximum bytes waiting to be written to one client. Above it, QoS 1 and 2 messages stay in "
+        "the queue, and QoS 0 messages are dropped unless `limits.output_burst` allows them."),
+    OPTION(limits.output_burst, 0, 4096 * kMib, Live,
+           "Maximum bytes waiting for one client during a QoS 0 burst, provided that the client "
+           "keeps reading and `limits.queue_memory_bytes` has room. 0: no bursts."),
     OPTION(limits.slow_reader_timeout, kSecond, kNeverMax, Live,
-           "A client that reads nothing for so long while bytes wait is closed."),
+           "Disconnect a client that reads nothing for this long while output is waiting."),
     OPTION(limits.tcp_keep_alive, kSecond, 9 * kHour, Live,
-           "Idle time after which TCP keepalive probes a client that has no MQTT keep-alive (0). "
-           "A peer that does not answer is closed after about twice this time."),
+           "Idle time before TCP keepalive probes a client whose MQTT keep-alive is 0. A peer that "
+           "does not respond is disconnected after about twice this time."),
     OPTION(limits.max_sessions, 0, kNeverMax, Live,
-           "Sessions of the whole broker; 0: no limit. At the limit new ones get 0x97 at CONNECT, "
-           "those that exist are resumed; connects that come at one moment may pass it together."),
-    OPTION(
-        limits.max_sessions_per_user, 0, kNeverMax, Restart,
-        "The same for the sessions of one authenticated user. Where a cluster has more nodes than "
-        "replicas, small numbers are rough. Advisable as soon as strangers can connect: `10000`."),
+           "Maximum sessions in the whole broker. 0: no limit. At the limit, existing sessions can "
+           "be resumed, and new ones are refused at CONNECT with 0x97 (Quota exceeded). "
+           "Simultaneous connects can exceed the limit."),
+    OPTION(limits.max_sessions_per_user, 0, kNeverMax, Restart,
+           "Like `limits.max_sessions`, per authenticated user. Small limits are approximate in a "
+           "cluster with more nodes than replicas. Recommended for untrusted clients: `10000`."),
     OPTION(limits.fd_reserve, 16, 65'535, Live,
-           "File descriptors kept for the disk and administration; at the reserve no client is "
-           "accepted."),
+           "File descriptors reserved for storage and the admin API. No clients are accepted while "
+           "only the reserve is left."),
     OPTION(limits.memory_high_water, 0, kTib * 1024, Live,
-           "Memory the broker may use: at 70 percent it stops reading publishers, at 80 it refuses "
-           "connects (0x89), at 90 it closes the clients with the largest buffers. 0: three "
-           "quarters of what the machine or its container has."),
+           "Memory limit of the broker. At 70% it stops reading from publishers, at 80% it refuses "
+           "connects with 0x89 (Server busy), and at 90% it disconnects the clients with the "
+           "largest buffers. 0: three quarters of the memory of the machine or container."),
     OPTION(limits.queue_disk_bytes, 0, kTib * 1024, Restart,
-           "Bytes of queued messages in all replicas on this node. Above it the largest queues are "
-           "trimmed, offline ones first. 0: half the size of the data directory's file system."),
+           "Maximum size of the queued messages in all replicas on this node. Above it, the "
+           "largest queues are trimmed, offline ones first. 0: half the size of the data "
+           "directory's file system."),
     OPTION(limits.queue_index_bytes, 0, kTib * 1024, Restart,
-           "Memory for the index of those queues, 40 bytes a message; enforced in the same way. 0: "
-           "an eighth of limits.memory_high_water."),
+           "Maximum memory for the index of queued messages, at 40 bytes per message; enforced "
+           "like `limits.queue_disk_bytes`. 0: an eighth of `limits.memory_high_water`."),
     OPTION(limits.queue_memory_bytes, 0, kTib * 1024, Restart,
-           "Memory for the queues of sessions that end with their connection; bursts of QoS 0 get "
-           "what they leave. Above it the clients with the largest queues are disconnected (0x97). "
-           "0: an "
-           "eighth of limits.memory_high_water."),
+           "Maximum memory for the queues of sessions that end with their connection; QoS 0 bursts "
+           "use the remainder. Above it, the clients with the largest queues are disconnected with "
+           "0x97 (Quota exceeded). 0: an eighth of `limits.memory_high_water`."),
     OPTION(limits.http_header, 512, 64 * kKib, Restart,
-           "Length of the head of an HTTP request, WebSocket upgrades included."),
+           "Maximum size of an HTTP request header, including WebSocket upgrade requests."),
     OPTION(limits.loop_stall, kSecond, kNeverMax, Live,
-           "A front-end loop that stands still for so long ends the process."),
+           "Terminate the process if an event loop stalls for this long."),
 
-    CHOICE(log.level, kLevelNames, Live, "What is written: this level and those before it."),
-    CHOICE(log.format, kFormatNames, Restart, "How a line looks."),
+    CHOICE(log.level, kLevelNames, Live, "Lowest severity that is logged."),
+    CHOICE(log.format, kFormatNames, Restart, "Format of log lines."),
     OPTION(log.file, 0, 0, Restart,
-           "File to append to, opened again on SIGHUP; empty: standard output."),
+           "File to append the log to, reopened on SIGHUP. Empty: standard output."),
     OPTION(log.lines_per_second, 0, kCountMax, Restart,
-           "Lines of one cause in a second; what is held back is counted; 0: no limit."),
+           "Maximum log lines per second with the same cause. Suppressed lines are counted. 0: no "
+           "limit."),
 
     OPTION(audit.enabled, 0, 0, Restart,
-           "Whether this node keeps an audit log: who did what from where, one line an act, each "
-           "with the hash of the line before. `quoratectl audit verify` checks it."),
-    OPTION(audit.file, 0, 0, Restart,
-           "File to append to; empty: `audit.log` in `node.data_dir`. What clients cause stands "
-           "beside it, in one with `-clients` in its name, which has as much room of its own."),
+           "Write an audit log of who did what and from where. Each line records one action and "
+           "the hash of the previous line; `quoratectl audit verify` checks the chain."),
     OPTION(
-        audit.max_file_size, kKib, kTib, Restart,
-        "Size above which it goes on in a new file; the full one stays beside it, with the number "
-        "of its last line behind its name."),
-    OPTION(audit.max_files, 0, 999'999, Restart, "Full files that are kept; 0: all."),
-    OPTION(
-        audit.client_rate, 0, kCountMax, Restart,
-        "Lines that clients may cause: refused authentications, bans, denials by access rules. "
-        "The same of the same client stands there once a minute in any case. What is held back is "
-        "counted."),
+        audit.file, 0, 0, Restart,
+        "File to append the audit log to. Empty: `audit.log` in `node.data_dir`. Client events go "
+        "to a second file with `-clients` in its name, to which the size limits apply separately."),
+    OPTION(audit.max_file_size, kKib, kTib, Restart,
+           "Size at which the audit log is rotated. The old file gets its last line number as a "
+           "suffix."),
+    OPTION(audit.max_files, 0, 999'999, Restart, "Number of rotated audit files to keep. 0: all."),
+    OPTION(audit.client_rate, 0, kCountMax, Restart,
+           "Maximum rate of audit lines for client events: failed authentications, bans and ACL "
+           "denials. Regardless of this option, a client's repeated event is logged once a minute. "
+           "Suppressed events are counted."),
 
-    OPTION(
-        tracing.target, 0, 0, Restart,
-        "OpenTelemetry receiver (OTLP over gRPC), `host:port` or `unix:PATH`. It is told of each "
-        "message that belongs to a sampled trace (W3C `traceparent` among its user properties) "
-        "when it comes from a client and when it is sent to one: topic, client id and size, "
-        "nothing of its payload. Empty: none."),
-    OPTION(tracing.ca, 0, 0, Restart, "Authority that signs its certificate, PEM; empty: no TLS."),
-    OPTION(tracing.cert, 0, 0, Restart, "Certificate to show to it, PEM; empty: none."),
-    OPTION(tracing.key, 0, 0, Restart, "Key of that certificate, PEM."),
+    OPTION(tracing.target, 0, 0, Restart,
+           "OpenTelemetry collector (OTLP over gRPC), `host:port` or `unix:PATH`. A message in a "
+           "sampled trace (W3C `traceparent` user property) is reported when it is received from a "
+           "client and when it is sent to one, with its topic, client ID and size but no payload. "
+           "Empty: disabled."),
+    OPTION(tracing.ca, 0, 0, Restart,
+           "CA file (PEM) used to verify the collector's certificate. Empty: no TLS."),
+    OPTION(tracing.cert, 0, 0, Restart,
+           "Client certificate file (PEM) presented to the collector. Empty: none."),
+    OPTION(tracing.key, 0, 0, Restart, "Private key file (PEM) for `tracing.cert`."),
     OPTION(tracing.one_in, 1, kCountMax, Live,
-           "It is told of one in so many traces, the same ones by every node."),
-    OPTION(
-        tracing.begin_one_in, 0, kCountMax, Live,
-        "One in so many messages that belong to no trace begins one: it is given a `traceparent`, "
-        "which subscribers get as well. 0: none. With `1` and `log.level: debug` the log of each "
-        "node has a line with it for every message that passes."),
+           "Export one in this many traces. All nodes select the same traces."),
+    OPTION(tracing.begin_one_in, 0, kCountMax, Live,
+           "Start a trace for one in this many messages that have none, by adding a `traceparent` "
+           "that subscribers also receive. 0: disabled. With `1` and `log.level: debug`, each node "
+           "logs the `traceparent` of every message that it handles."),
 });
 
 #undef OPTION
@@ -531,10 +570,7 @@ std::string_view auth_method_name(AuthMethodOption method) {
 }
 
 std::string auth_method_names() {
-    std::string out;
-    for (const std::string_view name : kMethodNames)
-        out += std::string(out.empty() ? "" : ", ") + "`" + std::string(name) + "`";
-    return out;
+    return fmt::format("`{}`", fmt::join(kMethodNames, "`, `"));
 }
 
 std::optional<std::vector<AuthMethodOption>> auth_methods_of(std::span<const std::string> names) {

@@ -47,7 +47,6 @@ struct OptionRow {
     uint64_t min;
     uint64_t max;
     Change change;
-    bool secret;  // the value is never printed
     std::string_view text;
     ListOf items = ListOf::Addresses;
 };
@@ -76,7 +75,7 @@ struct OptionRow {
 [[nodiscard]] std::string type_text(const OptionRow& row);
 // The same for a value that has no row in the list, such as a key of a listener.
 [[nodiscard]] std::string type_text(const OptionRow& row, const OptionRef& ref);
-// The value as it would be written in YAML; "(secret)" for a secret that is set.
+// The value as it would be written in YAML.
 [[nodiscard]] std::string value_text(const OptionRow& row, const Config& config);
 
 // Makes the option of `to` what it is in `from`.

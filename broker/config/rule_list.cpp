@@ -32,7 +32,7 @@ Status RuleReader::read(const RuleText& from) {
         read_list(from, YAML::Load(std::string(from.text)));
     } catch (const YAML::Exception& failure) {
         wrong_ = Wrong{line_of(failure.mark),
-                       fmt::format("not YAML: {}{}", failure.msg, syntax_hint(from.text))};
+                       fmt::format("invalid YAML: {}{}", failure.msg, syntax_hint(from.text))};
     }
     if (!wrong_) return {};
     return Error{ErrorCode::InvalidArgument,
@@ -40,7 +40,7 @@ Status RuleReader::read(const RuleText& from) {
 }
 
 void RuleReader::read_list(const RuleText& from, const YAML::Node& root) {
-    constexpr const char* kForm = "expected a list of rules under the one key rules";
+    constexpr const char* kForm = "expected a list of rules under a single top-level key, rules";
     if (!root.IsMap() || root.size() != 1 || !root["rules"]) return fail(root, kForm);
     const YAML::Node list = root["rules"];
     if (!list.IsSequence() || list.size() == 0 || list.size() > from.rules_max) {
@@ -71,7 +71,7 @@ void RuleReader::fail(const YAML::Node& at, std::string what) {
 
 std::string RuleReader::text(const std::string& key, const YAML::Node& value) {
     std::string out = value && value.IsScalar() ? value.Scalar() : std::string();
-    if (out.empty()) fail(value, key + ": expected a text; quote what begins with #");
+    if (out.empty()) fail(value, key + ": expected a text value; quote it if it begins with #");
     return out;
 }
 

@@ -68,13 +68,13 @@ class Assignment {
     }
     Refusal operator()(ByteRate* value) const {
         const std::optional<ByteRate> rate = parse_byte_rate(text_);
-        if (!rate || rate->per_second > row_.max) return "a size a second such as 1MiB/s, or off";
+        if (!rate || rate->per_second > row_.max) return "a byte rate such as 1MiB/s, or off";
         *value = *rate;
         return std::nullopt;
     }
     Refusal operator()(std::string* value) const {
         if (text_.size() > kTextBytesMax || text_.find('\0') != std::string_view::npos) {
-            return "a text of at most 4096 bytes without NUL";
+            return "text of at most 4096 bytes without NUL";
         }
         *value = text_;
         return std::nullopt;
@@ -91,7 +91,7 @@ class Assignment {
     }
     Refusal operator()(SyncPolicy* value) const {
         const std::optional<SyncPolicy> policy = parse_sync(text_);
-        if (!policy) return "always or interval: and a duration from 1ms to 1m";
+        if (!policy) return "always, or interval:DURATION with a duration from 1ms to 1m";
         *value = *policy;
         return std::nullopt;
     }

@@ -2,12 +2,13 @@
 #include "broker/config/yaml_loader.h"
 
 #include <algorithm>
-#include <array>
+#include <cerrno>
 #include <fstream>
-#include <iterator>
 #include <set>
+#include <system_error>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <yaml-cpp/yaml.h>
 
 #include "broker/config/address.h"
@@ -29,6 +30,11 @@ std::string shown(std::string_view text) {
         out += static_cast<unsigned char>(c) < 0x20 || c == 0x7F ? '?' : c;
     }
     return text.size() > kShownBytesMax ? out + "..." : out;
+}
+
+std::string yaml_value_text(const YAML::Node& node) {
+    if (node.IsScalar()) return fmt::format("\"{}\"", shown(node.Scalar()));
+    return node.IsMap() ? "a mapping" : node.IsNull() ? "nothing" : "a list";
 }
 
 // What the sources have made so far.
@@ -101,11 +107,7 @@ class Reader {
         add(node, fmt::format("{}: {}", shown(option), expected));
     }
     void wrong_value(const YAML::Node& node, std::string_view option, const std::string& expected) {
-        const std::string got = node.IsScalar() ? shown(node.Scalar())
-                                : node.IsMap()  ? "a mapping"
-                                : node.IsNull() ? "nothing"
-                                                : "a list";
-        wrong(node, option, fmt::format("expected {}, got \"{}\"", expected, got));
+        wrong(node, option, fmt::format("expected {}, got {}", expected, yaml_value_text(node)));
     }
     void unknown(const YAML::Node& node, std::string_view option, std::string_view nearest) {
         wrong(node, option,
@@ -139,7 +141,8 @@ class Reader {
     void assign_list(const OptionRow& row, const YAML::Node& node,
                      std::vector<std::string>& value) {
         if (!node.IsSequence() || node.size() > row.max) {
-            wrong_value(node, row.path, fmt::format("a list of at most {} host:port", row.max));
+            wrong_value(node, row.path,
+                        fmt::format("a list of at most {} host:port addresses", row.max));
             return;
         }
         std::vector<std::string> out;
@@ -215,11 +218,8 @@ class Reader {
             const std::string key = item.first.IsScalar() ? item.first.Scalar() : std::string();
             const std::string here = option + "." + key;
             if (std::ranges::find(known, std::string_view(key)) == known.end()) {
-                std::string names;
-                for (const std::string_view name : known) {
-                    names += fmt::format("{}{}", names.empty() ? "" : ", ", name);
-                }
-                wrong(item.first, here, "unknown key; expected one of " + names);
+                wrong(item.first, here,
+                      fmt::format("unknown key; expected one of {}", fmt::join(known, ", ")));
             } else if (!seen.insert(key).second) {
                 wrong(item.first, here, "set twice");
             } else if (!item.second.IsNull()) {
@@ -232,7 +232,7 @@ class Reader {
     // The value of one key, by the rules of an option of that type; a count is from 1 to `max`.
     void set_key(const YAML::Node& node, const std::string& here, const OptionRef& ref,
                  uint64_t max = 0) {
-        assign_single({here, nullptr, 1, max, Change::Restart, false, ""}, ref, node);
+        assign_single({here, nullptr, 1, max, Change::Restart, ""}, ref, node);
     }
 
     ListenerConfig read_listener(const YAML::Node& node, const std::string& option) {
@@ -267,8 +267,7 @@ class Reader {
             out = *url;
         } else {
             wrong(node, here,
-                  fmt::format("{}, got \"{}\"", url.error().message,
-                              node.IsScalar() ? shown(node.Scalar()) : "no text"));
+                  fmt::format("{}, got {}", url.error().message, yaml_value_text(node)));
         }
     }
 
@@ -372,12 +371,12 @@ void read_text(std::string_view yaml, const std::string& path, const std::string
         // yaml-cpp takes whatever begins with a comma for an empty document.
         const auto at = static_cast<std::size_t>(document.Mark().pos);
         if (document.IsNull() && at < yaml.size() && yaml[at] == ',')
-            throw YAML::ParserException(document.Mark(), "it begins with a comma");
+            throw YAML::ParserException(document.Mark(), "the document begins with a comma");
         Reader(into, place, lines).read(document, path);
     } catch (const YAML::Exception& failure) {
         const std::string at =
             lines && failure.mark.line >= 0 ? fmt::format(":{}", failure.mark.line + 1) : "";
-        into.problems.push_back(fmt::format("{}{}: not YAML: {}", place, at, failure.msg));
+        into.problems.push_back(fmt::format("{}{}: invalid YAML: {}", place, at, failure.msg));
     }
 }
 
@@ -428,21 +427,21 @@ Result<Config> finish(Loading loaded) {
     }
     if (problems.empty()) return std::move(loaded.config);
     if (problems.size() > kProblemsMax) problems.resize(kProblemsMax);
-    std::string message;
-    for (const std::string& each : problems)
-        message += (message.empty() ? "" : "\n") + each;
-    return Error{ErrorCode::InvalidArgument, message};
+    return Error{ErrorCode::InvalidArgument, fmt::format("{}", fmt::join(problems, "\n"))};
 }
 
 Result<std::string> read_file(const std::string& file) {
-    std::ifstream in(file, std::ios::binary);
-    if (!in) return Error{ErrorCode::Io, file + ": cannot be read"};
     std::string text(kFileBytesMax + 1, '\0');
+    std::ifstream in(file, std::ios::binary);
     in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (in.bad()) return Error{ErrorCode::Io, file + ": cannot be read"};
+    if (const int error = errno; !in.is_open() || in.bad()) {
+        return Error{ErrorCode::Io, fmt::format("{}: cannot read the configuration file: {}", file,
+                                                std::generic_category().message(error))};
+    }
     text.resize(static_cast<size_t>(in.gcount()));
     if (text.size() > kFileBytesMax) {
-        return Error{ErrorCode::InvalidArgument, file + ": expected at most 1 MiB"};
+        return Error{ErrorCode::InvalidArgument,
+                     file + ": the configuration file is larger than 1 MiB"};
     }
     return text;
 }

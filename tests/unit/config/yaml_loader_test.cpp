@@ -122,7 +122,7 @@ TEST_CASE("an ill-typed value is told with what was expected", "[config]") {
     CHECK(bad("\nmqtt: {max_qos: 3}\n") ==
           "quorate.yaml:2: mqtt.max_qos: expected a whole number from 0 to 2, got \"3\"");
     CHECK(bad("mqtt: {max_qos: [1]}\n") ==
-          "quorate.yaml:1: mqtt.max_qos: expected count, got \"a list\"");
+          "quorate.yaml:1: mqtt.max_qos: expected count, got a list");
     CHECK(bad("mqtt: {retain: maybe}\n") ==
           "quorate.yaml:1: mqtt.retain: expected true or false, got \"maybe\"");
     CHECK(bad("mqtt: {max_packet_size: 1GB}\n") ==
@@ -150,8 +150,8 @@ TEST_CASE("all problems are told at once, at most twenty", "[config]") {
 
 TEST_CASE("an option set twice, a bad document and several documents are refused", "[config]") {
     CHECK(bad("mqtt: {max_qos: 1, max_qos: 2}\n") == "quorate.yaml:1: mqtt.max_qos: set twice");
-    CHECK(bad("mqtt: [\n").starts_with("quorate.yaml:2: not YAML: "));
-    CHECK(bad("mqtt: *nowhere\n").find("not YAML") != std::string::npos);
+    CHECK(bad("mqtt: [\n").starts_with("quorate.yaml:2: invalid YAML: "));
+    CHECK(bad("mqtt: *nowhere\n").find("invalid YAML") != std::string::npos);
 }
 
 TEST_CASE("listener problems name the listener", "[config]") {
@@ -159,7 +159,7 @@ TEST_CASE("listener problems name the listener", "[config]") {
           "quorate.yaml:1: listeners[0].color: unknown key; expected one of url, tls, "
           "auth, proxy_protocol, max_connections, origins");
     CHECK(bad("listeners: [{}]\n") == "quorate.yaml:1: listeners[0]: expected the key url");
-    CHECK(bad("listeners: []\n") == "quorate.yaml:1: listeners: expected at least one");
+    CHECK(bad("listeners: []\n") == "quorate.yaml:1: listeners: expected at least one listener");
     CHECK(bad("listeners: 5\n").find("expected a list of at most 64 listeners") !=
           std::string::npos);
     CHECK(bad("listeners: [{url: \"tcp://h\"}]\n").find("listeners[0].url: expected host:port") !=
@@ -180,7 +180,7 @@ TEST_CASE("listener problems name the listener", "[config]") {
     CHECK(bad("listeners: [{url: \"tcp://127.0.0.1:1\", tls: {cert: a, key: b}}]\n")
               .find("expected tls:// or wss://") != std::string::npos);
     CHECK(bad("listeners: [{url: \"tcp://127.0.0.1:1\"}, {url: \"ws://127.0.0.1:1\"}]\n")
-              .find("127.0.0.1:1 is taken") != std::string::npos);
+              .find("127.0.0.1:1 is already used") != std::string::npos);
     CHECK(bad("listeners: [{url: \"wss://127.0.0.1:1\", tls: {cert: a, key: b, "
               "verify_client: require}}]\n")
               .find("expected tls.ca") != std::string::npos);
@@ -188,7 +188,8 @@ TEST_CASE("listener problems name the listener", "[config]") {
 
 TEST_CASE("an open listener needs an explicit choice about anonymous clients", "[config]") {
     CHECK(bad("listeners: [{url: \"tcp://0.0.0.0:1883\"}]\n")
-              .starts_with("quorate.yaml:1: auth.allow_anonymous: expected true or false"));
+              .starts_with("quorate.yaml:1: auth.allow_anonymous: must be set, because the "
+                           "listener tcp://0.0.0.0:1883 "));
     CHECK(good("listeners: [{url: \"tcp://0.0.0.0:1883\"}]\nauth: {allow_anonymous: true}\n")
               .allow_anonymous());
     CHECK_FALSE(good("listeners: [{url: \"tcp://0.0.0.0:1883\"}]\nauth: {allow_anonymous: false}\n")
@@ -233,13 +234,13 @@ TEST_CASE("methods that are asked and options that are set belong together", "[c
         CHECK(bad(text).find(expected) != std::string::npos);
     };
     told("auth: {chain: [password_file]}\n",
-         "quorate.yaml:1: auth.chain: expected no password_file, because its options are not set");
+         "quorate.yaml:1: auth.chain: the method password_file is not configured");
     told("listeners:\n  - {url: \"tcp://127.0.0.1:1\", auth: {chain: [certificate]}}\n",
-         "quorate.yaml:2: listeners[0].auth.chain: expected no certificate");
+         "quorate.yaml:2: listeners[0].auth.chain: the method certificate is not configured");
     told("auth: {certificate_name: dns, password_file: users}\n",
          "auth.certificate_name: expected a listener with tls.verify_client");
     told("auth: {password_file: users, certificate_name: dns, chain: [certificate]}\n",
-         "auth.chain: expected password_file among its methods");
+         "auth.chain: the method password_file is configured but no listener uses it");
     told("auth: {chain: [password_file, password_file], password_file: users}\n",
          "each at most once");
     told("auth: {chain: [passwords]}\n", "expected a list of `certificate`");
@@ -269,10 +270,10 @@ TEST_CASE("a node is alone until something says that there are others", "[config
 TEST_CASE("addresses to listen at are numeric, so that a start asks nobody for them", "[config]") {
     const std::string rest = "auth: {allow_anonymous: true}\n";
     CHECK(bad(rest + "listeners:\n  - {url: \"tcp://broker:1883\"}\n") ==
-          "quorate.yaml:3: listeners[0]: expected a numeric address or localhost, got "
+          "quorate.yaml:3: listeners[0]: expected an IP address or localhost, got "
           "tcp://broker:1883");
     CHECK(bad("metrics: {listen: \"broker:9641\"}\n") ==
-          "quorate.yaml:1: metrics.listen: expected a numeric address and a port");
+          "quorate.yaml:1: metrics.listen: expected an IP address and a port");
     for (const char* url : {"tcp://localhost:1", "tcp://0.0.0.0:1", "ws://[::1]:1", "unix:///s"}) {
         CHECK(good(rest + "listeners: [{url: \"" + url + "\"}]\n").listeners.size() == 1);
     }
@@ -287,12 +288,12 @@ TEST_CASE("links leave the machine with TLS, or when that was said not to matter
     CHECK(bad(open + "  tls: {cert: c, key: k}\n")
               .starts_with("quorate.yaml:3: cluster.tls: expected cert, key and ca, or none"));
     const std::string any = "cluster: {listen: \"0.0.0.0:7400\", allow_plaintext: true";
-    CHECK(bad(any + "}\n").starts_with("quorate.yaml:1: cluster.advertise: expected what other"));
+    CHECK(bad(any + "}\n").starts_with("quorate.yaml:1: cluster.advertise: must be set to"));
     CHECK(good(any + ", advertise: \"n1.example:7400\"}\n").cluster.reached_at().text() ==
           "n1.example:7400");
-    CHECK(bad("cluster: {listen: \"n1:7400\"}\n").find("expected a numeric address") !=
+    CHECK(bad("cluster: {listen: \"n1:7400\"}\n").find("expected an IP address") !=
           std::string::npos);
-    CHECK(bad("cluster: {listen: \"127.0.0.1:0\"}\n").find("and a port of its own") !=
+    CHECK(bad("cluster: {listen: \"127.0.0.1:0\"}\n").find("and a port other than 0") !=
           std::string::npos);
 }
 
@@ -373,6 +374,7 @@ TEST_CASE("a file that cannot be read is an error, not an empty configuration", 
     const Result<Config> config = load_config(sources);
     REQUIRE_FALSE(config.ok());
     CHECK(config.error().code == ErrorCode::Io);
+    CHECK(config.error().message.ends_with("No such file or directory"));
 }
 
 TEST_CASE("hostile documents end with an error and not with the process", "[config]") {
