@@ -200,7 +200,7 @@
 
 #define QUORATE_METRICS(METRIC) \
     METRIC(StartTime, GaugeSet, Seconds, "quorate_start_time_seconds", NoLabel, \
-           "Start of this process, or its last rejoin, in seconds since the Unix epoch.") \
+           "Time of this process's start or last rejoin, in seconds since the Unix epoch.") \
     METRIC(NodeRejoins, Counter, None, "quorate_node_rejoins_total", NoLabel, \
            "Times that this process was fenced and rejoined its cluster.") \
     METRIC(ProcessStartTime, GaugeSet, Seconds, "process_start_time_seconds", NoLabel, \
@@ -216,90 +216,92 @@
     METRIC(ProcessMaxFds, GaugeSet, None, "process_max_fds", NoLabel, \
            "File descriptors this process may open.") \
     METRIC(MemoryLimit, GaugeSet, Bytes, "quorate_memory_limit_bytes", NoLabel, \
-           "Memory above which the server begins to refuse work; 0: no limit.") \
+           "Memory limit from which the overload levels are derived; 0: no limit.") \
     METRIC(MemoryUsed, GaugeSet, Bytes, "quorate_memory_used_bytes", MemoryLabel, \
-           "Memory of the buffers and caches that grow with the load.") \
+           "Memory used by the buffers and caches that grow with the load.") \
     METRIC(DiskFree, GaugeSet, Bytes, "quorate_disk_free_bytes", NoLabel, \
-           "Free space of the file system with the data directory.") \
+           "Free space on the file system of the data directory.") \
     METRIC(DiskUsed, GaugeSet, Bytes, "quorate_disk_used_bytes", NoLabel, \
-           "Used space of the file system with the data directory.") \
+           "Used space on the file system of the data directory.") \
     METRIC(OverloadLevel, GaugeSet, None, "quorate_overload_level", NoLabel, \
-           "0: none, 1: publishers are paused, 2: connects are refused, 3: buffers are closed.") \
+           "0: normal, 1: publishers are paused, 2: connects are refused, 3: the clients with " \
+           "the largest buffers are disconnected.") \
     METRIC(Ready, GaugeSet, None, "quorate_ready", NoLabel, \
            "1 while this node serves clients.") \
     METRIC(DrainState, GaugeSet, None, "quorate_drain_state", DrainLabel, \
-           "1 for what this node does: draining and leaving by order, stopping by a signal.") \
+           "1 for the node's state; draining and leaving follow a command, stopping a signal.") \
     METRIC(DrainLeaders, GaugeSet, None, "quorate_drain_remaining_leaders", NoLabel, \
-           "Groups that this node leads although it is to serve no more.") \
+           "Raft groups that this node still leads while it drains, leaves or stops.") \
     METRIC(DrainSessions, GaugeSet, None, "quorate_drain_remaining_sessions", NoLabel, \
-           "Clients that this node has although it is to serve no more.") \
+           "Clients still connected to this node while it drains, leaves or stops.") \
     METRIC(EventLoopDelay, Histogram, Seconds, "quorate_event_loop_delay_seconds", NoLabel, \
-           "How late a timer of a front-end loop fires.") \
+           "Delay between the due time of an event loop timer and its firing.") \
     METRIC(EventLoopBusy, Counter, Seconds, "quorate_event_loop_busy_seconds_total", NoLabel, \
-           "Time the front-end loops did not wait.") \
+           "Time that the event loops were busy.") \
     METRIC(QueueDepth, Gauge, None, "quorate_queue_depth", StageLabel, \
-           "Items that wait in the mailboxes of a stage.") \
+           "Items waiting in the inter-thread queues of each stage.") \
     METRIC(UnreadBytes, GaugeSet, Bytes, "quorate_unread_bytes", NoLabel, \
-           "Messages handed from one thread to another and not yet read there.") \
+           "Bytes of inter-thread messages that the receiving thread has not yet read.") \
     METRIC(QueueRefused, Counter, None, "quorate_queue_refused_total", StageLabel, \
-           "Items that a full mailbox refused.") \
+           "Items refused because an inter-thread queue was full.") \
     METRIC(LogMessages, CounterSet, None, "quorate_log_messages_total", LogLevelLabel, \
            "Lines written to the log.") \
     METRIC(LogSuppressed, CounterSet, None, "quorate_log_suppressed_total", NoLabel, \
-           "Log lines held back by the rate limit.") \
+           "Log lines suppressed by the rate limit.") \
     METRIC(LogLost, CounterSet, None, "quorate_log_lost_total", NoLabel, \
-           "Log lines lost because the writer was behind or the target failed.") \
+           "Log lines lost because the writer fell behind or the output failed.") \
     METRIC(ConfigReload, Counter, None, "quorate_config_reload_total", ResultLabel, \
            "Reloads of the configuration.") \
     METRIC(ConfigHash, GaugeSet, None, "quorate_config_hash", NoLabel, \
-           "A hash of the options in force that clients should find the same on all nodes.") \
+           "Hash of the active options that affect clients and should be equal on all nodes.") \
     METRIC(HttpRequests, Counter, None, "quorate_http_requests_total", HttpStatusLabel, \
            "Requests to the metrics and health endpoint.") \
     METRIC(Connections, Gauge, None, "quorate_connections", ProtocolLabel, \
            "Connected clients.") \
     METRIC(Sockets, Gauge, None, "quorate_sockets", TransportLabel, \
-           "Open client sockets, connected to a session or not yet.") \
+           "Open client sockets, including those that have no session yet.") \
     METRIC(ConnectionLimit, GaugeSet, None, "quorate_connection_limit", NoLabel, \
            "Sum of max_connections over all listeners.") \
     METRIC(Connects, Counter, None, "quorate_connects_total", ConnectResult, \
            "CONNECT packets by result.") \
     METRIC(Disconnects, Counter, None, "quorate_disconnects_total", DisconnectReason, \
-           "Ended connections of clients by reason.") \
+           "Closed client connections by reason.") \
     METRIC(ConnectDuration, Histogram, Seconds, "quorate_connect_duration_seconds", NoLabel, \
-           "From the accept of the socket to CONNACK.") \
+           "Time from accepting a socket to sending CONNACK.") \
     METRIC(TlsHandshake, Histogram, Seconds, "quorate_tls_handshake_seconds", NoLabel, \
            "Duration of completed TLS handshakes.") \
     METRIC(TlsHandshakeFailures, Counter, None, "quorate_tls_handshake_failures_total", \
            TlsFailure, "Failed TLS handshakes.") \
     METRIC(Auth, Counter, None, "quorate_auth_total", AuthResult, \
-           "Authentications by method and result; none: no method knew the credentials.") \
+           "Authentications by method and result; none: no method recognized the credentials.") \
     METRIC(PasswordCheck, Histogram, Seconds, "quorate_password_check_seconds", NoLabel, \
-           "Time from CONNECT to the verdict on its password, waiting included.") \
+           "Time from CONNECT to the result of its password check, including queueing.") \
     METRIC(Acl, Counter, None, "quorate_acl_total", AclResult, \
-           "Access decisions by what was asked and the verdict; deliver: messages to a client.") \
+           "ACL decisions by action and result; deliver: messages sent to a client.") \
     METRIC(CertificateExpiry, GaugeSet, Seconds, \
            "quorate_tls_certificate_expiry_timestamp_seconds", NoLabel, \
-           "When the first certificate that this node shows ends, since the Unix epoch; 0: none.") \
+           "Earliest expiry of this node's certificates, in seconds since the Unix epoch; 0: " \
+           "none.") \
     METRIC(SecurityFileStale, Gauge, None, "quorate_security_file_stale", SecurityFile, \
-           "1 while a file could not be used at the last reload, and what it held before is.") \
+           "1 if the last reload of this file failed and its previous contents are in use.") \
     METRIC(AuthHook, Histogram, Seconds, "quorate_auth_hook_seconds", NoLabel, \
-           "Time of a question to the service of auth.hook, until its answer or the time limit.") \
+           "Duration of auth hook requests, until the response or the timeout.") \
     METRIC(AuthHookFailing, GaugeSet, None, "quorate_auth_hook_failing", NoLabel, \
-           "1 while the service of auth.hook does not answer, and who is unknown is refused.") \
+           "1 while the auth hook does not respond and clients that are not cached are refused.") \
     METRIC(ContentRefused, Counter, None, "quorate_content_refused_total", ContentCheck, \
-           "Messages of clients that content rules refused, dropped or sent elsewhere.") \
+           "Client messages that content rules refused, dropped or redirected.") \
     METRIC(AdminRequests, Counter, None, "quorate_admin_requests_total", AdminCall, \
-           "Calls of the administration services; refused: wrong, not found or in conflict.") \
+           "Admin API requests by method and result; refused: invalid, not found or in conflict.") \
     METRIC(AdminRequest, Histogram, Seconds, "quorate_admin_request_seconds", NoLabel, \
-           "Time of such a call, but for traces and backups, which last as long as is wanted.") \
+           "Duration of admin API requests, excluding traces and backups.") \
     METRIC(AuditLines, CounterSet, None, "quorate_audit_lines_total", NoLabel, \
-           "Lines of the audit log.") \
+           "Lines written to the audit log.") \
     METRIC(AuditHeldBack, CounterSet, None, "quorate_audit_held_back_total", NoLabel, \
-           "What clients caused too often to have a line of its own in the audit log.") \
+           "Client events left out of the audit log because they were too frequent.") \
     METRIC(AuditLost, CounterSet, None, "quorate_audit_lost_total", NoLabel, \
-           "Lines of the audit log that were lost because it could not be written for too long.") \
+           "Audit log lines lost because the log was unwritable for too long.") \
     METRIC(AuditFailing, GaugeSet, None, "quorate_audit_failing", NoLabel, \
-           "1 while the audit log cannot be written; what happens waits in memory.") \
+           "1 while the audit log cannot be written and its lines are buffered in memory.") \
     METRIC(BytesReceived, Counter, Bytes, "quorate_bytes_received_total", TransportLabel, \
            "Bytes read from client sockets.") \
     METRIC(BytesSent, Counter, Bytes, "quorate_bytes_sent_total", TransportLabel, \
@@ -319,23 +321,23 @@
     METRIC(KeepAliveTimeouts, Counter, None, "quorate_keepalive_timeouts_total", NoLabel, \
            "Connections closed because the client was silent for 1.5 times its keep-alive.") \
     METRIC(OutputBuffered, Gauge, Bytes, "quorate_output_buffered_bytes", NoLabel, \
-           "Bytes that wait to be written to client sockets.") \
+           "Bytes waiting to be written to client sockets.") \
     METRIC(Sessions, Gauge, None, "quorate_sessions", SessionStateLabel, \
            "Sessions that this node leads or holds.") \
     METRIC(SessionsCreated, Counter, None, "quorate_sessions_created_total", NoLabel, \
-           "Sessions made.") \
+           "Sessions created.") \
     METRIC(SessionsExpired, Counter, None, "quorate_sessions_expired_total", NoLabel, \
            "Sessions ended by their expiry interval.") \
     METRIC(SessionTakeovers, Counter, None, "quorate_session_takeovers_total", ScopeLabel, \
-           "Connections ended because their client id connected again, to that or another node.") \
+           "Connections closed because their client ID reconnected, to the same or another node.") \
     METRIC(SessionResume, Histogram, Seconds, "quorate_session_resume_seconds", NoLabel, \
-           "From the accept of the socket to a CONNACK with Session Present.") \
+           "Time from accepting a socket to sending a CONNACK with Session Present.") \
     METRIC(Subscriptions, Gauge, None, "quorate_subscriptions", NoLabel, \
            "Subscriptions of all sessions.") \
     METRIC(SharedGroups, Gauge, None, "quorate_shared_groups", NoLabel, \
            "Shared subscription groups.") \
     METRIC(WillsPending, Gauge, None, "quorate_wills_pending", NoLabel, \
-           "Wills that wait for their delay.") \
+           "Wills waiting for their Will Delay Interval to pass.") \
     METRIC(WillsPublished, Counter, None, "quorate_wills_published_total", NoLabel, \
            "Wills published.") \
     METRIC(PublishReceived, Counter, None, "quorate_publish_received_total", QosLabel, \
@@ -347,32 +349,33 @@
     METRIC(PublishUnmatched, Counter, None, "quorate_publish_unmatched_total", NoLabel, \
            "Messages that matched no subscription.") \
     METRIC(PublishAck, Histogram, Seconds, "quorate_publish_ack_seconds", QosLabel, \
-           "From the reading of a PUBLISH to its PUBACK or PUBREC.") \
+           "Time from reading a PUBLISH to sending its PUBACK or PUBREC.") \
     METRIC(Delivery, Histogram, Seconds, "quorate_end_to_end_delivery_seconds", QosLabel, \
-           "From the reading of a PUBLISH on any node to its writing here, to a subscriber " \
-           "that was connected all the while; one in 127 is sampled.") \
+           "Time from reading a PUBLISH on any node to writing it to a subscriber of this node " \
+           "that stayed connected; one in 127 is sampled.") \
     METRIC(Inflight, Gauge, None, "quorate_inflight_messages", DirectionLabel, \
-           "Messages of QoS 1 and 2 that are not yet acknowledged.") \
+           "Unacknowledged QoS 1 and 2 messages.") \
     METRIC(QueuedMessages, Gauge, None, "quorate_queued_messages", NoLabel, \
            "Messages in the queues of sessions.") \
     METRIC(QueuedBytes, Gauge, Bytes, "quorate_queued_bytes", NoLabel, \
            "Bytes of the messages in the queues of sessions.") \
     METRIC(OldestQueued, GaugeSet, Seconds, "quorate_oldest_queued_age_seconds", NoLabel, \
-           "Age of the oldest message that a durable session led here has not acknowledged.") \
+           "Age of the oldest unacknowledged message of the durable sessions that this node " \
+           "leads.") \
     METRIC(PublishPaced, Counter, None, "quorate_publish_paced_total", NoLabel, \
            "Acknowledgements that were delayed because a subscriber is slow.") \
     METRIC(PaceDelay, Counter, Seconds, "quorate_publish_paced_seconds_total", NoLabel, \
-           "Sum of those delays.") \
+           "Total time by which acknowledgements were delayed because a subscriber is slow.") \
     METRIC(PacingQueues, Gauge, None, "quorate_pacing_queues", NoLabel, \
            "Queues of sessions and shared groups that are pacing their publishers.") \
     METRIC(Evictions, Counter, None, "quorate_evictions_total", NoLabel, \
            "Subscribers that were disconnected because their queue was full.") \
     METRIC(QueueBudgetUsed, Gauge, Bytes, "quorate_queue_budget_used_bytes", BudgetLabel, \
-           "What the queues on this node use of each budget, replicas included.") \
+           "Usage of each queue budget on this node, including all its replicas.") \
     METRIC(QueueBudgetLimit, Gauge, Bytes, "quorate_queue_budget_limit_bytes", BudgetLabel, \
            "Size of each queue budget of this node.") \
     METRIC(OldestOffline, GaugeSet, Seconds, "quorate_oldest_offline_session_age_seconds", \
-           NoLabel, "Longest time that a durable session led here has been without a client.") \
+           NoLabel, "Longest offline time of the durable sessions that this node leads.") \
     METRIC(RetainedMessages, Gauge, None, "quorate_retained_messages", NoLabel, \
            "Retained messages.") \
     METRIC(RetainedBytes, Gauge, Bytes, "quorate_retained_bytes", NoLabel, \
@@ -380,9 +383,10 @@
     METRIC(RetainedLookups, Counter, None, "quorate_retained_lookups_total", NoLabel, \
            "Scans of the retained messages for a new subscription.") \
     METRIC(RoutingFanout, Histogram, Items, "quorate_routing_fanout", NoLabel, \
-           "Where a PUBLISH went: subscriptions, loops, shards, groups, nodes; of a sample.") \
+           "Destinations per PUBLISH (subscriptions, event loops, shards, groups, nodes), " \
+           "sampled.") \
     METRIC(Match, Histogram, Seconds, "quorate_match_seconds", NoLabel, \
-           "Time to match a topic; of a sample.") \
+           "Time to match a topic, sampled.") \
     METRIC(Routes, Gauge, None, "quorate_routes", RouteKindLabel, \
            "Routes from topic filters to destinations.") \
     METRIC(Redeliveries, Counter, None, "quorate_redeliveries_total", NoLabel, \
@@ -390,62 +394,62 @@
     METRIC(RaftGroups, Gauge, None, "quorate_raft_groups", RaftRoleLabel, \
            "Raft groups by the role of this node.") \
     METRIC(RaftStopped, Gauge, None, "quorate_raft_replicas_stopped", NoLabel, \
-           "Replicas of this node that take no part: damaged, forgetful, or not in the " \
-           "majority's state. The log says which, why, and how they are rebuilt.") \
+           "Replicas on this node that stopped because they are corrupt, lost Raft state or " \
+           "differ from the majority. The log names them, the cause and how they are rebuilt.") \
     METRIC(RaftStateChecks, Counter, None, "quorate_raft_state_checks_total", ResultLabel, \
-           "Comparisons of a replica's state with what a majority has. A failed one stops it; it " \
-           "only counts where no majority agrees.") \
+           "Comparisons of a replica's state with the majority's. A mismatch stops the replica; " \
+           "if no majority agrees, it is only counted as failed.") \
     METRIC(RaftAppendsRefused, Counter, None, "quorate_raft_appends_refused_total", NoLabel, \
-           "Appends of leaders that this node did not take because its disk is full.") \
+           "Raft appends that this node refused because its disk is full.") \
     METRIC(RaftElections, Counter, None, "quorate_raft_elections_total", ResultLabel, \
-           "Elections this node stood in.") \
+           "Elections in which this node was a candidate.") \
     METRIC(RaftLeaderChanges, Counter, None, "quorate_raft_leader_changes_total", NoLabel, \
-           "Changes of leader seen over all groups.") \
+           "Leader changes observed in all Raft groups.") \
     METRIC(RaftLeaderless, GaugeSet, None, "quorate_raft_leaderless_groups", NoLabel, \
-           "Groups of which this node knows no leader.") \
+           "Raft groups for which this node knows no leader.") \
     METRIC(RaftLeaderlessTime, Counter, Seconds, "quorate_raft_leaderless_seconds_total", NoLabel, \
-           "Time in which there was such a group, looked at once a second.") \
+           "Time during which a Raft group had no known leader, sampled once a second.") \
     METRIC(RaftSpareVoters, GaugeSet, None, "quorate_raft_spare_voters", NoLabel, \
-           "Voters that may still fail, in the group with the fewest that this node reaches.") \
+           "Reachable voters that can fail before the weakest Raft group loses its quorum.") \
     METRIC(RaftTransfers, Counter, None, "quorate_raft_transfer_total", ResultLabel, \
-           "Attempts of this node to hand a leadership over.") \
+           "Leadership transfers that this node attempted.") \
     METRIC(RebalanceMoves, Counter, None, "quorate_rebalance_moves_total", NoLabel, \
-           "Changes of who has replicas or votes that this node began as a leader.") \
+           "Changes of replicas or voters that this node started as a leader.") \
     METRIC(RebalancePending, GaugeSet, None, "quorate_rebalance_pending_groups", NoLabel, \
-           "Groups whose replicas are not yet where they are to be.") \
+           "Raft groups whose replicas are not yet on their target nodes.") \
     METRIC(RaftProposals, Counter, None, "quorate_raft_proposals_total", NoLabel, \
            "Entries proposed.") \
     METRIC(RaftProposalsFailed, Counter, None, "quorate_raft_proposals_failed_total", NoLabel, \
-           "Entries refused or lost with the leadership.") \
+           "Proposed entries that were refused, or lost in a leader change.") \
     METRIC(RaftProposalsPending, Gauge, None, "quorate_raft_proposals_pending", NoLabel, \
            "Entries proposed and not yet applied.") \
     METRIC(RaftCommands, Counter, None, "quorate_raft_commands_total", NoLabel, \
            "Commands in applied entries.") \
     METRIC(RaftCommit, Histogram, Seconds, "quorate_raft_commit_seconds", NoLabel, \
-           "From the proposal of an entry to its commit.") \
+           "Time from proposing an entry to committing it.") \
     METRIC(RaftApply, Histogram, Seconds, "quorate_raft_apply_seconds", NoLabel, \
            "Time to apply a batch of committed entries.") \
     METRIC(RaftFsync, Histogram, Seconds, "quorate_raft_fsync_seconds", NoLabel, \
            "Time of one write and sync of the Raft log of all groups.") \
     METRIC(RaftLogBytes, Gauge, Bytes, "quorate_raft_log_bytes", NoLabel, \
-           "Bytes of entries in the Raft logs that are not yet cut.") \
+           "Bytes of Raft log entries that are not yet truncated.") \
     METRIC(RaftFollowerLag, Gauge, None, "quorate_raft_follower_lag", NoLabel, \
-           "Entries that the follower furthest behind lacks, of the groups that this node leads.") \
+           "Lag of the slowest follower, in entries, in the groups that this node leads.") \
     METRIC(RaftOldestUncommitted, Gauge, Seconds, "quorate_raft_oldest_uncommitted_seconds", \
-           NoLabel, "Age of the oldest entry that this node has proposed and no quorum holds.") \
+           NoLabel, "Age of the oldest uncommitted entry that this node proposed.") \
     METRIC(RaftUnreplicated, Gauge, None, "quorate_raft_unreplicated", NoLabel, \
-           "Entries that this node has applied as a leader, and so may have acknowledged, beyond " \
-           "what a majority of the voters said to be on its disks. Always 0, or there is a bug.") \
+           "Entries that this node applied as a leader, and may have acknowledged, before a " \
+           "majority of the voters reported them durable. Any value but 0 indicates a bug.") \
     METRIC(RaftReadIndex, Histogram, Seconds, "quorate_raft_read_index_seconds", NoLabel, \
-           "Time of a linearizable read.") \
+           "Duration of linearizable reads.") \
     METRIC(RaftSnapshots, Counter, None, "quorate_raft_snapshot_total", ResultLabel, \
-           "Snapshots that this node began to receive, and installed or gave up.") \
+           "Incoming snapshots that this node installed or abandoned.") \
     METRIC(RaftSnapshotTime, Histogram, Seconds, "quorate_raft_snapshot_seconds", NoLabel, \
-           "From the first part of a snapshot to its state being loaded.") \
+           "Time from receiving the first part of a snapshot to loading its state.") \
     METRIC(RaftSnapshotBytes, Counter, Bytes, "quorate_raft_snapshot_bytes_total", DirectionLabel, \
-           "Bytes of snapshots from and for other nodes.") \
+           "Snapshot bytes received from and sent to other nodes.") \
     METRIC(WalWrite, Histogram, Seconds, "quorate_wal_write_seconds", NoLabel, \
-           "Time of one write to the log without its sync.") \
+           "Duration of one write to the write-ahead log, excluding its sync.") \
     METRIC(WalBatchEntries, Histogram, Items, "quorate_wal_batch_entries", NoLabel, \
            "Raft entries that shared one sync.") \
     METRIC(WalSegments, GaugeSet, None, "quorate_wal_segments", NoLabel, \
@@ -453,13 +457,13 @@
     METRIC(Compactions, Counter, None, "quorate_compaction_total", ResultLabel, \
            "Compactions of the storage engine.") \
     METRIC(CompactionTime, Histogram, Seconds, "quorate_compaction_seconds", NoLabel, \
-           "Time of one compaction.") \
+           "Duration of compactions.") \
     METRIC(StorageErrors, Counter, None, "quorate_storage_errors_total", StorageOpLabel, \
            "Errors of the storage engine.") \
     METRIC(CorruptionDetected, Counter, None, "quorate_corruption_detected_total", NoLabel, \
            "Stored records that failed their checksum.") \
     METRIC(Peers, GaugeSet, None, "quorate_peers", PeerStateLabel, \
-           "Other nodes; up: all streams to and from it are open.") \
+           "Other nodes by link state; up: all streams in both directions are open.") \
     METRIC(LinkStreamsOut, Gauge, None, "quorate_link_streams_out", TrafficClass, \
            "Open streams to other nodes.") \
     METRIC(LinkStreamsIn, Gauge, None, "quorate_link_streams_in", TrafficClass, \
@@ -477,27 +481,27 @@
     METRIC(LinkBatchesReceived, Counter, None, "quorate_link_batches_received_total", \
            TrafficClass, "Batches received from other nodes.") \
     METRIC(LinkQueueBytes, Gauge, Bytes, "quorate_link_send_queue_bytes", TrafficClass, \
-           "Bytes that wait to be sent to other nodes.") \
+           "Bytes waiting to be sent to other nodes.") \
     METRIC(LinkFull, Counter, None, "quorate_link_full_total", TrafficClass, \
-           "Items that a full queue dropped (consensus) or refused.") \
+           "Items dropped (consensus) or refused because a send queue was full.") \
     METRIC(LinkLost, Counter, None, "quorate_link_lost_total", TrafficClass, \
            "Queued items dropped because their stream ended.") \
     METRIC(LinkUnread, Gauge, Bytes, "quorate_link_unread_bytes", TrafficClass, \
-           "Bytes received from other nodes and not yet let go.") \
+           "Bytes received from other nodes and not yet released.") \
     METRIC(LinkStrange, Counter, None, "quorate_link_strange_items_total", NoLabel, \
-           "Items of other nodes that were nobody's: damaged, or of a version not known here.") \
+           "Items from other nodes that had no handler: corrupt or of an unknown version.") \
     METRIC(LinkRefused, Counter, None, "quorate_link_refused_total", LinkRefusal, \
-           "Greetings of other nodes or strangers that this node refused.") \
+           "Link handshakes from other nodes or unknown peers that this node refused.") \
     METRIC(LinkRefusedByPeer, Counter, None, "quorate_link_refused_by_peer_total", LinkRefusal, \
-           "Greetings of this node that another one refused.") \
+           "Link handshakes from this node that a peer refused.") \
     METRIC(LinkReset, Counter, None, "quorate_link_reset_total", LinkEnd, \
-           "Ended streams and failed attempts to open one.") \
+           "Link streams that closed or failed to open.") \
     METRIC(LinkReconnects, Counter, None, "quorate_link_reconnects_total", TrafficClass, \
            "Attempts to open a stream to another node.") \
     METRIC(LinkRtt, Histogram, Seconds, "quorate_link_rtt_seconds", TrafficClass, \
-           "Round trip of a ping on a stream.") \
+           "Round-trip time of pings on link streams.") \
     METRIC(LinkCalls, Counter, None, "quorate_link_calls_total", ResultLabel, \
-           "Calls of this node answered by another node, or failed.") \
+           "Requests from this node to other nodes, by result.") \
     METRIC(LinkCallsServed, Counter, None, "quorate_link_calls_served_total", ResultLabel, \
-           "Calls of other nodes that this node answered, or failed.")
+           "Requests from other nodes that this node handled, by result.")
 // clang-format on
