@@ -1,9 +1,9 @@
-# Three nodes of one cluster, for trials:  docker compose -f deploy/compose.yaml up --build
+# A three-node trial cluster:  docker compose -f deploy/compose.yaml up --build
 #
-# MQTT on 127.0.0.1:1883 to 1885 of the host, metrics on 9641 to 9643. With `--profile monitoring` also
-# Prometheus on 9090 and Grafana on 3000, with the alerts and dashboards of the Helm chart. Links between the nodes are in
-# plain text on a network of their own; anywhere else give them certificates (cluster.tls) and
-# clients an authentication.
+# The host gets MQTT on 127.0.0.1:1883 to 1885 and metrics on 9641 to 9643. `--profile monitoring`
+# adds Prometheus on 9090 and Grafana on 3000, with the Helm chart's alerts and dashboards.
+# Links between the nodes are unencrypted, on a private network, and clients are anonymous. For any
+# other use, configure cluster.tls and authentication.
 name: quorate
 
 x-node: &node

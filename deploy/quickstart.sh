@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# From a fresh machine to a running broker: installs what is missing, builds, starts one broker with
-# MQTT on 127.0.0.1:1883 and WebSocket on 127.0.0.1:8083, waits until it is ready, prints what to
-# try next.
+# Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
+# WebSocket on 127.0.0.1:8083. Prints commands to try once the broker is ready. The first build
+# takes about 20 CPU minutes.
 #
-#   deploy/quickstart.sh             stays in the foreground; Ctrl-C stops the broker
-#   deploy/quickstart.sh --detach    leaves it running; prints its pid on standard output
-#   deploy/quickstart.sh --cluster 3 three nodes of one cluster instead, MQTT on 1883 to 1885;
-#                                    see trial-cluster.sh. With --detach it prints three pids.
+#   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
+#   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
+#   deploy/quickstart.sh --cluster 3 start a three-node cluster instead, with MQTT on 1883 to 1885;
+#                                    see trial-cluster.sh. With --detach, print three PIDs.
 #
-# A second run skips what is done. For tests and for machines where a port is taken:
+# A second run skips completed steps. Environment variables override the ports and directories:
 #   QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_DATA_DIR
 #   QUICKSTART_LINK_PORT QUICKSTART_ADMIN_PORT QUICKSTART_BUILD_DIR
-# Exit codes: those of the broker; 1 when something cannot be installed or built.
+# Exit code: that of the broker, or 1 if the installation or the build fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -56,7 +56,7 @@ if [ ! -f "$build_dir/CMakeCache.txt" ]; then
     say "configuring in $build_dir"
     cmake -S . -B "$build_dir" -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF >&2
 fi
-say "building (the first time takes some minutes)"
+say "building (the first build takes about 20 CPU minutes: 10 to 15 minutes on 2 cores)"
 cmake --build "$build_dir" --target quorate quoratectl >&2
 
 if [ "$nodes" -gt 1 ]; then

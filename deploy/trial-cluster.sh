@@ -1,16 +1,15 @@
 #!/usr/bin/env bash
-# Several nodes of one cluster on loopback, for trials: one script in the place of a Procfile.
+# Starts a trial cluster on loopback. The server must already be built.
 #
-#   deploy/trial-cluster.sh [N]            N nodes (3) in the foreground; Ctrl-C stops all of them
-#   deploy/trial-cluster.sh [N] --detach   leaves them running; prints their pids, one a line
+#   deploy/trial-cluster.sh [N]            run N nodes (default 3); Ctrl-C stops them all
+#   deploy/trial-cluster.sh [N] --detach   run them in the background; print one PID per line
 #
-# Node k has MQTT on 1882+k, WebSocket on 8082+k, metrics on 9640+k, links on 7399+k, administration
-# on 7409+k, and its data in DIR/nk. A second run goes on with the data of the first. Needs a built
-# server.
+# Node k has MQTT on port 1882+k, WebSocket on 8082+k, metrics on 9640+k, links on 7399+k, the admin
+# API on 7409+k, and its data in DIR/nk. A second run reuses the data.
 # Environment: QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_LINK_PORT
-# QUICKSTART_ADMIN_PORT (each that of the first node), QUICKSTART_DATA_DIR (./quorate-cluster),
+# QUICKSTART_ADMIN_PORT (ports of the first node), QUICKSTART_DATA_DIR (./quorate-cluster),
 # QUICKSTART_BINARY (build/bin/quorate).
-# Exit codes: 0 after a signal; otherwise that of the first node that ended by itself.
+# Exit code: 0 after a signal; otherwise that of the first node that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -115,7 +114,7 @@ done
 
 if ! $interrupted; then
     say "
-quorate is ready: $nodes nodes of one cluster (pids ${pids[*]})"
+quorate is ready: a cluster of $nodes nodes (pids ${pids[*]})"
     for ((k = 0; k < nodes; ++k)); do
         say "  n$((k + 1))  MQTT 127.0.0.1:$((mqtt_port + k))" \
             " WebSocket ws://127.0.0.1:$((ws_port + k))/mqtt" \
@@ -123,11 +122,11 @@ quorate is ready: $nodes nodes of one cluster (pids ${pids[*]})"
             " admin 127.0.0.1:$((admin_port + k))  log ${logs[k]}"
     done
     say "
-Try it: a subscriber on one node, a publisher on another, and the death of a third:
+Try it: subscribe on one node, publish on another, and kill a third:
   mosquitto_sub -h 127.0.0.1 -p $mqtt_port -i me -c -q 2 -t 'hello/#' -v
   mosquitto_pub -h 127.0.0.1 -p $((mqtt_port + 1)) -q 2 -t hello/world -m 'first message'
   kill -9 ${pids[nodes - 1]}
-What the cluster says of itself:
+List the nodes:
   ${binary}ctl --server 127.0.0.1:$admin_port node list
 "
 fi

@@ -45,7 +45,7 @@ echo "$verdict"
 quoratectl --timeout "$(left)" cluster wait --for leader || fail "$(quoratectl check leader)"
 running=$(quoratectl --no-headers node list | awk '$3 == "active" && $4 == "yes"' | wc -l)
 if [ "$running" -lt "$REPLICAS" ]; then
-    fail "expected $REPLICAS active nodes that run, got $running"
+    fail "expected $REPLICAS active nodes to be running, got $running"
 fi
 
 user= password=
@@ -57,7 +57,7 @@ for file in "$users/quorate" "$users"/*; do
     fi
 done
 if [ -z "$user" ]; then
-    echo "no message is sent, because the password of no user is known here"
+    echo "skipping the message tests: the users Secret has no plain-text password"
     exit 0
 fi
 credentials=$(field "$user")$(field "$password")
@@ -66,7 +66,7 @@ topic=helm-test/$RANDOM$RANDOM
 for action in publish subscribe; do
     verdict=$(quoratectl acl test "$action" "$topic" "user=$user") && continue
     [[ $verdict == denied* ]] || fail "the ACL could not be tested: $verdict"
-    echo "no message is sent, because the ACL denies the user $user the topics helm-test/#"
+    echo "skipping the message tests: the ACL denies user $user access to helm-test/#"
     exit 0
 done
 exec 3<>"/dev/tcp/$NAME-0.$NODES/$PORT" 4<>"/dev/tcp/$NAME-$last.$NODES/$PORT"
@@ -78,14 +78,14 @@ send 3 "$(packet 82 "0001$(field "$topic")00")"
 expect 3 9003000100 "SUBACK"
 send 4 "$(packet 32 "$(field "$topic")0001$(text hello)")"
 expect 4 40020001 "PUBACK"
-expect 3 "$(packet 30 "$(field "$topic")$(text hello)")" "the message"
+expect 3 "$(packet 30 "$(field "$topic")$(text hello)")" "message delivery"
 
 if [ "$SHARED" = true ]; then
     send 3 "$(packet 82 "0002$(field "\$share/helm-test/$topic/shared")00")"
     expect 3 9003000200 "SUBACK of a shared subscription"
     send 4 "$(packet 32 "$(field "$topic/shared")0002$(text hello)")"
     expect 4 40020002 "PUBACK"
-    expect 3 "$(packet 30 "$(field "$topic/shared")$(text hello)")" "the group's message"
+    expect 3 "$(packet 30 "$(field "$topic/shared")$(text hello)")" "shared subscription delivery"
 fi
 send 3 e000
 
@@ -99,10 +99,10 @@ send 3 "$resume"
 expect 3 20020100 "the same session on $NAME-$last"
 send 4 "$(packet 32 "$(field "$topic")0003$(text again)")"
 expect 4 40020003 "PUBACK"
-expect 3 "$(packet 30 "$(field "$topic")$(text again)")" "its message"
+expect 3 "$(packet 30 "$(field "$topic")$(text again)")" "delivery to the resumed session"
 exec 3<&- 3<>"/dev/tcp/$NAME-0.$NODES/$PORT"
 send 3 "$(packet 10 "$connect$mover")"
-expect 3 20020000 "its end"
+expect 3 20020000 "clean start of that session"
 send 3 e000
 send 4 e000
 

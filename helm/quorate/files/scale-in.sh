@@ -56,9 +56,10 @@ begin_removals() {
         elif ((code == 6)); then
             for id in "${begun[@]}"; do
                 quoratectl --quiet node undrain "$id" </dev/null ||
-                    echo "the removal of node $id could not be taken back: see quoratectl node list"
+                    echo "could not cancel the removal of node $id; see quoratectl node list"
             done
-            refuse 6 "Refused: the cluster cannot do without $NAME-$ordinal. No pod was deleted." \
+            refuse 6 "Refused: too few running nodes would remain without $NAME-$ordinal." \
+                "No pod was deleted." \
                 "If a pod is down, repair it first. To accept fewer replicas of the shards, run" \
                 "helm upgrade with --set replicas=$REPLICAS --set scaleIn.force=true."
         else
@@ -77,7 +78,7 @@ joining() {
 }
 
 if ((pods <= REPLICAS)) && ! list_surplus 0; then
-    echo "no node answers; no pod is to be deleted, so nothing depends on that"
+    echo "no node answers; continuing because no pod will be deleted"
     exit 0
 fi
 
@@ -96,7 +97,7 @@ while true; do
     # Before Kubernetes ends the job, which would delete this log.
     ((SECONDS < TIMEOUT_SECONDS - 15)) ||
         refuse 5 "Not finished within scaleIn.timeoutSeconds ($TIMEOUT_SECONDS):" "$nodes" \
-            "The nodes go on leaving. Repeat the command, or raise scaleIn.timeoutSeconds."
+            "The removal continues. Repeat the command, or raise scaleIn.timeoutSeconds."
     sleep 1
 done
-echo "the cluster has no node beyond $REPLICAS pods"
+echo "no surplus nodes remain for replicas=$REPLICAS"

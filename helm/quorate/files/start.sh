@@ -62,7 +62,7 @@ write_users() (
         known=$run/passwords/$user
         if [ ! -e "$known" ] || [ "$password" != "$(<"$known")" ]; then
             if ! quorate --hash-password "$user" <<<"$password" >"$run/lines/$user"; then
-                say "user $user is left out"
+                say "skipping user $user: cannot hash the password"
                 continue
             fi
             printf '%s' "$password" >"$known"
@@ -142,11 +142,12 @@ await_backup() {
         say "backup.awaitRestore is set, but this volume holds data and is not overwritten." \
             "To restore a backup, uninstall the release and delete its volume claims first"
     else
-        say "waits for $file"
+        say "waiting for the backup $file"
     fi
     while [ -e "$config/await-restore" ] && ! $stopping; do
         if [ -e "$file" ]; then
-            quorate --config "$options" --restore "$file" || say "it is refused"
+            quorate --config "$options" --restore "$file" ||
+                say "restore failed; upload another backup"
             rm "$file"
         elif [ -e "$data/FORMAT" ] && [ ! -e "$data/RESTORING" ]; then
             break
@@ -159,7 +160,7 @@ await_backup() {
 
 await_deletion() {
     touch "$run/left"
-    say "this node has left its cluster; its pod waits to be deleted. A new pod joins as a new node"
+    say "this node has left its cluster; waiting for pod deletion. A new pod joins as a new node"
     if ! $stopping; then
         sleep infinity &
         child=$!
@@ -176,7 +177,7 @@ write_options
 if [ -e "$config/await-restore" ] && [ "${name##*-}" = 0 ]; then await_backup; fi
 serve
 if ! $stopping && refused 'was decommissioned'; then
-    say "this volume is that of a node which left its cluster; it is cleared, the node joins anew"
+    say "this volume belongs to a removed node; clearing it and joining as a new node"
     clear_volume
     serve
 fi

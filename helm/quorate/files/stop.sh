@@ -32,14 +32,14 @@ others_serve() {
 
 await_spare() {
     needed && others_serve || return 0
-    say "waits up to $STOP_SECONDS s for the other nodes: ${why#quoratectl: }"
+    say "waiting up to $STOP_SECONDS s until it is safe to stop: ${why#quoratectl: }"
     while ((SECONDS < STOP_SECONDS - 10)) && others_serve; do
         if ! needed --wait; then
-            say "the other nodes can do without this one"
+            say "the other nodes have a quorum without this one; stopping"
             return
         fi
     done
-    say "stops without waiting any longer: ${why#quoratectl: }"
+    say "stopping although it may not be safe: ${why#quoratectl: }"
 }
 
 if [ -e "$run/left" ]; then exit 0; fi
@@ -55,10 +55,10 @@ fi
 # The others are asked: this one's service ends with its process.
 servers=
 for ((k = 0; k < replicas; ++k)); do servers+="${servers:+,}${name%-*}-$k.$NODES:7401"; done
-say "leaves the cluster, which is to have $replicas nodes"
+say "leaving the cluster, which is scaling in to $replicas nodes"
 if timeout "$STOP_SECONDS" quoratectl --server "$servers" --timeout "$STOP_SECONDS" \
     node remove "$name" --yes --wait --note "scaled in to $replicas"; then
     exit 0
 fi
-say "stops without having left; its volume is needed until \`quoratectl node remove $name\` is done"
+say "could not leave the cluster; keep the volume until \`quoratectl node remove $name\` succeeds"
 exit 0
