@@ -98,10 +98,10 @@ std::string missing_promise(const GroupLog& log, uint64_t truncations, uint64_t 
     const DurableMark& mark = *known;
     if (truncations / kLife > mark.truncations / kLife) return {};
     if (log.hard_state.term < mark.term) {
-        return "the term is " + number(log.hard_state.term) + " but " + number(mark.term) +
-               " was promised";
+        return "the stored term is " + number(log.hard_state.term) + " but term " +
+               number(mark.term) + " was durable";
     }
-    if (truncations < mark.truncations) return "a shortening of the log that was durable is lost";
+    if (truncations < mark.truncations) return "a durable truncation of the log was lost";
     if (log.last.index < mark.commit) {
         return "the log ends at " + number(log.last.index) + " but " + number(mark.commit) +
                " was committed";
@@ -112,7 +112,8 @@ std::string missing_promise(const GroupLog& log, uint64_t truncations, uint64_t 
                number(mark.last);
     }
     if (mark.last >= log.meta.base.index && chain_at_mark != mark.chain) {
-        return "the log up to " + number(mark.last) + " is not the one that was durable";
+        return "the log up to entry " + number(mark.last) +
+               " differs from the log that was durable";
     }
     return {};
 }
@@ -132,7 +133,7 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     if (!meta) return corrupt(group, meta.error().message);
     if (!meta->has_value()) {
         if (mark && shortened / kLife <= mark->truncations / kLife) {
-            log.amnesia = "the group was on this disk and is gone";
+            log.amnesia = "the Raft log of the group is missing from the data directory";
         } else if (shortened >= kLife) {
             vacant_[group] = {shortened, true};
         }
@@ -146,7 +147,7 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     log.meta = **meta;
     log.hard_state = hard->value_or(HardState{});
     if (log.hard_state.term.value() > kCountMax || log.meta.base.index.value() > kCountMax) {
-        return corrupt(group, "a term or an index that no replica ever reached");
+        return corrupt(group, "the stored term or index is out of range");
     }
     log.last = log.meta.base;
     log.last_chain = log.meta.base_chain;
@@ -158,7 +159,7 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
             log.last_chain = chain_hash(log.last_chain, entry.id, entry.kind, entry.data);
             if (log.last_chain != entry.chain || entry.id.term < log.last.term) {
                 broken = "entry " + std::to_string(entry.id.index.value()) +
-                         " does not continue the one before it";
+                         " does not match the checksum chain or term of the previous entry";
                 return false;
             }
             if (log.term_starts.empty() || log.term_starts.back().term != entry.id.term) {
@@ -175,7 +176,8 @@ Result<GroupLog> LogTable::load(GroupId group, const LogRecords& records,
     if (!read) return read.error();
     if (!broken.empty()) return corrupt(group, broken);
     if (log.hard_state.term < log.last.term) {
-        return corrupt(group, "the log is of a later term than the replica ever was in");
+        return corrupt(group,
+                       "the last log entry has a higher term than the replica's stored term");
     }
     log.amnesia = missing_promise(log, shortened, chain_at_mark, mark);
     const bool amnesic = !log.amnesia.empty();
@@ -419,7 +421,8 @@ Status read_entries(const LogRecords& records, GroupId group, LogIndex from, Log
 Result<GroupMeta> group_meta(const LogRecords& records, GroupId group) {
     auto meta = read_record<GroupMeta>(records, log_key(group, LogRecord::Meta), decode_meta);
     if (!meta) return corrupt(group, meta.error().message);
-    if (!meta->has_value()) return Error{ErrorCode::NotFound, name_of(group) + " is not here"};
+    if (!meta->has_value())
+        return Error{ErrorCode::NotFound, name_of(group) + " has no replica on this node"};
     return std::move(**meta);
 }
 

@@ -193,23 +193,23 @@ Result<std::string> decode_format(const std::string& path, const std::string& te
         at == std::string::npos ? 0 : std::strtoul(text.c_str() + at + kFormat.size(), nullptr, 10);
     if (version > kFormatVersion) {
         return Error{ErrorCode::Corrupt,
-                     fmt::format("{} says format {}, this program knows up to {}: it was written "
-                                 "by a newer version; use that one",
+                     fmt::format("{} has format {}, but this version supports up to format {}; run "
+                                 "the newer version that wrote it",
                                  path, version, kFormatVersion)};
     }
     if (version > 0 && version < kFormatVersion) {
-        return Error{ErrorCode::Corrupt,
-                     fmt::format("{} says format {}, this program reads format {} only: it was "
-                                 "written by an earlier version; start with that one or with an "
-                                 "empty directory",
-                                 path, version, kFormatVersion)};
+        return Error{
+            ErrorCode::Corrupt,
+            fmt::format("{} has format {}, but this version reads only format {}; run the earlier "
+                        "version that wrote it, or start with an empty data directory",
+                        path, version, kFormatVersion)};
     }
     constexpr std::string_view kCluster = "\ncluster ";
     const std::size_t begin = text.find(kCluster);
     const std::size_t end =
         begin == std::string::npos ? begin : text.find('\n', begin + kCluster.size());
     if (version == 0 || end == std::string::npos) {
-        return Error{ErrorCode::Corrupt, path + " is not readable as a format file"};
+        return Error{ErrorCode::Corrupt, path + " is not a valid FORMAT file"};
     }
     std::string id = text.substr(begin + kCluster.size(), end - begin - kCluster.size());
     if (id == "-") id.clear();

@@ -121,7 +121,8 @@ std::string with_checksum(std::string bytes) {
 
 Result<std::string> make_secret() {
     std::string secret(kSecretRandomBytes, '\0');
-    if (::getentropy(secret.data(), secret.size()) != 0) return system_error("random bytes");
+    if (::getentropy(secret.data(), secret.size()) != 0)
+        return system_error("cannot get random bytes");
     return with_checksum(std::move(secret));
 }
 
@@ -134,11 +135,9 @@ std::string whose(rocksdb::DB& db, const std::string& complaint) {
         files, [&](const auto& file) { return complaint.find(file.name) != std::string::npos; });
     if (damaged == files.end()) return {};
     return fmt::format(
-        " The file has records of groups {} to {}. Where other nodes have replicas of all that "
-        "this "
-        "one has, start it with an empty data directory; otherwise begin an empty one with a "
-        "backup "
-        "(quorate --restore FILE).",
+        " The file has records of groups {} to {}. If other nodes have replicas of all groups on "
+        "this node, restart it with an empty data directory; otherwise restore a backup into an "
+        "empty one (quorate --restore FILE).",
         KeyReader(damaged->smallestkey).u32(), KeyReader(damaged->largestkey).u32());
 }
 
@@ -284,7 +283,7 @@ class RocksEngine::Impl {
                                      cluster_id_, id)};
         }
         if (id.empty() || id == "-" || id.size() > 128 || id.find('\n') != std::string::npos) {
-            return Error{ErrorCode::InvalidArgument, "not a cluster id: " + id};
+            return Error{ErrorCode::InvalidArgument, "invalid cluster ID: " + id};
         }
         if (Status written = replace_file(options_.data_dir, "FORMAT", encode_format(id));
             !written) {
@@ -331,8 +330,8 @@ class RocksEngine::Impl {
         if (options_.restoring) return {};
         return Error{ErrorCode::Corrupt,
                      options_.data_dir +
-                         " holds a part of a backup only: restoring it was interrupted. Do it "
-                         "again (quorate --restore FILE), or begin with an empty directory"};
+                         " is incomplete because a restore was interrupted; run it again (quorate "
+                         "--restore FILE), or start with an empty data directory"};
     }
 
     Status lock() {
@@ -358,7 +357,9 @@ class RocksEngine::Impl {
         if (std::filesystem::exists(options_.data_dir + "/log", failure) ||
             std::filesystem::exists(options_.data_dir + "/state", failure)) {
             return Error{ErrorCode::Corrupt,
-                         path + " is missing although there is data: refusing to guess its format"};
+                         path +
+                             " is missing although the directory contains data; restore a backup, "
+                             "or start with an empty data directory"};
         }
         return replace_file(options_.data_dir, "FORMAT", encode_format(""));
     }

@@ -91,13 +91,13 @@ Status RocksLogStore::read_marks() {
     if (!files_.FileExists(mark_path_, options, nullptr).ok()) return {};
     std::string content;
     const rocksdb::Status status = rocksdb::ReadFileToString(&files_, mark_path_, &content);
-    if (!status.ok()) return rocks_error("reading the durable mark", status);
+    if (!status.ok()) return rocks_error("reading the DURABLE file", status);
     const Result<std::vector<DurableMark>> marks = decode_marks(content);
     if (!marks) {
         return Error{ErrorCode::Corrupt,
                      mark_path_ +
-                         " is damaged: whether the log lost something cannot be told. "
-                         "Remove the file to start from what the log holds."};
+                         " is damaged, so the Raft log cannot be checked for lost entries. Remove "
+                         "the file to start without this check."};
     }
     for (const DurableMark& mark : *marks) {
         marks_at_start_[mark.group] = mark;
@@ -211,8 +211,8 @@ Status RocksLogStore::replace_mark_file(const std::string& content) {
         files_.NewWritableFile(temporary, rocksdb::FileOptions(), &file, nullptr);
     if (status.ok()) status = file->Append(content, options, nullptr);
     if (status.IsNoSpace()) {
-        return counted(StorageOp::Write,
-                       Error{ErrorCode::LimitExceeded, "no room for a new durable mark"});
+        return counted(StorageOp::Write, Error{ErrorCode::LimitExceeded,
+                                               "not enough disk space to write the DURABLE file"});
     }
     if (status.ok()) status = file->Sync(options, nullptr);
     if (status.ok()) status = file->Close(options, nullptr);
@@ -223,7 +223,7 @@ Status RocksLogStore::replace_mark_file(const std::string& content) {
     }
     if (status.ok()) status = directory->Fsync(options, nullptr);
     if (status.ok()) return {};
-    return counted(StorageOp::Write, rocks_error("writing the durable mark", status));
+    return counted(StorageOp::Write, rocks_error("writing the DURABLE file", status));
 }
 
 std::map<GroupId, Generation> RocksLogStore::generations() const {

@@ -208,7 +208,7 @@ Status RocksStateStore::compact_soon() {
             ->GetFreeSpace(db_->GetName(), rocksdb::IOOptions(), &free, /*dbg=*/nullptr)
             .ok();
     if (told && free < step) {
-        return Error{ErrorCode::LimitExceeded, "no room to compact the state"};
+        return Error{ErrorCode::LimitExceeded, "not enough disk space to compact the state"};
     }
     const rocksdb::Status marked =
         rocksdb::experimental::SuggestCompactRange(db_.get(), nullptr, nullptr);

@@ -219,11 +219,11 @@ Status repair_wal_tail(rocksdb::FileSystem& files, const std::string& directory,
     const WalTail tail = inspect_wal(*content, secret);
     if (tail.end == WalEnd::Whole) return {};
     if (tail.end == WalEnd::Damaged && !forgive_damage) {
-        return Error{ErrorCode::Corrupt,
-                     path + " is damaged at byte " + std::to_string(tail.whole_bytes) +
-                         ", with writes behind it that were acknowledged. Restore this data "
-                         "directory from a backup, or empty it so that the node is rebuilt from "
-                         "the other replicas."};
+        return Error{
+            ErrorCode::Corrupt,
+            path + " is damaged at byte " + std::to_string(tail.whole_bytes) +
+                ", and acknowledged writes follow the damage. Restore this data directory from a "
+                "backup, or empty it so that the node is rebuilt from the other replicas."};
     }
     std::unique_ptr<rocksdb::FSWritableFile> file;
     status = files.ReopenWritableFile(path, rocksdb::FileOptions(), &file, nullptr);

@@ -63,7 +63,8 @@ Result<std::map<GroupId, NodeId>> BackupMaker::cut(const std::vector<NodeId>& no
     }
     // One that is led by two, one after the other, is on its way between them.
     if (!twice && places.size() == groups) return places;
-    return Error{ErrorCode::Unavailable, "not every group has a leader now"};
+    return Error{ErrorCode::Unavailable,
+                 "cannot take the backup: a Raft group has no leader or is changing its leader"};
 }
 
 Status BackupMaker::make(const BackupHead& head,
@@ -89,7 +90,7 @@ Status BackupMaker::write(const BackupHead& head, const std::map<GroupId, NodeId
                           const std::function<bool(std::string_view)>& sink) {
     const SystemClock clock;
     auto kept_at = clock.now();
-    const Error ended{ErrorCode::Stale, "nobody takes the backup any more"};
+    const Error ended{ErrorCode::Stale, "the backup was cancelled: the client stopped reading it"};
     BackupWriter writer;
     if (!sink(writer.begin(head))) return ended;
     for (const auto& [group, node] : places) {

@@ -94,7 +94,8 @@ Status Restorer::take(const BackupPart& part) {
     const bool complete = writer_->complete();
     writer_.reset();
     if (complete) return {};
-    return Error{ErrorCode::Corrupt, "the state of a group in the backup has no end"};
+    return Error{ErrorCode::Corrupt,
+                 "the backup is corrupt: the state of a Raft group is incomplete"};
 }
 
 Status Restorer::settle() {
@@ -194,7 +195,7 @@ Result<uint64_t> name(storage::RocksEngine& engine, const RestoreOptions& option
     if (!groups.ok()) return groups.error();
     const std::string& dir = options.storage.data_dir;
     const Error holds{ErrorCode::AlreadyExists,
-                      dir + " holds data already; restore into an empty directory"};
+                      dir + " already contains data; restore into an empty data directory"};
     if (!groups->empty()) return holds;
     if (const Status alone = check_runs_alone(dir); !alone.ok()) return holds;
     if (engine.cluster_id().empty()) {
@@ -215,9 +216,9 @@ Status check_layout(const BackupHead& head, const ShardLayout& layout) {
     if (head.shards == layout.shards && head.topic_hash_levels == layout.topic_hash_levels)
         return {};
     return Error{ErrorCode::InvalidArgument,
-                 "the backup is of a cluster with cluster.shards " + std::to_string(head.shards) +
+                 "the backup was taken with cluster.shards " + std::to_string(head.shards) +
                      " and cluster.topic_hash_levels " + std::to_string(head.topic_hash_levels) +
-                     ", which cannot change; restore it with these values"};
+                     ", which cannot be changed; restore it with these values"};
 }
 
 }  // namespace

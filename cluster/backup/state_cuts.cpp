@@ -11,11 +11,12 @@ constexpr uint8_t kVersion = 1;
 constexpr std::chrono::seconds kWatchEvery{1};
 
 Error not_understood() {
-    return {ErrorCode::Corrupt, "not what a node says of a backup"};
+    return {ErrorCode::Corrupt, "malformed backup message from another node"};
 }
 
 Error over() {
-    return {ErrorCode::Unavailable, "the shards were held for too long"};
+    return {ErrorCode::Unavailable,
+            "timed out while the shards were paused for the backup; try again"};
 }
 
 }  // namespace
@@ -91,7 +92,7 @@ void StateCuts::hold(uint64_t backup, Reply reply) {
             waits_for_ = host_.workers();
         }
     }
-    if (!free) return reply(Error{ErrorCode::AlreadyExists, "another backup is under way"});
+    if (!free) return reply(Error{ErrorCode::AlreadyExists, "another backup is in progress"});
     for (uint16_t w = 0; w < host_.workers(); ++w) {
         const WorkerId worker(w);
         host_.worker(worker).post_reserved([this, worker, backup] {
@@ -206,7 +207,8 @@ void StateCuts::read(uint64_t backup, GroupId group, Reply reply) {
         }
     }
     if (reader == nullptr) {
-        return reply(Error{ErrorCode::NotFound, "a part of the backup is no longer kept"});
+        return reply(Error{ErrorCode::NotFound,
+                           "the snapshot for this backup has expired; start the backup again"});
     }
     host_.worker_of(group).post_reserved(
         [this, backup, group, held = std::move(reader), answer = std::move(reply)]() mutable {
@@ -253,7 +255,7 @@ void StateCuts::stop() {
         const std::lock_guard lock(mutex_);
         unanswered = forget();
     }
-    if (unanswered) unanswered(Error{ErrorCode::Unavailable, "this node stops"});
+    if (unanswered) unanswered(Error{ErrorCode::Unavailable, "the node is shutting down"});
 }
 
 }  // namespace quorate::cluster

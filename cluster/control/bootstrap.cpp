@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/control/mutants.h"
+#include "cluster/meta/meta_records.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -24,13 +25,14 @@ void Bootstrap::start(Time now, BootstrapActions& out) {
     open_since_ = now;
     if (own_open()) accepted_by_ = {durable_.candidate};
     if (options_.expect == 0 || options_.expect > kFoundersMax) {
-        return refuse("bootstrap_expect has to be 1 to " + std::to_string(kFoundersMax), out);
+        return refuse(
+            "cluster.bootstrap_expect must be between 1 and " + std::to_string(kFoundersMax), out);
     }
     if (durable_.cluster_id != 0) {
         if (durable_.cluster_id == options_.abandoned) {
             return refuse(
-                "this disk belongs to the cluster that is to be given up; to begin again start "
-                "with an empty data directory",
+                "the data directory belongs to the cluster named in cluster.abandon; start with an "
+                "empty data directory",
                 out);
         }
         arrive(out);
@@ -136,7 +138,7 @@ Standing Bootstrap::requested(const BootstrapRequest& request, Time now, Bootstr
     const bool other = from.self.id != 0 && from.self.id != durable_.candidate;
     if (ended_ || in_cluster() || durable_.candidate == 0 || !other) return standing();
     if (from.self.address == options_.address) {
-        conflict_ = "; " + from.self.name + " says that it has this node's address";
+        conflict_ = "; node " + from.self.name + " advertises the same address as this node";
     }
     if (from.cluster_id == 0) note_address(from.self.address, now);
     if (!writing_) follow_proposal(from, out);
@@ -178,8 +180,9 @@ std::optional<ForeignSeed> Bootstrap::foreign_seed() const {
             found.own = address;
             found.disk_is_wrong = false;
         } else {
-            found.what = "this disk belongs to cluster " + std::to_string(durable_.cluster_id) +
-                         ", the seed " + address + " to cluster " + std::to_string(seed.cluster_id);
+            found.what = "the data directory belongs to cluster " +
+                         link_cluster_id(durable_.cluster_id) + ", but seed " + address +
+                         " belongs to cluster " + link_cluster_id(seed.cluster_id);
         }
     }
     if (found.what.empty()) return std::nullopt;
@@ -255,17 +258,17 @@ bool Bootstrap::seeds_empty(Time now, Members& members) {
         const auto known = resolved_.find(seed);
         const bool nowhere = known != resolved_.end() && known->second.empty();
         if (!nowhere || mutated(ControlMutant::SilentSeedIgnored)) continue;
-        return wait_for("the seed " + seed + ", whose name has no address");
+        return wait_for("seed " + seed + ", whose host name does not resolve");
     }
     for (const std::string& address : seed_addresses()) {
         if (address == options_.address) continue;
         const Standing* answer = fresh(address, now);
         if (answer == nullptr) {
             if (mutated(ControlMutant::SilentSeedIgnored)) continue;
-            return wait_for("the seed " + address + ", which does not answer");
+            return wait_for("seed " + address + ", which does not answer");
         }
         if (given_up(*answer) || answer->self.id == durable_.candidate) continue;
-        if (answer->cluster_id != 0) return wait_for("the cluster of the seed " + address);
+        if (answer->cluster_id != 0) return wait_for("the cluster of seed " + address);
         if (!mutated(ControlMutant::SeedLeftOut)) members[answer->self.id] = answer->self;
     }
     return true;
@@ -278,7 +281,9 @@ bool Bootstrap::follow_seeds(Time now, BootstrapActions& out) {
         const Standing* answer = fresh(address, now);
         if (answer == nullptr || answer->cluster_id == 0 || given_up(*answer)) continue;
         if (cluster != 0 && cluster != answer->cluster_id) {
-            refuse("the seeds " + first + " and " + address + " belong to two clusters", out);
+            refuse("seeds " + first + " and " + address +
+                       " belong to different clusters; correct cluster.seeds",
+                   out);
             return true;
         }
         if (cluster == 0) first = address;
@@ -288,10 +293,10 @@ bool Bootstrap::follow_seeds(Time now, BootstrapActions& out) {
     if (own_open()) {
         withdraw(out);
     } else if (durable_.accepted) {
-        (void)wait_for("the end of a proposal, before it can join the cluster of the seed " +
+        (void)wait_for("a pending bootstrap proposal to end before joining the cluster of seed " +
                        first);
     } else {
-        (void)wait_for("its admission by the seed " + first);
+        (void)wait_for("admission to the cluster by seed " + first);
         out.outcome = Join{cluster, first};
     }
     return true;

@@ -134,23 +134,21 @@ std::string encode(const BootstrapRecord& record) {
 }
 
 Result<Standing> decode_standing(std::string_view bytes) {
-    return decode<Standing>(bytes, "not the answer of a node that starts",
+    return decode<Standing>(bytes, "malformed bootstrap response",
                             [](RecordReader& in) { return read_standing(in); });
 }
 
 Result<BootstrapRequest> decode_bootstrap_request(std::string_view bytes) {
-    return decode<BootstrapRequest>(bytes, "not a request of a node that starts",
-                                    [](RecordReader& in) {
-                                        BootstrapRequest request;
-                                        request.from = read_standing(in);
-                                        request.proposal = read_proposal(in);
-                                        return request;
-                                    });
+    return decode<BootstrapRequest>(bytes, "malformed bootstrap request", [](RecordReader& in) {
+        BootstrapRequest request;
+        request.from = read_standing(in);
+        request.proposal = read_proposal(in);
+        return request;
+    });
 }
 
 Result<BootstrapRecord> decode_bootstrap_record(std::string_view bytes) {
-    return decode<BootstrapRecord>(bytes,
-                                   "the record of how this node came into its cluster is damaged",
+    return decode<BootstrapRecord>(bytes, "the bootstrap record of this node is corrupt",
                                    [](RecordReader& in) {
                                        BootstrapRecord record;
                                        record.candidate = in.u64();

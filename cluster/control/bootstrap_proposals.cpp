@@ -4,6 +4,7 @@
 
 #include "cluster/control/bootstrap.h"
 #include "cluster/control/mutants.h"
+#include "cluster/meta/meta_records.h"
 
 namespace quorate::cluster {
 namespace {
@@ -19,7 +20,7 @@ std::optional<std::string> clash(const std::vector<Candidate>& members) {
             if (one->id == other->id || one->name == other->name ||
                 one->address == other->address) {
                 return called(*one) + " and " + called(*other) +
-                       " to get names and addresses of their own";
+                       " to have distinct names and addresses (node.name, cluster.advertise)";
             }
         }
     }
@@ -44,26 +45,28 @@ bool Bootstrap::gather(Time now, Members& members) {
         const bool needed = members.contains(answer->self.id);
         if (answer->expect != options_.expect) {
             if (!needed || answer->self.id == self.id) continue;
-            return wait_for(called(answer->self) + ", whose bootstrap_expect is " +
-                            std::to_string(answer->expect) + " and not " +
+            return wait_for(called(answer->self) + ", whose cluster.bootstrap_expect is " +
+                            std::to_string(answer->expect) + " instead of " +
                             std::to_string(options_.expect));
         }
         if (answer->accepted.proposer != 0) {
             if (!needed) continue;
-            return wait_for(called(answer->self) + ", which has accepted another proposal");
+            return wait_for(called(answer->self) +
+                            ", which has accepted another bootstrap proposal");
         }
         others[answer->self.id] = answer->self;
     }
     if (members.size() > options_.expect) {
-        return wait_for("a bootstrap_expect that is not below the number of seeds and this node, " +
-                        std::to_string(members.size()));
+        return wait_for(
+            "cluster.bootstrap_expect to cover this node and all its seeds; set it to at least " +
+            std::to_string(members.size()));
     }
     for (const auto& [id, candidate] : others) {
         if (members.size() < options_.expect) members[id] = candidate;
     }
     if (members.size() < options_.expect) {
-        return wait_for(std::to_string(options_.expect) + " nodes with empty disks; " +
-                        std::to_string(members.size()) + " are seen" + conflict_);
+        return wait_for(std::to_string(options_.expect) + " nodes with empty data directories; " +
+                        std::to_string(members.size()) + " found" + conflict_);
     }
     return true;
 }
@@ -74,10 +77,10 @@ void Bootstrap::consider(Time now, BootstrapActions& out) {
     if (durable_.accepted) {
         const Candidate* proposer = member_of(*durable_.accepted, durable_.accepted->id.proposer);
         if (proposer == nullptr) return;
-        (void)wait_for((own_open() ? "all members to accept the proposal of "
-                                   : "the decision on the proposal of ") +
+        (void)wait_for((own_open() ? "all members to accept the bootstrap proposal of "
+                                   : "the outcome of the bootstrap proposal of ") +
                        called(*proposer) + ", cluster " +
-                       std::to_string(durable_.accepted->cluster_id));
+                       link_cluster_id(durable_.accepted->cluster_id));
         const bool unheard = !own_open() && fresh(proposer->address, now) == nullptr;
         if (!unheard || !mutated(ControlMutant::ReleaseUnheard)) return;
         BootstrapRecord record = durable_;
@@ -87,7 +90,7 @@ void Bootstrap::consider(Time now, BootstrapActions& out) {
     Members members;
     if (!seeds_empty(now, members) || !gather(now, members)) return;
     if (members.begin()->first != durable_.candidate) {
-        (void)wait_for("the proposal of " + called(members.begin()->second));
+        (void)wait_for("a bootstrap proposal from " + called(members.begin()->second));
         return;
     }
     propose(members, out);

@@ -23,11 +23,11 @@ Fitness fitness(const NodeCondition& condition, const FitnessTimes& times) {
 const char* to_string(Fitness fitness) {
     switch (fitness) {
         case Fitness::Fit:
-            return "fit";
+            return "healthy";
         case Fitness::Doubtful:
-            return "doubtful";
+            return "degraded";
         case Fitness::Unfit:
-            return "unfit";
+            return "unhealthy";
         case Fitness::Leaving:
             return "leaving";
     }

@@ -19,21 +19,21 @@ Status Group::refuse(ErrorCode code, const char* why) {
 
 Status Group::propose(std::string_view command, Growth growth) {
     if (health() != GroupHealth::Sound) {
-        return refuse(ErrorCode::Unavailable, "this replica of the group is out of service");
+        return refuse(ErrorCode::Unavailable, "the replica is out of service");
     }
-    if (!leading_) return refuse(ErrorCode::NotLeader, "this replica does not lead the group");
+    if (!leading_) return refuse(ErrorCode::NotLeader, "the replica is not the leader");
     if (raft_->transferring()) {
-        return refuse(ErrorCode::Unavailable, "leadership of the group is being handed over");
+        return refuse(ErrorCode::Unavailable, "a leadership transfer is in progress");
     }
     // In the log it would be sent for ever, and nothing behind it would be committed.
     if (context_.messages != nullptr && command.size() > GroupPost::kLargestEntry) {
-        return refuse(ErrorCode::InvalidArgument, "a command that is too large for the links");
+        return refuse(ErrorCode::InvalidArgument, "the command is too large to replicate");
     }
     const bool over = in_flight_bytes_ + command.size() > options_.in_flight_bytes_max ||
                       in_flight_commands_ >= options_.in_flight_commands_max;
     // A single command larger than the limit must pass at some time: when it is alone.
     if (over && in_flight_commands_ > 0) {
-        return refuse(ErrorCode::LimitExceeded, "too much is proposed and not yet applied");
+        return refuse(ErrorCode::LimitExceeded, "too many Raft proposals are pending");
     }
     const storage::DiskState disk = this->disk();
     if (disk == storage::DiskState::Stop ||
@@ -132,7 +132,7 @@ void Group::wake() {
 }
 
 void Group::retire() {
-    fail(GroupHealth::Removed, "this replica was removed");
+    fail(GroupHealth::Removed, "the replica was removed");
     if (counters_ != nullptr) --counters_->roles[static_cast<std::size_t>(counted_role_)];
     counters_ = nullptr;
     touched_list_ = nullptr;
@@ -230,7 +230,8 @@ Status Group::apply_entry(const raft::Entry& entry, storage::StateBatch& batch) 
     if (entry.kind != raft::EntryKind::Command) return {};
     if (const auto agreed = decode_state_check(entry.data.text())) return check_state(*agreed);
     CommandReader commands(entry.data.text());
-    if (commands.failed()) return Error{ErrorCode::Corrupt, "an entry that holds no commands"};
+    if (commands.failed())
+        return Error{ErrorCode::Corrupt, "the log entry holds no valid commands"};
     const ClusterTime time = std::max(time_, commands.time());
     const Status applied = machine_.apply(CommandEntry{entry.id, time, commands}, batch);
     if (!applied) return applied;

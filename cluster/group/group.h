@@ -223,7 +223,8 @@ class Group {
     // Its name has been declared void by who hands out names, for what it lost in an earlier life:
     // it takes no further part under it. Not from within a call of the machine.
     void renounce() {
-        if (health() == GroupHealth::Sound) fail(GroupHealth::Amnesic, "its name is void");
+        if (health() == GroupHealth::Sound)
+            fail(GroupHealth::Amnesic, "the cluster has revoked this replica ID");
     }
 
     // The machine has found what it reads of its state damaged: this replica stops, and serves

@@ -114,11 +114,11 @@ Status Group::check_state(const StateDigest& agreed) {
     }
     if (counters_ != nullptr) ++counters_->states_differ;
     char digests[64];
-    std::snprintf(digests, sizeof(digests), "%016" PRIx64 ", the majority's %016" PRIx64,
+    std::snprintf(digests, sizeof(digests), "%016" PRIx64 ", the majority has %016" PRIx64,
                   checkpoint_.digest, agreed.digest);
-    return Error{ErrorCode::Corrupt, "the state as of entry " +
-                                         std::to_string(agreed.index.value()) +
-                                         " differs from the majority's: its hash is " + digests};
+    return Error{ErrorCode::Corrupt, "the state at entry " + std::to_string(agreed.index.value()) +
+                                         " differs from the majority's: this replica has hash " +
+                                         digests};
 }
 
 }  // namespace quorate::cluster

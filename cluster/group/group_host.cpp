@@ -83,7 +83,8 @@ class GroupHost::Impl {
 };
 
 Status GroupHost::Impl::open() {
-    if (options_.workers == 0) return Error{ErrorCode::InvalidArgument, "no workers"};
+    if (options_.workers == 0)
+        return Error{ErrorCode::InvalidArgument, "at least one worker thread is required"};
     storage::StorageOptions storage = options_.storage;
     storage.log_sync_interval = options_.sync_interval.count() > 0;
     storage.on_background_error = [this](const Error& error) { failed(error); };
@@ -154,7 +155,8 @@ void GroupHost::Impl::make_house() {
 }
 
 void GroupHost::Impl::failed(const Error& error) {
-    if (options_.log != nullptr) options_.log->error("storage failed", {{"error", error.message}});
+    if (options_.log != nullptr)
+        options_.log->error({"storage_failed", "storage failed"}, {{"error", error.message}});
     if (!options_.on_failure) QUORATE_FATAL(error.message.c_str());
     options_.on_failure(error);
 }
@@ -167,7 +169,7 @@ Status GroupHost::Impl::add_group(const GroupOptions& options, StateMachine& mac
     }
     if (!plan_.emplace(options.id, Plan{options, &machine, worker}).second) {
         return Error{ErrorCode::AlreadyExists,
-                     "group " + std::to_string(options.id.value()) + " was added already"};
+                     "group " + std::to_string(options.id.value()) + " was already added"};
     }
     return {};
 }
@@ -291,7 +293,10 @@ void GroupHost::Impl::stop() {
     if (flushed) return;
     if (flushed.error().code != ErrorCode::LimitExceeded) return failed(flushed.error());
     if (options_.log != nullptr) {
-        options_.log->warn("stopped without a last mark", {{"error", flushed.error().message}});
+        options_.log->warn(
+            {"shutdown_flush_failed",
+             "final flush failed during shutdown; the next start replays more of the Raft log"},
+            {{"error", flushed.error().message}});
     }
 }
 

@@ -36,7 +36,7 @@ class Group::Reader final : public raft::LogReader {
                 return known;
             });
         if (!read) return read.error();
-        if (!known) return Error{ErrorCode::Corrupt, "an entry of unknown kind in the log"};
+        if (!known) return Error{ErrorCode::Corrupt, "the Raft log has an entry of unknown type"};
         return entries;
     }
 

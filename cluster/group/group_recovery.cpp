@@ -26,7 +26,7 @@ std::string number(LogIndex index) {
 // The configuration at the log's base, and those that the log has changed it to since.
 Status read_configurations(const storage::GroupLog& log, raft::LogStart& start) {
     static_assert(static_cast<uint8_t>(raft::EntryKind::Configuration) == storage::kNotedKind);
-    const Error damaged{ErrorCode::Corrupt, "a stored configuration of the group is damaged"};
+    const Error damaged{ErrorCode::Corrupt, "a stored Raft configuration is corrupt"};
     std::optional<raft::Configuration> at_base = raft::decode_configuration(log.meta.configuration);
     if (!at_base || log.meta.replica.value() == 0) return damaged;
     start.configuration = std::move(*at_base);
@@ -44,10 +44,11 @@ Result<std::unique_ptr<Group>> Group::open(const GroupOptions& options, const Gr
                                            StateMachine& machine) {
     const raft::Configuration lone{{options.self}};
     if (context.messages == nullptr && options.configuration != lone) {
-        return Error{ErrorCode::InvalidArgument, "a group of several replicas needs a link"};
+        return Error{ErrorCode::InvalidArgument,
+                     "a Raft group with several replicas requires cluster links"};
     }
     if (!raft::valid(options.configuration)) {
-        return Error{ErrorCode::InvalidArgument, "a configuration that no group could have"};
+        return Error{ErrorCode::InvalidArgument, "invalid Raft configuration"};
     }
     auto group = std::make_unique<Group>(options, context, machine);
     const Status recovered = group->recover();
@@ -137,7 +138,9 @@ Status Group::start_raft(const raft::HardState& hard_state, const raft::LogStart
     auto node =
         std::make_unique<raft::RaftNode>(std::move(raft_options), hard_state, start, *reader_);
     if (node->log().term_at(applied_.index) != applied_.term) {
-        return Error{ErrorCode::Corrupt, "the state does not belong to the log"};
+        return Error{
+            ErrorCode::Corrupt,
+            "the state does not match the Raft log: the terms of the applied entry differ"};
     }
     if (Status loaded = machine_.load(*state_, applied_.index, time_); !loaded) return loaded;
     raft_ = std::move(node);
@@ -148,13 +151,15 @@ Status Group::start_raft(const raft::HardState& hard_state, const raft::LogStart
 // begins with is empty, on stable storage, before the first message could make it promise anything.
 Status Group::rejoin(ReplicaId self, const raft::Configuration& configuration,
                      std::function<void()> done) {
-    if (beginning_anew_) return Error{ErrorCode::Unavailable, "this replica begins anew already"};
+    if (beginning_anew_)
+        return Error{ErrorCode::Unavailable, "the replica is already being rebuilt"};
     if (health() == GroupHealth::Sound || health() == GroupHealth::Removed) {
-        return Error{ErrorCode::InvalidArgument, "this replica needs no new name"};
+        return Error{ErrorCode::InvalidArgument, "the replica does not need to be rebuilt"};
     }
     if (self.value() == 0 || self == meta_.replica || !raft::valid(configuration) ||
         configuration.contains(self) || context_.messages == nullptr) {
-        return Error{ErrorCode::InvalidArgument, "not a newcomer's name and configuration"};
+        return Error{ErrorCode::InvalidArgument,
+                     "invalid replica ID or Raft configuration for a rebuild"};
     }
     last_generation_ = std::max(last_generation_, meta_.generation).next();
     const Generation before = meta_.generation;
@@ -214,7 +219,7 @@ Result<EntryId> last_entry_of(const storage::StateStore& state) {
     last.index = reader.id<LogIndex>();
     last.term = reader.id<Term>();
     if (!reader.failed()) return last;
-    return Error{ErrorCode::Corrupt, "the record of the applied index is damaged"};
+    return Error{ErrorCode::Corrupt, "the record of the applied index is corrupt"};
 }
 
 Result<Group::AppliedRecord> Group::read_applied(const storage::StateStore& state) {
@@ -234,7 +239,7 @@ Result<Group::AppliedRecord> Group::read_applied(const storage::StateStore& stat
         record.checkpoint.digest = reader.u64();
     }
     if (!reader.finished()) {
-        return Error{ErrorCode::Corrupt, "the record of the applied index is damaged"};
+        return Error{ErrorCode::Corrupt, "the record of the applied index is corrupt"};
     }
     return record;
 }

@@ -9,7 +9,8 @@
 namespace quorate::cluster {
 
 Result<EntryId> Group::change(const raft::Configuration& target) {
-    if (health() != GroupHealth::Sound) return Error{ErrorCode::Unavailable, "out of service"};
+    if (health() != GroupHealth::Sound)
+        return Error{ErrorCode::Unavailable, "the replica is out of service"};
     touch();
     Result<EntryId> begun = raft_->change(target);
     if (begun && context_.metrics != nullptr) context_.metrics->add<Metric::RebalanceMoves>();
@@ -17,7 +18,8 @@ Result<EntryId> Group::change(const raft::Configuration& target) {
 }
 
 Status Group::transfer(ReplicaId to) {
-    if (health() != GroupHealth::Sound) return Error{ErrorCode::Unavailable, "out of service"};
+    if (health() != GroupHealth::Sound)
+        return Error{ErrorCode::Unavailable, "the replica is out of service"};
     touch();
     return raft_->transfer(to);
 }
@@ -69,7 +71,8 @@ std::vector<GroupFollower> Group::followers() const {
 }
 
 Status Group::read(std::function<void(bool)> done) {
-    if (health() != GroupHealth::Sound) return Error{ErrorCode::Unavailable, "out of service"};
+    if (health() != GroupHealth::Sound)
+        return Error{ErrorCode::Unavailable, "the replica is out of service"};
     const Result<raft::ReadId> read = raft_->read_index();
     if (!read) return read.error();
     // One at a time is timed.

@@ -32,8 +32,8 @@ GroupRunner::~GroupRunner() = default;
 
 Result<Group*> GroupRunner::add(const GroupOptions& options, StateMachine& machine) {
     if (groups_.contains(options.id)) {
-        return Error{ErrorCode::AlreadyExists,
-                     "group " + std::to_string(options.id.value()) + " is here already"};
+        return Error{ErrorCode::AlreadyExists, "group " + std::to_string(options.id.value()) +
+                                                   " already has a replica on this node"};
     }
     if (removals_.contains(options.id)) {
         return Error{ErrorCode::Unavailable,
@@ -61,7 +61,7 @@ Status GroupRunner::remove(GroupId id, std::function<void()> done) {
     const auto [removal, created] = removals_.try_emplace(id);
     if (!created) {
         return Error{ErrorCode::Unavailable,
-                     "group " + std::to_string(id.value()) + " is being removed already"};
+                     "group " + std::to_string(id.value()) + " is already being removed"};
     }
     removal->second.done = std::move(done);
     to_remove_.push_back(id);

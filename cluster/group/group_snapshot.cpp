@@ -28,7 +28,8 @@ void count_end(MetricsShard* metrics, ResultLabel result) {
 
 void log_refusal(const Log* log, GroupId group, std::string_view why) {
     if (log == nullptr) return;
-    log->warn("a snapshot does not verify and is dropped; the leader sends another",
+    log->warn({"snapshot_rejected",
+               "snapshot failed verification and was discarded; the leader will send another"},
               {{"group", group.value()}, {"why", why}});
 }
 
@@ -76,7 +77,7 @@ void Group::keep_part(const raft::SnapshotPart& part) {
     }
     if (!written || (part.done && !incoming_->writer->complete())) {
         log_refusal(context_.logger, options_.id,
-                    written ? "it ends early" : written.error().message);
+                    written ? "the snapshot is truncated" : written.error().message);
         drop_incoming();
         raft_->abandon_snapshot();
         return;
@@ -96,7 +97,8 @@ void Group::restore(Generation generation) {
         context_.state, storage::state_prefix(options_.id, generation));
     const Result<AppliedRecord> applied = read_applied(*state);
     if (!applied || applied->id != snapshot.last) {
-        log_refusal(context_.logger, options_.id, "it is not of the entry that it names");
+        log_refusal(context_.logger, options_.id,
+                    "the applied index of the snapshot does not match its metadata");
         count_end(context_.metrics, ResultLabel::Failed);
         void_generation(generation);
         raft_->abandon_snapshot();
@@ -119,7 +121,7 @@ void Group::restore(Generation generation) {
     state_.swap(state);
     if (Status loaded = machine_.load(*state_, applied_.index, time_); !loaded) {
         count_end(context_.metrics, ResultLabel::Failed);
-        fail(GroupHealth::Failed, "a snapshot could not be loaded: " + loaded.error().message);
+        fail(GroupHealth::Failed, "cannot load the snapshot: " + loaded.error().message);
         return;
     }
     state_written_.store(applied_.index.value(), std::memory_order_release);

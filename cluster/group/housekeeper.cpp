@@ -16,8 +16,8 @@ constexpr std::chrono::milliseconds kRound{1000};
 constexpr std::chrono::minutes kCompactEvery{30};
 
 constexpr const char* kRebuild =
-    "restore this node's data directory from a backup or, where other nodes have replicas of all "
-    "its groups, start it with an empty one: they send it everything";
+    "if other nodes have replicas of all groups on this node, restart it with an empty data "
+    "directory; otherwise restore a backup";
 }  // namespace
 
 void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::string& failure) {
@@ -28,10 +28,12 @@ void log_unsound(const Log& log, GroupId group, GroupHealth health, const std::s
         case GroupHealth::Removed:
             return;
         case GroupHealth::Amnesic:
-            log.error("replica has lost what it promised and takes no part", fields);
+            log.error(
+                {"replica_state_lost", "replica lost durable Raft state and is out of service"},
+                fields);
             return;
         case GroupHealth::Failed:
-            log.error("replica is damaged and takes no part", fields);
+            log.error({"replica_damaged", "replica is damaged and out of service"}, fields);
             return;
     }
 }
@@ -188,7 +190,8 @@ void Housekeeper::write_mark() {
     if (marked) return;
     if (marked.error().code != ErrorCode::LimitExceeded) return options_.failed(marked.error());
     if (options_.log != nullptr) {
-        options_.log->warn("durable mark not written", {{"error", marked.error().message}});
+        options_.log->warn({"durable_mark_write_failed", "cannot write the DURABLE file"},
+                           {{"error", marked.error().message}});
     }
 }
 

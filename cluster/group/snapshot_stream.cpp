@@ -13,7 +13,7 @@ constexpr std::size_t kHeadBytes = 8;
 constexpr std::size_t kEndBytes = 12;
 
 Error damaged() {
-    return Error{ErrorCode::Corrupt, "a snapshot arrived damaged"};
+    return Error{ErrorCode::Corrupt, "the received snapshot is corrupt"};
 }
 
 }  // namespace

@@ -47,8 +47,9 @@ void Asking::start() {
     const auto channel = core_.transport().dial(address_);
     if (channel == nullptr) {
         done_ = true;
-        reply_(Error{ErrorCode::InvalidArgument,
-                     "not an address this node may ask without TLS: " + address_});
+        reply_(
+            Error{ErrorCode::InvalidArgument,
+                  "cluster.tls or cluster.allow_plaintext is required to connect to " + address_});
         return;
     }
     wire_->stub = v1::Link::NewStub(channel);
@@ -74,19 +75,20 @@ Result<std::string> Asking::judge() {
     Hello hello;
     if (!decode(answer.greeting(), hello)) {
         core_.refused(LinkRefusal::Malformed);
-        return Error{ErrorCode::Corrupt, "the answer is not one"};
+        return Error{ErrorCode::Corrupt, "malformed response from the peer"};
     }
     const Verdict verdict =
         core_.judge_question(hello, core_.transport().proof_of(wire_->context.auth_context()));
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
         log_at(
-            core_.log(), level_of(*verdict.refusal), "answer refused",
+            core_.log(), level_of(*verdict.refusal),
+            {"peer_response_rejected", "rejected a response from a peer"},
             {{"from", address_}, {"reason", to_string(*verdict.refusal)}, {"text", verdict.text}});
         return Error{ErrorCode::NotAuthorized, verdict.text};
     }
     if (wanted_ != NodeId() && hello.peer.node != wanted_)
-        return Error{ErrorCode::Unavailable, "another node answers at " + address_};
+        return Error{ErrorCode::Unavailable, "a different node answered at " + address_};
     if (answer.error() != 0) {
         const uint32_t last = static_cast<uint32_t>(ErrorCode::Locked) + 1;
         const uint32_t code = answer.error() <= last ? answer.error() - 1 : 0;
@@ -133,7 +135,7 @@ void Answering::on_completion(uint8_t kind, bool ok) noexcept {
 
 void Answering::on_arrived() {
     // Calls::stop() has passed it by, and nobody else need ever answer.
-    if (core_.stopping()) return answer(Error{ErrorCode::Unavailable, "this node stops"});
+    if (core_.stopping()) return answer(Error{ErrorCode::Unavailable, "the node is shutting down"});
     core_.next_question();
     core_.transport().port().heard(wire_->context.peer());
     Hello hello;
@@ -142,16 +144,17 @@ void Answering::on_arrived() {
     const Proof proof = core_.transport().proof_of(wire_->context.auth_context());
     if (!decode(wire_->question.greeting(), hello)) {
         verdict.refusal = LinkRefusal::Malformed;
-        verdict.text = "the question has no greeting";
+        verdict.text = "the request has no valid handshake";
     } else if (core_.questions_under_way() > core_.options().questions_max) {
         verdict.refusal = LinkRefusal::Limit;
-        verdict.text = "too many questions at once";
+        verdict.text = "too many concurrent requests";
     } else {
         verdict = core_.judge_question(hello, proof);
     }
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
-        log_at(core_.log(), level_of(*verdict.refusal), "question refused",
+        log_at(core_.log(), level_of(*verdict.refusal),
+               {"peer_request_rejected", "rejected a request from a peer"},
                {{"from", wire_->context.peer()},
                 {"node", hello.peer.node.value()},
                 {"reason", to_string(*verdict.refusal)},
@@ -174,7 +177,7 @@ void Answering::on_arrived() {
 void Answering::answer(Result<std::string> result) {
     if (std::exchange(answered_, true)) return;
     if (result.ok() && result.value().size() > kItemBytesMax) {
-        result = Error{ErrorCode::LimitExceeded, "the answer is too large for a message"};
+        result = Error{ErrorCode::LimitExceeded, "the response exceeds the maximum message size"};
     }
     v1::Answer& out = wire_->answer;
     encode(core_.hello(TrafficClass::Bulk, {}), *out.mutable_greeting());
@@ -216,7 +219,7 @@ void Calls::stop() {
         each->cancel();
     for (const auto& each : answering_) {
         if (!each->waits() && !each->done()) {
-            each->answer(Error{ErrorCode::Unavailable, "this node stops"});
+            each->answer(Error{ErrorCode::Unavailable, "the node is shutting down"});
         }
     }
 }

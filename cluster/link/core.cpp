@@ -82,7 +82,8 @@ void LinkCore::resolve(std::vector<std::string> addresses, Resolver::Reply reply
             metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
             log_at(log_,
                    unknown_names_.note(addresses.front(), false, std::chrono::steady_clock::now()),
-                   "a name has no address", {{"name", addresses.front()}});
+                   {"peer_lookup_failed", "cannot resolve the host name of a peer"},
+                   {{"name", addresses.front()}});
         }
         reply(std::move(found));
     };
@@ -91,7 +92,7 @@ void LinkCore::resolve(std::vector<std::string> addresses, Resolver::Reply reply
 
 void LinkCore::ask(Question question, std::string bytes, Asking::Reply reply) {
     if (stopping_) {
-        reply(Error{ErrorCode::Unavailable, "this node stops"});
+        reply(Error{ErrorCode::Unavailable, "the node is shutting down"});
         return;
     }
     ++lookups_;
@@ -101,9 +102,9 @@ void LinkCore::ask(Question question, std::string bytes, Asking::Reply reply) {
                                             const std::vector<std::string>& found) mutable {
         --lookups_;
         if (stopping_) {
-            reply(Error{ErrorCode::Unavailable, "this node stops"});
+            reply(Error{ErrorCode::Unavailable, "the node is shutting down"});
         } else if (found.empty()) {
-            reply(Error{ErrorCode::NotFound, "no such address: " + question.address});
+            reply(Error{ErrorCode::NotFound, "cannot resolve " + question.address});
         } else {
             calls_.ask(found.front(), std::move(question), std::move(bytes), std::move(reply));
         }
@@ -238,7 +239,8 @@ void LinkCore::refresh_metrics() {
     const BoundedPort::Ended ended = transport_.port().take_ended();
     if (ended.pushed_out > 0) {
         metrics_.add<Metric::LinkRefused>(LinkRefusal::Limit, ended.pushed_out);
-        log_.warn("too many connections of strangers, the oldest were closed",
+        log_.warn({"link_connection_limit_reached",
+                   "too many unauthenticated connections on the cluster port; closed the oldest"},
                   {{"closed", ended.pushed_out}});
     }
     if (ended.unheard > 0) {
@@ -246,7 +248,9 @@ void LinkCore::refresh_metrics() {
         metrics_.add<Metric::LinkReset>(LinkEnd::Refused, ended.unheard);
         const std::string host = ended.last_unheard.substr(0, ended.last_unheard.rfind(':'));
         log_at(log_, silent_connections_.note(host, false, std::chrono::steady_clock::now()),
-               "connections ended without a greeting: another protocol, TLS failed, or given up",
+               {"link_handshake_incomplete",
+                "connections to the cluster port closed before the handshake: a peer that is "
+                "starting, a TLS failure or another protocol"},
                {{"connections", ended.unheard}, {"last_from", ended.last_unheard}});
     }
     std::array<uint64_t, kTrafficClasses> queued{};

@@ -163,7 +163,7 @@ void LinkCore::on_resolved(NodeId node, const std::vector<std::string>& asked,
         metrics_.add<Metric::LinkReset>(LinkEnd::Unreachable);
         if (!peer->reached_at().empty()) return;
         log_at(log_, peer->failures.note("no address", false, now),
-               "no address of a member is known",
+               {"peer_address_unknown", "no address is known for a cluster member"},
                {{"node", node.value()}, {"name", peer->member.name}});
         return;
     }

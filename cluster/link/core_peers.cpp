@@ -79,8 +79,9 @@ void LinkCore::set_members(std::vector<Member> members) {
     for (Member& member : members) {
         if (member.node == self_.node || member.node == NodeId()) continue;
         if (++named > options_.members_max) {
-            log_.error("too many members, some have no links",
-                       {{"members", members.size()}, {"limit", options_.members_max}});
+            log_.error(
+                {"link_member_limit_reached", "cluster has too many members; some get no links"},
+                {{"members", members.size()}, {"limit", options_.members_max}});
             break;
         }
         name_member(std::move(member), now);
@@ -236,10 +237,10 @@ void LinkCore::incoming_up(IncomingStream& stream) {
         peer.epochs_heard[index_of(id.traffic)] = id.epoch;
     }
     metrics_.add<Metric::LinkStreamsIn>(id.traffic);
-    log_.info("link up", {{"node", id.peer.node.value()},
-                          {"incarnation", id.peer.incarnation.value()},
-                          {"class", to_string(id.traffic)},
-                          {"direction", "in"}});
+    log_.info({"link_up", "link up"}, {{"node", id.peer.node.value()},
+                                       {"incarnation", id.peer.incarnation.value()},
+                                       {"class", to_string(id.traffic)},
+                                       {"direction", "in"}});
     handler_.on_up(id);
     // It lives and reaches us: no reason to wait with the other direction, nor for an attempt that
     // was made while it was out of reach.
@@ -265,13 +266,14 @@ void LinkCore::incoming_ended(IncomingStream& stream, LinkEnd reason) {
     metrics_.sub<Metric::LinkStreamsIn>(id.traffic);
     metrics_.add<Metric::LinkReset>(reason);
     if (reason == LinkEnd::Malformed || reason == LinkEnd::Window) {
-        log_.warn("a batch of another node is refused",
+        log_.warn({"link_batch_rejected",
+                   "peer sent a malformed batch or exceeded its send window; closing the link"},
                   {{"node", id.peer.node.value()}, {"reason", to_string(reason)}});
     }
-    log_.info("link down", {{"node", id.peer.node.value()},
-                            {"class", to_string(id.traffic)},
-                            {"direction", "in"},
-                            {"reason", to_string(reason)}});
+    log_.info({"link_down", "link down"}, {{"node", id.peer.node.value()},
+                                           {"class", to_string(id.traffic)},
+                                           {"direction", "in"},
+                                           {"reason", to_string(reason)}});
     handler_.on_down(id, reason);
 }
 
@@ -284,11 +286,11 @@ void LinkCore::outgoing_up(OutgoingStream& stream) {
     redial(peer, std::chrono::steady_clock::now());
     stream_began(peer, id.peer.incarnation);
     metrics_.add<Metric::LinkStreamsOut>(id.traffic);
-    log_.info("link up", {{"node", id.peer.node.value()},
-                          {"incarnation", id.peer.incarnation.value()},
-                          {"class", to_string(id.traffic)},
-                          {"direction", "out"},
-                          {"address", stream.route().address}});
+    log_.info({"link_up", "link up"}, {{"node", id.peer.node.value()},
+                                       {"incarnation", id.peer.incarnation.value()},
+                                       {"class", to_string(id.traffic)},
+                                       {"direction", "out"},
+                                       {"address", stream.route().address}});
     handler_.on_up(id);
 }
 
@@ -316,10 +318,10 @@ void LinkCore::outgoing_ended(OutgoingStream& stream, LinkEnd reason) {
     if (!stream.was_up()) return;
     stream_ended(*peer, stream.incarnation(), reason);
     metrics_.sub<Metric::LinkStreamsOut>(stream.route().traffic);
-    log_.info("link down", {{"node", stream.route().node.value()},
-                            {"class", to_string(stream.route().traffic)},
-                            {"direction", "out"},
-                            {"reason", to_string(reason)}});
+    log_.info({"link_down", "link down"}, {{"node", stream.route().node.value()},
+                                           {"class", to_string(stream.route().traffic)},
+                                           {"direction", "out"},
+                                           {"reason", to_string(reason)}});
     handler_.on_down(stream.id(), reason);
 }
 
@@ -331,7 +333,7 @@ void LinkCore::outgoing_done(OutgoingStream& stream) {
     log_at(log_,
            peer->failures.note(stream.failure(), stream.misconfigured(),
                                std::chrono::steady_clock::now()),
-           "cannot open a link",
+           {"link_open_failed", "cannot open a link to a peer"},
            {{"node", stream.route().node.value()},
             {"class", to_string(stream.route().traffic)},
             {"address", stream.route().address},

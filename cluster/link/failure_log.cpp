@@ -38,7 +38,7 @@ LogLevel level_of(LinkRefusal refusal) {
     return transient ? LogLevel::Info : LogLevel::Warn;
 }
 
-void log_at(const Log& log, std::optional<LogLevel> level, LogText message,
+void log_at(const Log& log, std::optional<LogLevel> level, LogMessage message,
             std::initializer_list<LogField> fields) {
     if (level == LogLevel::Warn) log.warn(message, fields);
     if (level == LogLevel::Info) log.info(message, fields);

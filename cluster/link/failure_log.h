@@ -39,7 +39,7 @@ class FailureLog {
 [[nodiscard]] LogLevel level_of(LinkRefusal refusal);
 
 // Does nothing without a level.
-void log_at(const Log& log, std::optional<LogLevel> level, LogText message,
+void log_at(const Log& log, std::optional<LogLevel> level, LogMessage message,
             std::initializer_list<LogField> fields);
 
 }  // namespace quorate::link

@@ -86,7 +86,7 @@ void IncomingStream::on_arrived(bool ok) {
     if (!core_.incoming_arrived(*this)) {
         Verdict verdict;
         verdict.refusal = LinkRefusal::Limit;
-        verdict.text = "too many streams that have not greeted";
+        verdict.text = "too many streams are waiting for a handshake";
         refuse(verdict, {});
         return;
     }
@@ -118,7 +118,7 @@ void IncomingStream::on_greeting() {
         !decode(in.greeting(), hello)) {
         Verdict verdict;
         verdict.refusal = LinkRefusal::Malformed;
-        verdict.text = "the first message is not a greeting";
+        verdict.text = "the first message is not a valid handshake";
         refuse(verdict, hello);
         return;
     }
@@ -187,7 +187,7 @@ void IncomingStream::pump() {
 
 void IncomingStream::refuse(const Verdict& verdict, const Hello& hello) {
     core_.refused(*verdict.refusal);
-    log_at(core_.log(), level_of(*verdict.refusal), "link refused",
+    log_at(core_.log(), level_of(*verdict.refusal), {"link_refused", "link refused"},
            {{"from", wire_->context.peer()},
             {"node", hello.peer.node.value()},
             {"reason", to_string(*verdict.refusal)},
@@ -204,9 +204,10 @@ IncomingStream::TimePoint IncomingStream::on_time(TimePoint now) {
             const TimePoint limit = since_ + core_.options().greeting_timeout;
             if (now < limit) return limit;
             core_.refused(LinkRefusal::Timeout);
-            core_.log().warn("link refused", {{"from", wire_->context.peer()},
-                                              {"reason", to_string(LinkRefusal::Timeout)},
-                                              {"text", "no greeting came"}});
+            core_.log().warn({"link_refused", "link refused"},
+                             {{"from", wire_->context.peer()},
+                              {"reason", to_string(LinkRefusal::Timeout)},
+                              {"text", "the handshake timed out"}});
             end(LinkEnd::Refused);
             return TimePoint::max();
         }

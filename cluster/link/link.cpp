@@ -29,7 +29,7 @@ AnswerDoor& AnswerDoor::operator=(AnswerDoor&& other) noexcept {
     return *this;
 }
 AnswerDoor::~AnswerDoor() {
-    answer(Error{ErrorCode::Unavailable, "nobody answered"});
+    answer(Error{ErrorCode::Unavailable, "the node dropped the request without a response"});
 }
 
 void AnswerDoor::answer(Result<std::string> result) {
@@ -127,7 +127,7 @@ Status LinkHost::ask(Question question, std::string bytes,
                      std::function<void(Result<std::string>)> reply) {
     if (impl_->asked.fetch_add(1) >= impl_->options.questions_max) {
         impl_->asked.fetch_sub(1);
-        return Error{ErrorCode::LimitExceeded, "too many questions are under way"};
+        return Error{ErrorCode::LimitExceeded, "too many requests to other nodes are pending"};
     }
     auto counted = [impl = impl_.get(), reply = std::move(reply)](Result<std::string> result) {
         impl->asked.fetch_sub(1);
@@ -140,7 +140,7 @@ Status LinkHost::ask(Question question, std::string bytes,
         });
     if (posted) return {};
     impl_->asked.fetch_sub(1);
-    return Error{ErrorCode::Unavailable, "the links have stopped"};
+    return Error{ErrorCode::Unavailable, "the cluster links have stopped"};
 }
 
 Status LinkHost::resolve(std::vector<std::string> addresses,
@@ -151,7 +151,7 @@ Status LinkHost::resolve(std::vector<std::string> addresses,
             core->resolve(std::move(addresses), std::move(reply));
         });
     if (posted) return {};
-    return Error{ErrorCode::Unavailable, "the links have stopped"};
+    return Error{ErrorCode::Unavailable, "the cluster links have stopped"};
 }
 
 std::vector<LinkState> LinkHost::states() {

@@ -56,7 +56,8 @@ void OutgoingStream::start(TimePoint now, std::chrono::milliseconds connect_with
     heard_ = now;
     const auto channel = core_.transport().dial(route_.address);
     if (channel == nullptr) {
-        failure_ = "a plain connection to another machine is not allowed: " + route_.address;
+        failure_ =
+            "cluster.tls or cluster.allow_plaintext is required to connect to " + route_.address;
         misconfigured_ = true;
         state_ = State::Done;
         core_.outgoing_ended(*this, LinkEnd::Unreachable);
@@ -126,7 +127,7 @@ void OutgoingStream::on_greeting() {
                               {in.refusal().text().substr(0, 512), in.refusal().superseded()});
         }
         misconfigured_ = level_of(reason) == LogLevel::Warn;
-        failure_ = "refused by the other node (" + std::string(to_string(reason)) +
+        failure_ = "the peer refused the link (" + std::string(to_string(reason)) +
                    "): " + in.refusal().text().substr(0, 512);
         ended_by_peer_ = true;
         end(LinkEnd::Refused);
@@ -136,7 +137,7 @@ void OutgoingStream::on_greeting() {
     if (!in.has_greeting() || !decode(in.greeting(), hello) || hello.window_bytes == 0) {
         core_.refused(LinkRefusal::Malformed);
         misconfigured_ = true;
-        failure_ = "the answer to the greeting is not one";
+        failure_ = "malformed handshake response";
         end(LinkEnd::Refused);
         return;
     }
@@ -145,7 +146,7 @@ void OutgoingStream::on_greeting() {
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
         misconfigured_ = level_of(*verdict.refusal) == LogLevel::Warn;
-        failure_ = "this node refused the other (" + std::string(to_string(*verdict.refusal)) +
+        failure_ = "this node refused the peer (" + std::string(to_string(*verdict.refusal)) +
                    "): " + verdict.text;
         end(LinkEnd::Refused);
         return;
@@ -168,7 +169,7 @@ void OutgoingStream::on_greeting() {
 void OutgoingStream::on_receipt() {
     const v1::FromAcceptor& in = wire_->in;
     if (in.has_greeting() || in.has_refusal() || !writer_.receipt(in.taken_bytes())) {
-        failure_ = "a receipt for what was not sent";
+        failure_ = "the peer sent an invalid acknowledgement";
         end(LinkEnd::Malformed);
         return;
     }
@@ -193,7 +194,7 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
         case State::Greeting: {
             const TimePoint limit = connected_ ? since_ + options.greeting_timeout : connect_by_;
             if (now < limit) return limit;
-            failure_ = connected_ ? "no answer to the greeting" : "no connection";
+            failure_ = connected_ ? "the handshake timed out" : "cannot connect to the peer";
             end(LinkEnd::Unreachable);
             finish_if_quiet();
             return TimePoint::max();
@@ -201,7 +202,7 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
         case State::Up: {
             const TimePoint limit = heard_ + options.silence_max;
             if (now >= limit) {
-                failure_ = "nothing heard";
+                failure_ = "the peer stopped responding";
                 end(LinkEnd::Silent);
                 finish_if_quiet();
                 return TimePoint::max();

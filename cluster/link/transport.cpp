@@ -110,7 +110,7 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
     const HostAndPort address = split_address(options.listen);
     if (!is_numeric(address.host)) {
         return Error{ErrorCode::InvalidArgument,
-                     "links: expected a numeric address and a port, got " + options.listen};
+                     "cluster.listen: expected an IP address and a port, got " + options.listen};
     }
     silence_grpc();
     // Without this gRPC shuts down with its last object, and waits for connects that hang.
@@ -122,9 +122,9 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
     impl->listen = options.listen;
     if (!options.tls) {
         if (!is_loopback(address.host) && !options.allow_plaintext) {
-            return Error{ErrorCode::InvalidArgument,
-                         "links: " + options.listen +
-                             " can be reached from other machines; expected certificates"};
+            return Error{ErrorCode::InvalidArgument, "cluster.listen: " + options.listen +
+                                                         " is reachable from other machines; set "
+                                                         "cluster.tls or cluster.allow_plaintext"};
         }
         impl->plain_anywhere = options.allow_plaintext;
         impl->server = grpc::InsecureServerCredentials();
@@ -154,8 +154,9 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
 Result<Transport::Listening> Transport::listen() {
     Listening out;
     grpc::ServerBuilder builder;
-    const Error taken{ErrorCode::Io, "links: cannot listen on " + impl_->listen +
-                                         "; it is in use, or not an address of this machine"};
+    const Error taken{ErrorCode::Io,
+                      "cluster.listen: cannot listen on " + impl_->listen +
+                          "; the address is in use or does not belong to this machine"};
     if (!impl_->port.listen(impl_->server, impl_->listen, builder)) return taken;
     builder.RegisterService(&impl_->service);
     builder.SetMaxReceiveMessageSize(kMessageMax);

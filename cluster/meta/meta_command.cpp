@@ -247,7 +247,7 @@ Result<MetaCommand> decode_meta_command(std::string_view in) {
     command.token = reader.u64();
     command.body = read_body(reader, kind);
     if (version == kVersion && reader.finished() && command.token != 0) return command;
-    return Error{ErrorCode::Corrupt, "not a command of meta"};
+    return Error{ErrorCode::Corrupt, "malformed meta command"};
 }
 
 const char* to_string(MetaCode code) {
@@ -255,31 +255,31 @@ const char* to_string(MetaCode code) {
         case MetaCode::Applied:
             return "done";
         case MetaCode::NotFormed:
-            return "there is no cluster yet";
+            return "the cluster has not been formed yet";
         case MetaCode::Exists:
-            return "it exists already";
+            return "already exists";
         case MetaCode::AddressTaken:
-            return "a running node has this address";
+            return "a running node already uses this address";
         case MetaCode::NotFound:
-            return "there is no such node, group, replica, user or list";
+            return "not found in the cluster metadata";
         case MetaCode::Running:
             return "the node is running";
         case MetaCode::Holds:
             return "the node still holds replicas";
         case MetaCode::Gone:
-            return "the node has left the cluster for good";
+            return "the node has permanently left the cluster";
         case MetaCode::LastNode:
-            return "no other node would be left";
+            return "no other node would remain";
         case MetaCode::Stale:
-            return "something newer was decided meanwhile";
+            return "the request conflicts with a newer change";
         case MetaCode::Invalid:
-            return "no cluster could be like that";
+            return "the requested change is invalid";
         case MetaCode::LimitExceeded:
-            return "a limit is reached";
+            return "a count or size limit of the cluster metadata is exceeded";
         case MetaCode::TooFew:
-            return "too few nodes would be left for every copy";
+            return "too few nodes would remain to hold all replicas";
         case MetaCode::TooOld:
-            return "the cluster uses features of a later version (see cluster.feature_level)";
+            return "a node does not support the required feature level (see cluster.feature_level)";
     }
     return "unknown";
 }

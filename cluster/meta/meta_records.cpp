@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "cluster/meta/replica_id.h"
 
 namespace quorate::cluster {
@@ -42,6 +44,10 @@ ReplicaId find_on(const Ids& ids, NodeId node) {
 }
 
 }  // namespace
+
+std::string link_cluster_id(uint64_t cluster_id) {
+    return fmt::format("{:016x}", cluster_id);
+}
 
 const char* to_string(NodeState state) {
     switch (state) {

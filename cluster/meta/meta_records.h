@@ -28,6 +28,9 @@ struct MetaCluster {
     uint32_t feature_level = kFirstFeatureLevel;
 };
 
+// 16 hex digits: the form that links, certificates and messages use.
+[[nodiscard]] std::string link_cluster_id(uint64_t cluster_id);
+
 //     Active ◄──undrain──► Draining        leads nothing, keeps its replicas
 //        │ ▲                  │
 //        ▼ └──undrain──┐      ▼

@@ -116,9 +116,10 @@ Status MetaState::take(std::string_view key, std::string_view value, MetaUsers& 
         if (read_record(in, cluster_)) return {};
         const bool earlier = !value.empty() && value.front() == 1;
         if (!earlier) return corrupt_record("meta", key);
-        return Error{ErrorCode::Corrupt,
-                     "the cluster's records are of an earlier version of this program, which this "
-                     "one cannot read; start with that version or with an empty data directory"};
+        return Error{
+            ErrorCode::Corrupt,
+            "the cluster metadata was written by an earlier version of Quorate and cannot be "
+            "read; run that version or start with an empty data directory"};
     }
     const uint8_t kind = at.u8();
     if ((kind == kUserKind || kind == kRulesKind) && !at.rest().empty()) {
@@ -178,7 +179,7 @@ Status MetaState::load(const storage::StateStore& store) {
     rules_ = std::make_shared<const MetaRules>(std::move(rules));
     if (!scanned.ok()) return scanned;
     if (!taken.ok() || consistent()) return taken;
-    return Error{ErrorCode::Corrupt, "the records of meta contradict each other"};
+    return Error{ErrorCode::Corrupt, "the cluster metadata is inconsistent"};
 }
 
 uint64_t MetaState::digest() const {

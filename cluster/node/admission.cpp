@@ -61,7 +61,7 @@ Result<AdmissionRequest> decode_admission_request(std::string_view bytes) {
     request.address = read_text(in);
     if (!in.finished()) request.feature_level = in.u32();
     if (version == kVersion && in.finished() && request.token != 0) return request;
-    return Error{ErrorCode::Corrupt, "not the request of a node that joins"};
+    return Error{ErrorCode::Corrupt, "malformed join request"};
 }
 
 std::string encode(const Admission& admission) {
@@ -85,7 +85,7 @@ std::string encode(const Admission& admission) {
 }
 
 Result<Admission> decode_admission(std::string_view bytes) {
-    const Error damaged{ErrorCode::Corrupt, "not an answer to a node that joins"};
+    const Error damaged{ErrorCode::Corrupt, "malformed join response"};
     RecordReader in(bytes);
     const uint8_t version = in.u8();
     Admission out;

@@ -26,17 +26,18 @@ Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& 
     if (id.empty()) return host.engine().set_cluster_id(encode(name));
     const auto stored = decode_disk_name(id);
     if (!stored) {
-        return Error{ErrorCode::Corrupt, "the cluster id of the data directory is damaged"};
+        return Error{ErrorCode::Corrupt, "the cluster ID in the data directory is corrupt"};
     }
     if (stored->layout.shards == name.layout.shards &&
         stored->layout.topic_hash_levels == name.layout.topic_hash_levels) {
         return {};
     }
-    return Error{ErrorCode::Corrupt,
-                 fmt::format("the data directory was made with cluster.shards {} and "
-                             "cluster.topic_hash_levels {}, which cannot change; start "
-                             "with these values or with an empty directory",
-                             stored->layout.shards, stored->layout.topic_hash_levels)};
+    return Error{
+        ErrorCode::Corrupt,
+        fmt::format(
+            "the data directory was created with cluster.shards {} and cluster.topic_hash_levels "
+            "{}, which cannot be changed; start with these values or with an empty data directory",
+            stored->layout.shards, stored->layout.topic_hash_levels)};
 }
 
 Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,

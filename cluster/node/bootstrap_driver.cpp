@@ -49,7 +49,8 @@ Result<Arrival> BootstrapDriver::run() {
             const std::optional<ForeignSeed> foreign = bootstrap_.foreign_seed();
             if (foreign && foreign->disk_is_wrong) return Error{ErrorCode::Corrupt, foreign->what};
             if (foreign && arrived) {
-                log_.warn("a seed is passed over", {{"why", foreign->what}});
+                log_.warn({"seed_ignored", "ignoring a seed that belongs to another cluster"},
+                          {{"why", foreign->what}});
                 links_.count_refusal(LinkRefusal::Cluster);
             }
         }
@@ -57,7 +58,7 @@ Result<Arrival> BootstrapDriver::run() {
         tell_what_it_waits_for();
         changed_.wait_for(lock, kTurn);
     }
-    return Error{ErrorCode::Unavailable, "stopped while this node waited for its cluster"};
+    return Error{ErrorCode::Unavailable, "the node was stopped while waiting for its cluster"};
 }
 
 void BootstrapDriver::stop() {
@@ -99,7 +100,8 @@ Status BootstrapDriver::carry_out(Lock& lock) {
         if (!admission_answer_) continue;
         Result<Admission> answer = *std::exchange(admission_answer_, std::nullopt);
         if (!answer.ok()) {
-            admission_waits_ = "its admission by " + admits_ + ": " + answer.error().message;
+            admission_waits_ =
+                "admission to the cluster by " + admits_ + ": " + answer.error().message;
         } else if (Status taken = take_admission(std::move(*answer)); !taken.ok()) {
             return taken;
         }
@@ -127,11 +129,10 @@ Status BootstrapDriver::take_outcome(BootstrapOutcome outcome) {
 // A copy of `meta` that was here once and is gone had given promises.
 Status BootstrapDriver::lost_meta() const {
     if (options_.has_meta || !record_.founded) return {};
-    return Error{ErrorCode::Corrupt,
-                 "the data directory is that of node " +
-                     std::to_string(record_.bootstrap.node.value()) +
-                     ", but its copy of the group meta is gone; start with an empty directory, so "
-                     "that the node joins anew"};
+    return Error{ErrorCode::Corrupt, "the data directory belongs to node " +
+                                         std::to_string(record_.bootstrap.node.value()) +
+                                         ", but its replica of the meta group is missing; start "
+                                         "with an empty data directory to join as a new node"};
 }
 
 void BootstrapDriver::resolve() {
@@ -198,7 +199,7 @@ void BootstrapDriver::ask_admission() {
     const auto& seeds = options_.bootstrap.seeds;
     if (is<Resume>(outcome_)) {
         if (seeds.empty()) {
-            admission_waits_ = "a seed in its configuration, which has to admit it";
+            admission_waits_ = "admission to the cluster, but cluster.seeds is empty";
             return;
         }
         // Another cluster would take it for a newcomer.
@@ -231,30 +232,30 @@ Status BootstrapDriver::take_admission(Admission admission) {
         case MetaCode::Applied:
             break;
         case MetaCode::Exists:
-            admission_waits_ = "its name: node " + std::to_string(admission.node.value()) +
-                               " of the cluster, which runs, is called " + options_.bootstrap.name +
-                               " too";
+            admission_waits_ = "its node.name to become free: running node " +
+                               std::to_string(admission.node.value()) + " is also named " +
+                               options_.bootstrap.name;
             return {};
         case MetaCode::AddressTaken:
-            admission_waits_ =
-                "its address " + options_.bootstrap.address + ", which another node that runs has";
+            admission_waits_ = "its address " + options_.bootstrap.address +
+                               " to become free: another running node uses it";
             return {};
         default:
-            return Error{ErrorCode::InvalidArgument, "the cluster does not admit this node: " +
+            return Error{ErrorCode::InvalidArgument, "the cluster refused to admit this node: " +
                                                          std::string(to_string(admission.code))};
     }
     if (const auto* resume = std::get_if<Resume>(&outcome_)) {
         if (admission.cluster_id != resume->cluster_id || admission.node != resume->node) {
-            return Error{ErrorCode::Corrupt,
-                         "the data directory is that of node " +
-                             std::to_string(resume->node.value()) + " of cluster " +
-                             link_cluster_id(resume->cluster_id) +
-                             ", which its seeds do not know; start with an empty directory, so "
-                             "that the node joins anew"};
+            return Error{ErrorCode::Corrupt, "the data directory belongs to node " +
+                                                 std::to_string(resume->node.value()) +
+                                                 " of cluster " +
+                                                 link_cluster_id(resume->cluster_id) +
+                                                 ", which the seeds do not know; start with an "
+                                                 "empty data directory to join as a new node"};
         }
     }
     if (admission.replica.value() == 0) {
-        admission_waits_ = "the leader of meta to give it a copy";
+        admission_waits_ = "the meta leader to assign it a replica of the meta group";
         return {};
     }
     admission_waits_.clear();
@@ -287,7 +288,7 @@ void BootstrapDriver::tell_what_it_waits_for() {
     if (told_at_ && now() < *told_at_ + kTellEvery) return;
     told_ = now_waits;
     told_at_ = now();
-    log_.info("waits", {{"for", told_}});
+    log_.info({"startup_waiting", "startup is waiting"}, {{"for", told_}});
 }
 
 }  // namespace quorate::cluster

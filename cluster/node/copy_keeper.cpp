@@ -60,7 +60,7 @@ void CopyKeeper::carry_out(const MetaState& meta, const CreateReplica& create) {
     StateMachine* machine = context_.hooks.machine(create.group);
     const MetaGroup* group = meta.group(create.group);
     if (machine == nullptr || group == nullptr) {
-        log_.error("meta names a group that this node cannot have",
+        log_.error({"replica_group_unknown", "cannot create a replica of an unknown Raft group"},
                    {{"group", create.group.value()}});
         return;
     }
@@ -69,14 +69,14 @@ void CopyKeeper::carry_out(const MetaState& meta, const CreateReplica& create) {
     options.self = create.replica;
     options.configuration =
         create.founding ? create.configuration : newcomers_configuration(*group, create.replica);
-    log_.info("makes a copy", {{"group", create.group.value()},
-                               {"replica", number_of(create.replica)},
-                               {"founding", create.founding}});
+    log_.info({"replica_creating", "creating replica"}, {{"group", create.group.value()},
+                                                         {"replica", number_of(create.replica)},
+                                                         {"founding", create.founding}});
     context_.host.create(options, *machine, [this, id = create.group](Result<Group*> made) {
         if (made.ok()) {
             context_.hooks.here(id, *made);
         } else {
-            log_.error("a copy could not be made",
+            log_.error({"replica_create_failed", "cannot create replica"},
                        {{"group", id.value()}, {"error", made.error().message}});
         }
         end(id);
@@ -84,14 +84,14 @@ void CopyKeeper::carry_out(const MetaState& meta, const CreateReplica& create) {
 }
 
 void CopyKeeper::carry_out(const MetaState& /*meta*/, const DeleteReplica& remove) {
-    log_.info("removes a copy",
+    log_.info({"replica_removing", "removing replica"},
               {{"group", remove.group.value()}, {"replica", number_of(remove.replica)}});
     context_.host.worker_of(remove.group).post_reserved([this, id = remove.group] {
         context_.hooks.here(id, nullptr);
     });
     context_.host.remove(remove.group, [this, id = remove.group](const Status& removed) {
         if (!removed.ok()) {
-            log_.error("a copy could not be removed",
+            log_.error({"replica_remove_failed", "cannot remove replica"},
                        {{"group", id.value()}, {"error", removed.error().message}});
         }
         end(id);
@@ -99,7 +99,8 @@ void CopyKeeper::carry_out(const MetaState& /*meta*/, const DeleteReplica& remov
 }
 
 void CopyKeeper::carry_out(const MetaState& meta, const RejoinReplica& rejoin) {
-    log_.warn("a copy that lost what it had promised begins anew",
+    log_.warn({"replica_rebuilding",
+               "replica lost durable Raft state; rebuilding it under a new replica ID"},
               {{"group", rejoin.group.value()}, {"replica", number_of(rejoin.as)}});
     const raft::Configuration configuration =
         newcomers_configuration(*meta.group(rejoin.group), rejoin.as);
@@ -108,18 +109,19 @@ void CopyKeeper::carry_out(const MetaState& meta, const RejoinReplica& rejoin) {
         if (group != nullptr) group->renounce();
         const Status begun =
             group == nullptr
-                ? Status(Error{ErrorCode::NotFound, "it is gone"})
+                ? Status(Error{ErrorCode::NotFound, "the replica is not on this node"})
                 : group->rejoin(rejoin.as, configuration, [this, id = rejoin.group] { end(id); });
         if (begun.ok()) return;
-        log_.error("a copy could not begin anew",
+        log_.error({"replica_rebuild_failed", "cannot rebuild replica"},
                    {{"group", rejoin.group.value()}, {"error", begun.error().message}});
         end(rejoin.group);
     });
 }
 
 void CopyKeeper::carry_out(const MetaState& /*meta*/, const AskReplacement& ask) {
-    log_.warn("asks for another name for a copy that lost what it had promised",
-              {{"group", ask.group.value()}, {"replica", number_of(ask.replica)}});
+    log_.warn(
+        {"replica_id_requested", "replica lost durable Raft state; requesting a new replica ID"},
+        {{"group", ask.group.value()}, {"replica", number_of(ask.replica)}});
     context_.asker.ask(ReplaceReplica{ask.group, ask.replica}, kAskFor,
                        [this, id = ask.group](const Result<MetaAnswer>& /*answer*/) { end(id); });
 }

@@ -60,7 +60,7 @@ Result<MetaReply> decode_meta_reply(std::string_view bytes) {
         reply.leader_at.size() <= MetaState::kTextMax) {
         return reply;
     }
-    return Error{ErrorCode::Corrupt, "not an answer to a command to meta"};
+    return Error{ErrorCode::Corrupt, "malformed response to a meta command"};
 }
 
 void MetaAsker::connect(link::LinkHost& links, NodeId self, std::vector<std::string> elsewhere) {
@@ -98,7 +98,7 @@ Result<MetaAnswer> MetaAsker::ask_and_wait(uint64_t token, const MetaCommandBody
 
 void MetaAsker::add(uint64_t token, std::string command, Time limit, Done done) {
     if (requests_.size() >= kAsksMax || requests_.contains(token)) {
-        return done(Error{ErrorCode::LimitExceeded, "too many commands to meta at once"});
+        return done(Error{ErrorCode::LimitExceeded, "too many meta commands are pending"});
     }
     Request& request = requests_[token];
     request.command = std::move(command);
@@ -110,7 +110,7 @@ void MetaAsker::add(uint64_t token, std::string command, Time limit, Done done) 
 void MetaAsker::on_question(const link::QuestionView& question, link::AnswerDoor door) {
     if (!question.from.member) {
         return door.answer(
-            Error{ErrorCode::NotAuthorized, "only members of the cluster command meta"});
+            Error{ErrorCode::NotAuthorized, "only cluster members can send meta commands"});
     }
     Task task([this, command = std::string(as_text(question.bytes)),
                held = std::move(door)]() mutable { answer_other(command, std::move(held)); });
@@ -154,7 +154,9 @@ void MetaAsker::work() {
         }
     }
     for (const uint64_t token : late)
-        finish(token, Error{ErrorCode::Unavailable, "no leader of meta answered in time"});
+        finish(token,
+               Error{ErrorCode::Unavailable,
+                     "timed out waiting for the meta leader; the cluster may have lost quorum"});
     arm();
 }
 

@@ -53,7 +53,8 @@ void MetaRenewal::begin_anew(ReplicaId as, const Result<Admission>& admission) {
                       admission->replica == as && group != nullptr;
     busy_ = told && group->rejoin(as, admission->configuration, [this] { busy_ = false; }).ok();
     if (!busy_) return;
-    log_.warn("the copy of meta lost what it had promised and begins anew",
+    log_.warn({"meta_replica_rebuilding",
+               "meta replica lost durable Raft state; rebuilding it under a new replica ID"},
               {{"replica", number_of(as)}});
 }
 

@@ -66,7 +66,8 @@ void MetaRunner::end() {
 
 // What leads a cluster out of trouble must pass on a disk that is nearly full, and is little.
 Status MetaRunner::propose(std::string_view command) {
-    if (group_ == nullptr) return Error{ErrorCode::NotLeader, "meta is not here"};
+    if (group_ == nullptr)
+        return Error{ErrorCode::NotLeader, "this node has no replica of the meta group"};
     return group_->propose(command, Growth::Frees);
 }
 
@@ -95,7 +96,8 @@ Status MetaRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) 
         if (!answer.ok()) return answer.error();
         answers_.push_back({*answer, obeyed_ && is_of_rights(*command)});
     }
-    if (!reader.finished()) return Error{ErrorCode::Corrupt, "entry with damaged commands"};
+    if (!reader.finished())
+        return Error{ErrorCode::Corrupt, "the log entry holds corrupt commands"};
     return {};
 }
 
@@ -180,7 +182,7 @@ void MetaRunner::publish(LogIndex applied, bool changed) {
 }
 
 void MetaRunner::on_leader(Term term) {
-    log_.debug("leads", {{"term", term.value()}});
+    log_.debug({"meta_leader_elected", "became the meta leader"}, {{"term", term.value()}});
     leading_ = true;
     planner_.begin();
     planned_.clear();
@@ -220,7 +222,10 @@ void MetaRunner::tick() {
         tick();
     });
     ticking_ = timer.ok();
-    if (!ticking_) log_.error("the leader of meta has no timer: nothing is moved or ended");
+    if (!ticking_)
+        log_.error({"meta_timer_failed",
+                    "cannot schedule the meta leader's timer; replica placement and failure "
+                    "detection have stopped"});
 }
 
 void MetaRunner::work() {
@@ -260,7 +265,7 @@ void MetaRunner::end_incarnations(Time now) {
         if (!first && now < last->second + kAgain) continue;
         last->second = now;
         const NodeContact links = contact(node, down.incarnation);
-        log_.info("the incarnation of a silent node ends",
+        log_.info({"node_marked_down", "node is unresponsive; marking it down"},
                   {{"node", node.value()},
                    {"incarnation", down.incarnation.value()},
                    {"connected", links.connected},

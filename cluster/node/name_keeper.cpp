@@ -35,14 +35,17 @@ void NameKeeper::report(Obstacle obstacle, const std::string& recorded) const {
         case Obstacle::None:
             return;
         case Obstacle::FeatureLevel:
-            return log_.info("node keeps its recorded name until the cluster has feature level 5",
+            return log_.info({"node_rename_deferred",
+                              "node keeps its recorded name until the cluster has feature level 5"},
                              {{"recorded", recorded}, {"configured", name_}});
         case Obstacle::Certificate:
             return log_.warn(
-                "node keeps its recorded name: cluster.tls.cert is not issued for node.name",
+                {"node_rename_certificate_mismatch",
+                 "node keeps its recorded name: cluster.tls.cert is not issued for node.name"},
                 {{"recorded", recorded}, {"configured", name_}});
         case Obstacle::NameTaken:
-            return log_.warn("node keeps its recorded name: another member has node.name",
+            return log_.warn({"node_rename_conflict",
+                              "node keeps its recorded name: another member has node.name"},
                              {{"recorded", recorded}, {"configured", name_}});
     }
 }
@@ -58,7 +61,7 @@ void NameKeeper::step(const MetaState& meta, NodeId self, std::chrono::nanosecon
     asker_.ask(RenameNode{self, name_}, kRenameEvery,
                [log = log_, from = node->name, to = name_](const Result<MetaAnswer>& answer) {
                    if (answer.ok() && answer->code == MetaCode::Applied)
-                       log.info("node renamed", {{"from", from}, {"to", to}});
+                       log.info({"node_renamed", "node renamed"}, {{"from", from}, {"to", to}});
                });
 }
 

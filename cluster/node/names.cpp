@@ -36,10 +36,6 @@ std::optional<DiskName> decode_disk_name(std::string_view text) {
     return name;
 }
 
-std::string link_cluster_id(uint64_t cluster_id) {
-    return fmt::format("{:016x}", cluster_id);
-}
-
 Incarnation last_start(NodeId id, const MetaNode& node) {
     return node.next_incarnation > 1 ? make_incarnation(id, node.next_incarnation - 1)
                                      : Incarnation();

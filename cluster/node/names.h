@@ -28,8 +28,6 @@ struct DiskName {
 [[nodiscard]] std::string encode(const DiskName& name);
 [[nodiscard]] std::optional<DiskName> decode_disk_name(std::string_view text);
 
-[[nodiscard]] std::string link_cluster_id(uint64_t cluster_id);
-
 // The newest incarnation that the node was given; 0: none.
 [[nodiscard]] Incarnation last_start(NodeId id, const MetaNode& node);
 // Every node but `self` that may still have something to say, with the address of its last start.

@@ -90,10 +90,13 @@ Result<Identity> NodeControl::enter() {
     }
     if (Status named = name_disk(name); !named.ok()) return named.error();
     identity_ = Identity{entered.cluster_id, entered.node, name.layout};
-    log_.info("enters its cluster", {{"cluster", link_cluster_id(entered.cluster_id)},
-                                     {"node", entered.node.value()},
-                                     {"founds", arrival_.founding.has_value()},
-                                     {"joins", arrival_.admitted.has_value()}});
+    LogMessage entry{"cluster_resuming", "node is resuming its cluster membership"};
+    if (arrival_.admitted) entry = {"cluster_joining", "node is joining an existing cluster"};
+    if (arrival_.founding) entry = {"cluster_founding", "node is founding a new cluster"};
+    log_.info(entry, {{"cluster", link_cluster_id(entered.cluster_id)},
+                      {"node", entered.node.value()},
+                      {"founds", arrival_.founding.has_value()},
+                      {"joins", arrival_.admitted.has_value()}});
     // Early, or others would be refused while the groups are opened.
     links_.become({link_cluster_id(entered.cluster_id), entered.node, Incarnation()});
     set_members(members_of(arrival_));
@@ -106,7 +109,7 @@ Result<std::optional<NodeRecord>> NodeControl::read_record() {
     if (!record.ok() || *record || !on_disk(kMetaGroup)) return record;
     const auto name = decode_disk_name(host_.engine().cluster_id());
     if (!name) {
-        return Error{ErrorCode::Corrupt, "the cluster id of the data directory is damaged"};
+        return Error{ErrorCode::Corrupt, "the cluster ID in the data directory is corrupt"};
     }
     NodeRecord alone;
     alone.bootstrap.candidate = new_token();
@@ -114,7 +117,7 @@ Result<std::optional<NodeRecord>> NodeControl::read_record() {
     alone.bootstrap.node = NodeId(1);
     alone.founded = true;
     if (Status written = file_.write(alone); !written.ok()) return written.error();
-    log_.info("a node that ran alone becomes the first of a cluster",
+    log_.info({"standalone_converted", "standalone node is becoming the first member of a cluster"},
               {{"cluster", link_cluster_id(alone.bootstrap.cluster_id)}});
     return std::optional(std::move(alone));
 }
@@ -127,9 +130,9 @@ Status NodeControl::name_disk(const DiskName& name) {
                       known->layout.shards == name.layout.shards &&
                       known->layout.topic_hash_levels == name.layout.topic_hash_levels;
     if (same) return {};
-    return Error{ErrorCode::Corrupt, "the data directory holds groups of cluster " + stored +
-                                         ", this node is of cluster " + encode(name) +
-                                         "; start with an empty directory"};
+    return Error{ErrorCode::Corrupt, "the data directory holds data of cluster " + stored +
+                                         ", but this node belongs to cluster " + encode(name) +
+                                         "; start with an empty data directory"};
 }
 
 bool NodeControl::on_disk(GroupId group) const {
@@ -141,9 +144,9 @@ Status NodeControl::add_group(GroupId group, ReplicaId self,
                               const raft::Configuration& configuration) {
     StateMachine* machine = hooks_.groups.machine(group);
     if (machine == nullptr) {
-        return Error{ErrorCode::Corrupt, "the data directory holds group " +
+        return Error{ErrorCode::Corrupt, "the data directory holds Raft group " +
                                              std::to_string(group.value()) +
-                                             ", which its cluster does not have"};
+                                             ", which does not exist in this cluster"};
     }
     GroupOptions options = options_.group;
     options.set_group(group);
@@ -231,28 +234,32 @@ Result<Incarnation> NodeControl::start_incarnation() {
         if (answer.ok() && answer->code == MetaCode::Gone) return it_left();
         if (answer.ok() && answer->code == MetaCode::TooOld) {
             return Error{ErrorCode::Unavailable,
-                         std::string("meta does not start this node: ") + to_string(answer->code) +
-                             "; it offers level " + std::to_string(options_.feature_level) +
-                             ", and is a member until it is upgraded or removed"};
+                         std::string("the meta group refused to start this node: ") +
+                             to_string(answer->code) + "; this node supports level " +
+                             std::to_string(options_.feature_level) +
+                             " and remains a member; upgrade or remove it"};
         }
         if (answer.ok() && answer->code != MetaCode::NotFormed) {
             return Error{ErrorCode::Unavailable,
-                         std::string("meta does not start this node: ") + to_string(answer->code)};
+                         std::string("the meta group refused to start this node: ") +
+                             to_string(answer->code)};
         }
-        wait_on("a leader of meta, which needs a majority of its voters");
+        wait_on("a leader of the meta group, which needs a quorum of its voters");
         std::unique_lock lock(mutex_);
         changed_.wait_for(lock, kStartEvery, [this] { return waiting_stopped_ || left_; });
         if (left_) return it_left();
         if (waiting_stopped_) {
-            return Error{ErrorCode::Unavailable, "stopped while this node waited for meta"};
+            return Error{ErrorCode::Unavailable,
+                         "the node was stopped while waiting for a leader of the meta group"};
         }
     }
 }
 
 Error NodeControl::it_left() const {
-    return Error{ErrorCode::Corrupt,
-                 "node " + std::to_string(identity_.node.value()) +
-                     " was decommissioned; start with an empty directory to join anew"};
+    return Error{
+        ErrorCode::Corrupt,
+        "node " + std::to_string(identity_.node.value()) +
+            " was decommissioned; start with an empty data directory to join as a new node"};
 }
 
 void NodeControl::tell_of_groups() {
@@ -287,7 +294,9 @@ void NodeControl::watch_contact() {
     }
     const auto timer =
         host_.worker_of(kMetaGroup).call_later(kContactEvery, [this] { watch_contact(); });
-    if (!timer.ok()) log_.error("no timer: this node takes itself for cut off");
+    if (!timer.ok())
+        log_.error({"liveness_timer_failed",
+                    "cannot schedule the liveness timer; treating this node as partitioned"});
 }
 
 void NodeControl::stop_waiting() {
@@ -320,7 +329,7 @@ void NodeControl::wait_on(const char* what) {
     const std::lock_guard lock(mutex_);
     if (waits_for_ == what) return;
     waits_for_ = what;
-    if (*what != 0) log_.info("waits", {{"for", what}});
+    if (*what != 0) log_.info({"startup_waiting", "startup is waiting"}, {{"for", what}});
 }
 
 std::string NodeControl::waits_for() const {

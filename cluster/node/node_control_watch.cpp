@@ -88,7 +88,8 @@ void NodeControl::cache_addresses() {
     if (clock_.now() < cache_at_) return;
     cache_at_ = clock_.now() + kLookEvery;
     if (const Status written = address_cache_.update(links_.states()); !written.ok())
-        log_.debug("peer addresses were not cached", {{"error", written.error().message}});
+        log_.debug({"peer_cache_write_failed", "cannot write the peer address cache"},
+                   {{"error", written.error().message}});
 }
 
 // For so long that the others have likely changed their addresses, all of them at once: none could
@@ -123,7 +124,7 @@ void NodeControl::check_fence(const MetaState& meta) {
     if (self.state == NodeState::Gone) return tell_that_it_left();
     const bool superseded = last_start(identity_.node, self) > own;
     fence({superseded ? "another process was started as this node"
-                      : "the cluster did not hear from this node in time and ended its incarnation",
+                      : "the cluster marked this node down because it did not respond in time",
            superseded});
 }
 
@@ -144,8 +145,8 @@ void NodeControl::tell_that_it_left() {
         left_ = true;
         changed_.notify_all();
     }
-    const std::string why = "this node was decommissioned and holds nothing any more";
-    log_.info("this node has left its cluster", {{"why", why}});
+    const std::string why = "this node was decommissioned and holds no replicas";
+    log_.info({"node_left", "node has left the cluster"}, {{"why", why}});
     if (incarnation_.load() != 0 && hooks_.left) hooks_.left(why);
 }
 
@@ -223,7 +224,8 @@ void NodeControl::note_founded() {
     NodeRecord record = arrival_.record;
     record.founded = true;
     if (Status written = file_.write(record); !written.ok()) {
-        log_.error("the node's file could not be written", {{"error", written.error().message}});
+        log_.error({"node_file_write_failed", "cannot write the node identity file"},
+                   {{"error", written.error().message}});
         return;
     }
     arrival_.record = std::move(record);
@@ -239,7 +241,8 @@ void NodeControl::widen(const MetaState& meta) {
     widen_at_ = clock_.now() + kWidenFor;
     asker_.ask(SetReplication{wanted}, kWidenFor, [this](const Result<MetaAnswer>& answer) {
         if (!answer.ok()) {
-            log_.warn("the replication factor could not be set; it is still 1",
+            log_.warn({"replication_factor_raise_failed",
+                       "cannot raise the replication factor from 1; retrying"},
                       {{"error", answer.error().message}});
         }
     });
@@ -252,7 +255,7 @@ void NodeControl::on_question(const link::QuestionView& question, link::AnswerDo
         return;
     }
     if (!serving_.load()) {
-        return door.answer(Error{ErrorCode::Unavailable, "this node is of no cluster yet"});
+        return door.answer(Error{ErrorCode::Unavailable, "the node has not joined a cluster yet"});
     }
     if (question.kind == kStandingQuestion) {
         const auto request = decode_standing_request(as_text(question.bytes));
@@ -267,7 +270,7 @@ void NodeControl::on_question(const link::QuestionView& question, link::AnswerDo
     }
     if (question.kind == kMetaQuestion) return asker_.on_question(question, std::move(door));
     if (question.kind == kAdmissionQuestion) return admit(question, std::move(door));
-    door.answer(Error{ErrorCode::InvalidArgument, "a question of an unknown kind"});
+    door.answer(Error{ErrorCode::InvalidArgument, "unknown request type"});
 }
 
 void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor door) {
@@ -275,12 +278,12 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
     if (!request.ok()) return door.answer(request.error());
     const MetaView view = meta_.view();
     if (view.state->cluster_id() == 0) {
-        return door.answer(Error{ErrorCode::Unavailable, "this node is of no cluster yet"});
+        return door.answer(Error{ErrorCode::Unavailable, "the node has not joined a cluster yet"});
     }
     // Whoever joins under the name of a node that does not run takes its place.
     if (!question.from.may_be(link_cluster_id(view.state->cluster_id()), request->name)) {
         return door.answer(Error{ErrorCode::NotAuthorized,
-                                 "the certificate is not made out to the name " + request->name});
+                                 "the certificate is not issued for node name " + request->name});
     }
     for (const auto& [id, node] : view.state->nodes()) {
         // Of a newcomer, or of a node whose copy of `meta` begins anew.
@@ -288,14 +291,17 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
         return door.answer(encode(admission_of(*view.state, id)));
     }
     if (request->name.empty()) {
-        return door.answer(Error{ErrorCode::Unavailable, "no start of a node that is known here"});
+        return door.answer(
+            Error{ErrorCode::Unavailable, "the request matches no known start of a member"});
     }
     // A newcomer checks this node's certificate against the name in its admission.
     if (view.state->nodes().size() == 1 && name_keeper_.pending(*view.state, identity_.node)) {
-        return door.answer(Error{ErrorCode::Unavailable, "this node is being renamed"});
+        return door.answer(Error{ErrorCode::Unavailable, "the node is being renamed"});
     }
     if (request->feature_level < view.state->cluster().feature_level) {
-        log_.warn("a node that is too old is not admitted",
+        log_.warn({"node_join_refused",
+                   "refused a joining node that does not support the cluster's feature level; "
+                   "upgrade it"},
                   {{"name", request->name}, {"feature_level", request->feature_level}});
         Admission refusal;
         refusal.code = MetaCode::TooOld;
@@ -306,7 +312,8 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
         const bool full = newcomers_.size() >= kNewcomersMax;
         if (full || !newcomers_.try_emplace(request->token, std::move(door)).second) return;
     }
-    log_.info("a node asks to join", {{"name", request->name}, {"address", request->address}});
+    log_.info({"node_join_requested", "node requested to join the cluster"},
+              {{"name", request->name}, {"address", request->address}});
     asker_.ask(request->token, JoinNode{request->name, request->address}, kJoinFor,
                [this, token = request->token](const Result<MetaAnswer>& answer) {
                    admitted(token, answer);

@@ -24,11 +24,11 @@ Error system_error(const std::string& path) {
 }
 
 Error damaged(const std::string& path, const char* what) {
-    return Error{ErrorCode::Corrupt,
-                 path + " " + what +
-                     "; without it nobody knows which node of which cluster this is: restore it "
-                     "from a backup of this directory, or start with an empty directory, so that "
-                     "the node joins anew"};
+    return Error{
+        ErrorCode::Corrupt,
+        path + " " + what +
+            "; this file holds the node and cluster IDs. Start with an empty data directory to "
+            "join as a new node, or restore the file from a backup of this directory"};
 }
 
 // A descriptor that closes itself.
@@ -65,7 +65,7 @@ Result<std::string> read_all(int fd, const std::string& path) {
         if (size < 0) return system_error(path);
         if (size == 0) return content;
         content.append(part, static_cast<std::size_t>(size));
-        if (content.size() > kBytesMax) return damaged(path, "is larger than it can be");
+        if (content.size() > kBytesMax) return damaged(path, "is too large");
     }
 }
 
@@ -85,7 +85,7 @@ Result<std::optional<NodeRecord>> NodeFile::read() const {
     const uint32_t checksum = in.u32();
     const std::string_view body = in.rest();
     if (in.failed() || version > kVersion || version == 0) {
-        return damaged(path, version > kVersion ? "is of a later version" : "is damaged");
+        return damaged(path, version > kVersion ? "was written by a newer version" : "is damaged");
     }
     if (checksum != crc32c(body)) return damaged(path, "is damaged");
     NodeRecord record;
@@ -127,8 +127,8 @@ Status check_runs_alone(const std::string& data_dir) {
     return Error{ErrorCode::InvalidArgument,
                  "the data directory belongs to node " +
                      std::to_string((*record)->bootstrap.node.value()) +
-                     " of a cluster; set cluster.listen and cluster.seeds as before, or start "
-                     "with an empty directory"};
+                     " of a cluster; set cluster.listen and cluster.seeds as before, or start with "
+                     "an empty data directory"};
 }
 
 }  // namespace quorate::cluster

@@ -132,7 +132,7 @@ Result<uint32_t> decode_leads(std::string_view bytes) {
     const uint8_t version = in.u8();
     const uint32_t groups = in.u32();
     if (version == kVersion && in.finished()) return groups;
-    return Error{ErrorCode::Corrupt, "not what a node leads"};
+    return Error{ErrorCode::Corrupt, "malformed leadership report from another node"};
 }
 
 }  // namespace quorate::cluster

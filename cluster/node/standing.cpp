@@ -35,7 +35,7 @@ Result<StandingRequest> decode_standing_request(std::string_view bytes) {
     request.cluster_id = in.u64();
     request.node = in.id<NodeId>();
     if (version == kVersion && in.finished()) return request;
-    return Error{ErrorCode::Corrupt, "not the question of a node about itself"};
+    return Error{ErrorCode::Corrupt, "malformed membership status request"};
 }
 
 std::string encode(const StandingReply& reply) {
@@ -50,7 +50,7 @@ std::string encode(const StandingReply& reply) {
 }
 
 Result<StandingReply> decode_standing_reply(std::string_view bytes) {
-    const Error damaged{ErrorCode::Corrupt, "not an answer about a node"};
+    const Error damaged{ErrorCode::Corrupt, "malformed membership status response"};
     RecordReader in(bytes);
     const uint8_t version = in.u8();
     const uint8_t left = in.u8();

@@ -55,20 +55,22 @@ std::optional<Configuration> RaftNode::configuration_at(LogIndex index) const {
 }
 
 Result<EntryId> RaftNode::change(const Configuration& target) {
-    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "this replica does not lead"};
+    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "the replica is not the leader"};
     if (!valid(target) || target.joint() || target == configuration()) {
-        return Error{ErrorCode::InvalidArgument, "not a configuration to change to"};
+        return Error{ErrorCode::InvalidArgument,
+                     "the target Raft configuration is invalid or already in effect"};
     }
     // §4.1: otherwise a change of an earlier leader, unknown here, could still become committed.
     if (log_.committed() < term_start_ && !mutated(Mutant::ChangeBeforeOwnTerm)) {
-        return Error{ErrorCode::Unavailable, "no entry of this term is committed yet"};
+        return Error{ErrorCode::Unavailable,
+                     "the leader has not committed an entry in its term yet"};
     }
     const bool in_flight =
         configurations_.latest_index() > log_.committed() || configuration().joint();
     if (in_flight && !mutated(Mutant::ChangeWhileInFlight)) {
-        return Error{ErrorCode::Unavailable, "another change is not complete yet"};
+        return Error{ErrorCode::Unavailable, "another membership change is in progress"};
     }
-    if (transfer_) return Error{ErrorCode::Unavailable, "leadership is being handed over"};
+    if (transfer_) return Error{ErrorCode::Unavailable, "a leadership transfer is in progress"};
     wake();
     Configuration next = target;
     if (target.voters != configuration().voters) next.outgoing = configuration().voters;

@@ -240,7 +240,7 @@ void encode_message(std::string& out, const Message& message) {
 Result<Message> decode_message(std::string_view bytes) {
     RecordReader reader(bytes);
     if (reader.u8() != kVersion) {
-        return Error{ErrorCode::InvalidArgument, "a Raft message of an unknown version"};
+        return Error{ErrorCode::InvalidArgument, "unknown Raft message version"};
     }
     const auto kind = static_cast<Kind>(reader.u8());
     Message message;
@@ -249,7 +249,7 @@ Result<Message> decode_message(std::string_view bytes) {
     message.term = reader.id<Term>();
     message.body = read_body(reader, kind);
     if (!reader.finished()) {
-        return Error{ErrorCode::InvalidArgument, "bytes that are no Raft message"};
+        return Error{ErrorCode::InvalidArgument, "malformed Raft message"};
     }
     return message;
 }

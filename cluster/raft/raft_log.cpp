@@ -173,11 +173,13 @@ Result<std::vector<Entry>> RaftLog::slice(LogIndex from, LogIndex to, std::size_
         LogIndex expected = from;
         for (const Entry& entry : *entries) {
             if (entry.id.index != expected || term_at(entry.id.index) != entry.id.term) {
-                return Error{ErrorCode::Corrupt, "the log on disk differs from the one in use"};
+                return Error{ErrorCode::Corrupt,
+                             "the Raft log on disk differs from the log in memory"};
             }
             ++expected;
         }
-        if (entries->empty()) return Error{ErrorCode::Corrupt, "the log on disk ends early"};
+        if (entries->empty())
+            return Error{ErrorCode::Corrupt, "the Raft log on disk is missing entries"};
         return entries;
     }
     std::vector<Entry> entries;

@@ -117,8 +117,8 @@ void RaftNode::tick() {
 }
 
 Result<EntryId> RaftNode::propose(SharedBytes data) {
-    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "this replica does not lead"};
-    if (transfer_) return Error{ErrorCode::Unavailable, "leadership is being handed over"};
+    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "the replica is not the leader"};
+    if (transfer_) return Error{ErrorCode::Unavailable, "a leadership transfer is in progress"};
     wake();
     append_own(EntryKind::Command, std::move(data));
     return log_.last();

@@ -13,13 +13,14 @@
 namespace quorate::raft {
 
 Result<ReadId> RaftNode::read_index() {
-    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "this replica does not lead"};
+    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "the replica is not the leader"};
     // Until then its commit index may be behind what earlier leaders have committed.
     if (log_.committed() < term_start_ && !mutated(Mutant::ReadBeforeOwnTerm)) {
-        return Error{ErrorCode::Unavailable, "no entry of this term is committed yet"};
+        return Error{ErrorCode::Unavailable,
+                     "the leader has not committed an entry in its term yet"};
     }
     if (reads_.size() >= options_.reads_max) {
-        return Error{ErrorCode::LimitExceeded, "too many reads wait for a quorum"};
+        return Error{ErrorCode::LimitExceeded, "too many reads are waiting for a quorum"};
     }
     wake();
     const bool reuse = mutated(Mutant::ReadIdReused) && last_read_.value() % 2 == 1;

@@ -182,7 +182,7 @@ void RaftNode::on_heartbeat(const Message& message, const Heartbeat& heartbeat) 
     if (heartbeat.commit > log_.last().index) {
         failure_ = Error{ErrorCode::Stale, "the log ends at entry " +
                                                std::to_string(log_.last().index.value()) +
-                                               ", but this replica has promised the leader entry " +
+                                               ", but this replica had acknowledged entry " +
                                                std::to_string(heartbeat.commit.value())};
         return;
     }

@@ -15,13 +15,14 @@
 namespace quorate::raft {
 
 Status RaftNode::transfer(ReplicaId to) {
-    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "this replica does not lead"};
+    if (role_ != Role::Leader) return Error{ErrorCode::NotLeader, "the replica is not the leader"};
     const Configuration& electors = configurations_.at(log_.committed()).configuration;
     if (to == options_.self || !configuration().votes(to) || !electors.votes(to)) {
-        return Error{ErrorCode::InvalidArgument, "not a replica that could lead"};
+        return Error{ErrorCode::InvalidArgument,
+                     "the target replica is not a voter or is already the leader"};
     }
     if (transfer_ && transfer_->to != to) {
-        return Error{ErrorCode::Unavailable, "another hand-over is under way"};
+        return Error{ErrorCode::Unavailable, "another leadership transfer is in progress"};
     }
     if (transfer_) return {};
     wake();

@@ -148,7 +148,7 @@ Status RepeatFilters::load_record(std::string_view key, std::string_view value) 
     const bool known = version == kVersion || version == kVersionPlaces;
     if (!in.finished() || !known || stream.seen.size() != seen || stream.open.size() != open ||
         key != key_of(name)) {
-        return corrupt_record("repeat filter", key);
+        return corrupt_record("duplicate filter", key);
     }
     if (!mutated(RuleMutant::RepeatsNotLoaded)) streams_.emplace(name, std::move(stream));
     return {};

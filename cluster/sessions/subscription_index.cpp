@@ -191,7 +191,7 @@ Status SubscriptionIndex::load_record(std::string_view key, std::string_view val
                       route.wanted <= last_serial_ && key == record_key(name) &&
                       mqtt::parse_filter(name.filter) && (shared || name.member.value() == 0);
     if (!sane || (route.made < route.wanted && owed_.contains(route.wanted))) {
-        return corrupt_record("owed route", key);
+        return corrupt_record("pending route", key);
     }
     if (mutated(RuleMutant::RouteTakenForMade)) route.made = route.wanted;
     if (route.made < route.wanted) owed_.emplace(route.wanted, name);

@@ -323,7 +323,7 @@ Result<Answer> decode_answer(std::string_view bytes) {
     const bool good = in.finished() && version == kVersion &&
                       lane_class <= static_cast<uint8_t>(LaneClass::Leader) &&
                       code <= static_cast<uint8_t>(AnswerCode::NotFound);
-    if (!good) return Error{ErrorCode::Corrupt, "not an answer"};
+    if (!good) return Error{ErrorCode::Corrupt, "malformed shard response"};
     answer.lane.lane_class = static_cast<LaneClass>(lane_class);
     answer.code = static_cast<AnswerCode>(code);
     return answer;

@@ -597,11 +597,13 @@ Result<Command> decode_command(std::string_view in) {
     command.header = read_header(reader);
     command.body = read_body(reader, kind);
     if (version != kVersion || !reader.finished()) {
-        return Error{ErrorCode::Corrupt, "not a command of this version"};
+        return Error{ErrorCode::Corrupt,
+                     "the shard command is malformed or from an unsupported version"};
     }
     const bool numbered = command.header.number.value() != 0;
     if (numbered == (command.header.lane.lane_class == LaneClass::Leader)) {
-        return Error{ErrorCode::Corrupt, "a command's number and its lane contradict each other"};
+        return Error{ErrorCode::Corrupt,
+                     "the sequence number of a shard command does not match its producer"};
     }
     return command;
 }

@@ -36,7 +36,8 @@ class CompactionOutput final : public rocksdb::FSWritableFileOwnerWrapper {
         uint64_t free = 0;
         if (files_.GetFreeSpace(path_, options, &free, debug).ok() &&
             free < reserve_bytes_ + data.size()) {
-            return IOStatus::NoSpace("what is left is kept for flushes and the log");
+            return IOStatus::NoSpace(
+                "the remaining disk space is reserved for flushes and the Raft log");
         }
         return target()->Append(data, options, debug);
     }

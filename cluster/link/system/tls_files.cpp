@@ -16,7 +16,7 @@ namespace quorate::link {
 namespace {
 
 Error wrong(const std::string& file, const std::string& what) {
-    std::string text = "links: " + file + ": " + what;
+    std::string text = "cluster.tls: " + file + ": " + what;
     if (const unsigned long code = ERR_peek_last_error(); code != 0) {
         const char* reason = ERR_reason_error_string(code);
         if (reason != nullptr) text += std::string(" (") + reason + ")";
@@ -58,17 +58,17 @@ Status check_tls_files(const LinkTlsFiles& files, const Self& self) {
     ERR_clear_error();
     const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_method()),
                                                                     &SSL_CTX_free);
-    if (context == nullptr) return wrong(files.cert, "OpenSSL has no TLS");
+    if (context == nullptr) return wrong(files.cert, "cannot create an OpenSSL context");
     SSL_CTX* tls = context.get();
     if (SSL_CTX_use_certificate_chain_file(tls, files.cert.c_str()) != 1) {
-        return wrong(files.cert, "expected certificates in PEM");
+        return wrong(files.cert, "expected a certificate chain in PEM format");
     }
     if (SSL_CTX_use_PrivateKey_file(tls, files.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
         SSL_CTX_check_private_key(tls) != 1) {
-        return wrong(files.key, "expected the key of " + files.cert + " in PEM");
+        return wrong(files.key, "expected the private key of " + files.cert + " in PEM format");
     }
     if (SSL_CTX_load_verify_locations(tls, files.ca.c_str(), nullptr) != 1) {
-        return wrong(files.ca, "expected the authority's certificates in PEM");
+        return wrong(files.ca, "expected CA certificates in PEM format");
     }
     const X509* certificate = SSL_CTX_get0_certificate(tls);
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0) {

@@ -20,8 +20,8 @@ Verdict refused(LinkRefusal refusal, std::string text) {
 }
 
 Verdict refused_as_another(NodeId wanted, NodeId answers) {
-    return refused(LinkRefusal::UnknownNode, "node " + std::to_string(wanted.value()) +
-                                                 " was dialed, node " +
+    return refused(LinkRefusal::UnknownNode, "expected node " + std::to_string(wanted.value()) +
+                                                 " at this address, but node " +
                                                  std::to_string(answers.value()) + " answered");
 }
 
@@ -33,21 +33,23 @@ std::string range(uint32_t low, uint32_t high) {
 Verdict judge_basics(const Hello& hello, const Self& self) {
     if (hello.version_min > hello.version_max || hello.version_min > kVersionMax ||
         hello.version_max < kVersionMin) {
-        return refused(LinkRefusal::Version,
-                       "protocol versions " + range(hello.version_min, hello.version_max) +
-                           " are offered, " + range(kVersionMin, kVersionMax) + " are spoken here");
+        return refused(
+            LinkRefusal::Version,
+            "incompatible link protocol: versions " + range(hello.version_min, hello.version_max) +
+                " were offered, but only " + range(kVersionMin, kVersionMax) + " are supported");
     }
     Verdict verdict;
     verdict.version = std::min(kVersionMax, hello.version_max);
     const bool both = !hello.cluster_id.empty() && !self.cluster_id.empty();
     if (both && hello.cluster_id != self.cluster_id) {
-        return refused(LinkRefusal::Cluster, "node of cluster " + hello.cluster_id +
-                                                 ", this one is of cluster " + self.cluster_id);
+        return refused(LinkRefusal::Cluster, "cluster ID mismatch: got " + hello.cluster_id +
+                                                 ", expected " + self.cluster_id);
     }
     if (self.node != NodeId() && hello.peer.node == self.node) {
-        return refused(LinkRefusal::OwnNode,
-                       "node id " + std::to_string(self.node.value()) +
-                           " is this node's own; two processes use it, or an address leads back");
+        return refused(
+            LinkRefusal::OwnNode,
+            "both ends have node ID " + std::to_string(self.node.value()) +
+                ": two processes use the same ID, or a peer address points back to the node");
     }
     return verdict;
 }
@@ -55,10 +57,11 @@ Verdict judge_basics(const Hello& hello, const Self& self) {
 Verdict judge_identity(const Hello& hello, const Self& self, std::string_view name,
                        const Proof& proof) {
     if (proof.tls && !certifies(proof.uris, self.cluster_id, hello.peer.node, name)) {
-        return refused(LinkRefusal::Identity, "certificate is not made out to node " +
+        return refused(LinkRefusal::Identity, "the certificate is not issued for node " +
                                                   std::to_string(hello.peer.node.value()) +
                                                   " of cluster " + self.cluster_id + " (" +
-                                                  std::to_string(proof.uris.size()) + " URIs)");
+                                                  std::to_string(proof.uris.size()) +
+                                                  " URI SANs checked)");
     }
     return {};
 }
@@ -67,7 +70,7 @@ Verdict judge_member(const Hello& hello, const Self& self, const Known& known, c
     Verdict verdict = judge_basics(hello, self);
     if (verdict.refusal) return verdict;
     if (self.node == NodeId() || self.cluster_id.empty() || hello.cluster_id.empty()) {
-        return refused(LinkRefusal::NotMember, "only members of a cluster have streams");
+        return refused(LinkRefusal::NotMember, "only cluster members can open a link");
     }
     Verdict identity = judge_identity(hello, self, known.name, proof);
     if (identity.refusal) return identity;
@@ -78,8 +81,8 @@ Verdict judge_member(const Hello& hello, const Self& self, const Known& known, c
     if (hello.peer.incarnation < newest) {
         Verdict old = refused(LinkRefusal::OldIncarnation,
                               "incarnation " + std::to_string(hello.peer.incarnation.value()) +
-                                  " is older than " + std::to_string(newest.value()) +
-                                  ", which was heard of; another process has this node id");
+                                  " is older than incarnation " + std::to_string(newest.value()) +
+                                  "; another process is running with this node ID");
         old.superseded = true;
         return old;
     }
@@ -177,8 +180,7 @@ Verdict judge_dialer(const Hello& hello, const Self& self, const Known* known, c
     Verdict basics = judge_basics(hello, self);
     if (basics.refusal) return basics;
     if (known == nullptr) {
-        return refused(LinkRefusal::UnknownNode, "node id " +
-                                                     std::to_string(hello.peer.node.value()) +
+        return refused(LinkRefusal::UnknownNode, "node " + std::to_string(hello.peer.node.value()) +
                                                      " is not a member of the cluster");
     }
     Verdict verdict = judge_member(hello, self, *known, proof);
@@ -188,12 +190,12 @@ Verdict judge_dialer(const Hello& hello, const Self& self, const Known* known, c
     }
     const bool starts = hello.peer.incarnation == Incarnation();
     if (!starts && hello.peer.incarnation == known->heard && hello.epoch <= known->epoch_heard) {
-        return refused(LinkRefusal::OldEpoch, "stream " + std::to_string(hello.epoch.value()) +
-                                                  " is not newer than " +
-                                                  std::to_string(known->epoch_heard.value()));
+        return refused(LinkRefusal::OldEpoch,
+                       "stream epoch " + std::to_string(hello.epoch.value()) +
+                           " is not newer than " + std::to_string(known->epoch_heard.value()));
     }
     if (hello.epoch == StreamEpoch())
-        return refused(LinkRefusal::Malformed, "stream without epoch");
+        return refused(LinkRefusal::Malformed, "the stream has no epoch");
     return verdict;
 }
 

@@ -86,13 +86,13 @@ TEST_CASE("A node with seeds forms nothing while a seed is silent, whatever it e
             start.hear(other("a", 7, 0, expect));
             start.tick();
         }
-        CHECK(start.waits_for("the seed b, which does not answer"));
+        CHECK(start.waits_for("seed b, which does not answer"));
         CHECK(start.disk->proposed == 0);
     }
     Start nowhere(2, {"a"});
     nowhere.node->resolved("a", {});
     nowhere.tick();
-    CHECK(nowhere.waits_for("whose name has no address"));
+    CHECK(nowhere.waits_for("whose host name does not resolve"));
 }
 
 TEST_CASE("An answer that is not fresh does not count") {
@@ -104,7 +104,7 @@ TEST_CASE("An answer that is not fresh does not count") {
     late.hear(other("a", above));
     late.now += seconds(4);
     late.hear(other("b", above - 1));
-    CHECK(late.waits_for("the seed a, which does not answer"));
+    CHECK(late.waits_for("seed a, which does not answer"));
 }
 
 TEST_CASE("The lowest proposes, and a cluster is formed when all have accepted") {
@@ -134,7 +134,7 @@ TEST_CASE("A node tells of its acceptance when it is durable, and accepts no sec
     const uint64_t self = start.disk->candidate;
     const Standing a = other("a", 1);
     start.hear(a);
-    CHECK(start.waits_for("the proposal of a"));
+    CHECK(start.waits_for("a bootstrap proposal from a"));
     Proposal proposal{{1, 1}, 50, {a.self, {self, "me", "me"}}, ShardLayout{4, 0}, 3};
     BootstrapActions actions;
     CHECK(start.node->requested({a, proposal}, start.now, actions).accepted == ProposalId{});
@@ -151,7 +151,8 @@ TEST_CASE("A node tells of its acceptance when it is durable, and accepts no sec
     start.tick();
     CHECK(start.disk->accepted);
     start.hear(other("b", 3));
-    CHECK(start.waits_for("the decision on the proposal of a (a), cluster 50"));
+    CHECK(start.waits_for(
+        "the outcome of the bootstrap proposal of a (a), cluster 0000000000000032"));
     Standing later = a;
     later.proposed = 1;
     later.accepted = proposal.id;
@@ -206,7 +207,8 @@ TEST_CASE("A member among the seeds is joined, and the next start goes on in tha
     start.hear(other("a", 7, 51));
     REQUIRE(start.node->foreign_seed());
     CHECK(start.node->foreign_seed()->what ==
-          "this disk belongs to cluster 50, the seed a to cluster 51");
+          "the data directory belongs to cluster 0000000000000032, but seed a belongs to cluster "
+          "0000000000000033");
     // As when all nodes start again, one after the other.
     CHECK_FALSE(start.node->foreign_seed()->disk_is_wrong);
     CHECK(start.node->foreign_seed()->own.empty());
@@ -219,30 +221,31 @@ TEST_CASE("Seeds of two clusters end an empty node") {
     Start start(2, {"a", "b"});
     start.hear(other("a", 7, 50));
     start.hear(other("b", 9, 51));
-    CHECK(start.waits_for("refused: the seeds a and b belong to two clusters"));
+    CHECK(start.waits_for("refused: seeds a and b belong to different clusters"));
 }
 
 TEST_CASE("What is configured against each other is said, and nothing is formed") {
     Start expects(2, {"a"});
     expects.hear(other("a", UINT64_MAX, 0, 3));
-    CHECK(expects.waits_for("a (a), whose bootstrap_expect is 3 and not 2"));
+    CHECK(expects.waits_for("a (a), whose cluster.bootstrap_expect is 3 instead of 2"));
     Start seeds(2, {"a", "b"});
     seeds.hear(other("a", UINT64_MAX));
     seeds.hear(other("b", UINT64_MAX - 1));
-    CHECK(seeds.waits_for("a bootstrap_expect that is not below the number of seeds"));
+    CHECK(seeds.waits_for("cluster.bootstrap_expect to cover this node and all its seeds"));
     Start names(2, {"a"});
     Standing same = other("a", UINT64_MAX);
     same.self.name = "me";
     names.hear(same);
-    CHECK(names.waits_for("me (me) and me (a) to get names and addresses of their own"));
+    CHECK(names.waits_for("me (me) and me (a) to have distinct names and addresses"));
     Start few(3, {"a"});
     Standing thief = other("c", 5, 0, 3);
     thief.self.address = "me";
     (void)few.node->requested({thief, std::nullopt}, few.now, few.last);
     few.hear(other("a", UINT64_MAX, 0, 3));
-    CHECK(few.waits_for("3 nodes with empty disks; 2 are seen; c says that it has this node's"));
+    CHECK(
+        few.waits_for("3 nodes with empty data directories; 2 found; node c advertises the same"));
     Start none(0, {});
-    CHECK(none.waits_for("refused: bootstrap_expect"));
+    CHECK(none.waits_for("refused: cluster.bootstrap_expect"));
 }
 
 TEST_CASE("A node's own address among the seeds needs no answer") {
@@ -302,7 +305,7 @@ TEST_CASE("A cluster that is given up counts for nothing, and its disks are refu
     CHECK(std::holds_alternative<Found>(start.last.outcome));
     start.options.abandoned = start.disk->cluster_id;
     start.begin();
-    CHECK(start.waits_for("refused: this disk belongs to the cluster that is to be given up"));
+    CHECK(start.waits_for("refused: the data directory belongs to the cluster named in"));
 }
 
 TEST_CASE("A stranger cannot make a node remember or send without bound") {

@@ -37,7 +37,7 @@ TEST_CASE("The worst that holds of a node decides") {
     CHECK(priority_of(Fitness::Doubtful) < priority_of(Fitness::Fit));
     CHECK(priority_of(Fitness::Unfit) < priority_of(Fitness::Doubtful));
     CHECK(priority_of(Fitness::Leaving) == 0);
-    CHECK(std::string(to_string(Fitness::Unfit)) == "unfit");
+    CHECK(std::string(to_string(Fitness::Unfit)) == "unhealthy");
 }
 
 }  // namespace

@@ -246,7 +246,7 @@ TEST_CASE("a replica that stops while the node runs is told of once, with how it
     (*logger)->flush();
     std::ifstream in(log_options.file);
     const std::string text{std::istreambuf_iterator<char>(in), {}};
-    CHECK(text.find("replica is damaged and takes no part") != std::string::npos);
+    CHECK(text.find("replica is damaged and out of service") != std::string::npos);
     CHECK(text.find("rebuild=") != std::string::npos);
     propose(node, 1, 1, 3);
     CHECK((*logger)->lines(LogLevel::Error) == 1);
@@ -288,7 +288,7 @@ TEST_CASE("a durable mark whose sync fails ends the process, and is not tried ag
     {
         std::unique_lock lock(mutex);
         REQUIRE(told.wait_for(lock, kDeadline, [&] { return !failure.empty(); }));
-        CHECK(failure.find("durable mark") != std::string::npos);
+        CHECK(failure.find("DURABLE file") != std::string::npos);
     }
     (*host)->stop();
     CHECK(proposed);

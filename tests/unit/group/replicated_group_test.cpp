@@ -208,7 +208,7 @@ TEST_CASE("a snapshot that does not verify is dropped, logged and counted [R-8]"
     (*logger)->flush();
     std::string line;
     std::getline(std::ifstream(options.file), line);
-    CHECK(line.find("a snapshot does not verify") != std::string::npos);
+    CHECK(line.find("snapshot failed verification") != std::string::npos);
 
     nodes.away.clear();
     nodes.pass(60);

@@ -212,7 +212,7 @@ TEST_CASE("after a good greeting every message that is no batch ends the stream"
         client.write(message);
         CHECK(client.end() != grpc::StatusCode::OK);
         CHECK(port.node.wait_count(Metric::LinkReset, label(LinkEnd::Malformed), 1));
-        CHECK(port.node.wait_logged("a batch of another node is refused"));
+        CHECK(port.node.wait_logged("peer sent a malformed batch"));
         CHECK(port.node.recorder.heard().items.empty());
     }
 }

@@ -196,7 +196,7 @@ TEST_CASE("Damaged, contradicting and earlier records are errors that say so") {
     std::string node;
     RecordWriter out(node);
     write_record(out, MetaNode{});
-    CHECK(load(std::string_view("\x01\0\0\0\x01", 5), node).error().message.find("contradict") !=
+    CHECK(load(std::string_view("\x01\0\0\0\x01", 5), node).error().message.find("inconsistent") !=
           std::string::npos);
     MetaState state;
     storage::StateBatch batch;

@@ -156,8 +156,8 @@ TEST_CASE("two of three nodes wait for the third, and say so, until they are tol
     one.start({one.address(), two.address()}, 3);
     two.start({one.address(), two.address()}, 3);
     CHECK(eventually([&] {
-        return one.driver().waits_for() == "3 nodes with empty disks; 2 are seen" &&
-               two.driver().waits_for() == "3 nodes with empty disks; 2 are seen";
+        return one.driver().waits_for() == "3 nodes with empty data directories; 2 found" &&
+               two.driver().waits_for() == "3 nodes with empty data directories; 2 found";
     }));
     CHECK(one.waits());
     one.driver().stop();
@@ -187,23 +187,25 @@ TEST_CASE("a newcomer keeps asking until it is admitted, and comes back as the s
 
     Starter& newcomer = scene.add("n2");
     newcomer.start({member.address()}, 1);
-    CHECK(
-        eventually([&] { return newcomer.driver().waits_for().starts_with("its admission by"); }));
+    CHECK(eventually(
+        [&] { return newcomer.driver().waits_for().starts_with("admission to the cluster by"); }));
     Admission taken;
     taken.code = MetaCode::Exists;
     taken.node = NodeId(7);
     member.admits = &taken;
     CHECK(eventually([&] {
         return newcomer.driver().waits_for() ==
-               "its name: node 7 of the cluster, which runs, is called n2 too";
+               "its node.name to become free: running node 7 is also named n2";
     }));
     Admission admission;
     admission.cluster_id = founded->founding->cluster_id;
     admission.layout = ShardLayout{4, 0};
     admission.node = NodeId(2);
     member.admits = &admission;
-    CHECK(eventually(
-        [&] { return newcomer.driver().waits_for() == "the leader of meta to give it a copy"; }));
+    CHECK(eventually([&] {
+        return newcomer.driver().waits_for() ==
+               "the meta leader to assign it a replica of the meta group";
+    }));
     Admission placed = admission;
     placed.replica = ReplicaId(9);
     placed.configuration = {{ReplicaId(1)}};
@@ -241,7 +243,8 @@ TEST_CASE("a node whose seed belongs to another cluster is refused with the reas
     const auto refused = other.arrival();
     REQUIRE_FALSE(refused.ok());
     CHECK(refused.error().code == ErrorCode::Corrupt);
-    CHECK(refused.error().message.find("this disk belongs to cluster") != std::string::npos);
+    CHECK(refused.error().message.find("the data directory belongs to cluster") !=
+          std::string::npos);
 }
 
 TEST_CASE("a member goes on when one seed is of another cluster and one of its own", "[node]") {
@@ -274,7 +277,7 @@ TEST_CASE("a newcomer with seeds of two clusters does not join the one that answ
     newcomer.start({fast.address(), slow.address()}, 1);
     const auto refused = newcomer.arrival();
     REQUIRE_FALSE(refused.ok());
-    CHECK(refused.error().message.find("belong to two clusters") != std::string::npos);
+    CHECK(refused.error().message.find("belong to different clusters") != std::string::npos);
     CHECK_FALSE(fast.asked_to_admit);
 }
 

@@ -129,7 +129,7 @@ TEST_CASE("a node without a majority says what it waits for, and stops when it i
     nodes.one.start(nodes.world.addresses(), 3);
     CHECK(eventually([&] {
         return nodes.one.control().waits_for() ==
-               "a leader of meta, which needs a majority of its voters";
+               "a leader of the meta group, which needs a quorum of its voters";
     }));
     CHECK(nodes.one.starting());
     nodes.one.control().stop_waiting();
@@ -188,7 +188,7 @@ TEST_CASE(
     nodes.three.start(nodes.world.addresses(), 3);
     CHECK(eventually([&] {
         return nodes.three.control().waits_for() ==
-               "its name: node 3 of the cluster, which runs, is called n3 too";
+               "its node.name to become free: running node 3 is also named n3";
     }));
     CHECK(tell(nodes.one, IncarnationDown{make_incarnation(NodeId(3), 1)}).code ==
           MetaCode::Applied);
@@ -212,7 +212,7 @@ TEST_CASE("nobody takes the place of a node without a certificate for its name",
     nodes.one.askers_show({"quorate:///name/n2"});
     nodes.three.start({nodes.one.address()}, 3);
     CHECK(eventually([&] {
-        return nodes.three.control().waits_for().find("certificate is not made out") !=
+        return nodes.three.control().waits_for().find("certificate is not issued") !=
                std::string::npos;
     }));
     CHECK(known(nodes.one, NodeId(3)).stays());

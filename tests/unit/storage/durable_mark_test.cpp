@@ -68,7 +68,7 @@ TEST_CASE("a term or a truncation that is forgotten is amnesia too [R6]") {
     write(other, batch);
     REQUIRE(other.write_durable_mark().ok());
     other.forget_writes(1);
-    CHECK(other.load(kGroup).value().amnesia.find("shortening") != std::string::npos);
+    CHECK(other.load(kGroup).value().amnesia.find("truncation") != std::string::npos);
 }
 
 TEST_CASE("a lawful truncation below the mark is no amnesia") {
