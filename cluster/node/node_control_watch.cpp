@@ -235,7 +235,10 @@ void NodeControl::note_founded() {
 void NodeControl::widen(const MetaState& meta) {
     const uint32_t wanted = options_.bootstrap.replication_factor;
     // Others may have joined already: after a restore they are waiting for this node.
-    const bool first = meta.nodes().begin()->first == identity_.node;
+    // Departed members remain in `meta`, so the lowest ID may belong to a node that never runs.
+    const auto lowest =
+        std::ranges::find_if(meta.nodes(), [](const auto& each) { return each.second.stays(); });
+    const bool first = lowest != meta.nodes().end() && lowest->first == identity_.node;
     if (!first || meta.cluster().replication_factor != 1 || wanted <= 1) return;
     if (clock_.now() < widen_at_) return;
     widen_at_ = clock_.now() + kWidenFor;

@@ -392,3 +392,14 @@ TEST_CASE("one node grows to three, and every group with it", "[node]") {
                });
     }));
 }
+
+TEST_CASE("the replication factor is raised although the first node was removed", "[node]") {
+    Three nodes;
+    nodes.form();
+    const auto factor = [&] { return nodes.two.meta().state->cluster().replication_factor; };
+    nodes.one.stop();
+    REQUIRE(tell(nodes.two, SetReplication{1}).code == MetaCode::Applied);
+    REQUIRE(eventually([&] { return factor() == 1; }));
+    REQUIRE(tell(nodes.two, DecommissionNode{NodeId(1), "", true}).code == MetaCode::Applied);
+    CHECK(eventually([&] { return factor() == 3; }));
+}
