@@ -28,6 +28,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
 #include "storage/files/compaction_reserve.h"
+#include "storage/files/durable_file.h"
 #include "storage/keys.h"
 #include "storage/memtable/append_hints.h"
 #include "storage/records.h"
@@ -37,32 +38,6 @@
 
 namespace quorate::storage {
 namespace {
-
-Error system_error(const std::string& path) {
-    return Error{ErrorCode::Io, fmt::format("{}: {}", path, std::strerror(errno))};
-}
-
-// A descriptor that closes itself.
-class Descriptor {
-  public:
-    explicit Descriptor(int fd) : fd_(fd) {}
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    ~Descriptor() {
-        if (fd_ >= 0) ::close(fd_);
-    }
-    [[nodiscard]] int get() const { return fd_; }
-    [[nodiscard]] bool open() const { return fd_ >= 0; }
-
-  private:
-    int fd_;
-};
-
-Status sync_directory(const std::string& path) {
-    const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!folder.open() || ::fsync(folder.get()) != 0) return system_error(path);
-    return {};
-}
 
 // Makes the directory, and its parents, so that a power loss cannot take them away again.
 Status make_directory(const std::string& path) {
@@ -78,25 +53,6 @@ Status make_directory(const std::string& path) {
         return Error{ErrorCode::Io, path + " is not a directory"};
     }
     return sync_directory(parent);
-}
-
-// Written whole, synced and renamed into place.
-Status replace_file(const std::string& directory, const std::string& name,
-                    const std::string& content) {
-    const std::string path = directory + "/" + name;
-    const std::string temporary = path + ".new";
-    {
-        const Descriptor file(
-            ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-        if (!file.open()) return system_error(temporary);
-        if (::write(file.get(), content.data(), content.size()) !=
-                static_cast<ssize_t>(content.size()) ||
-            ::fsync(file.get()) != 0) {
-            return system_error(temporary);
-        }
-    }
-    if (::rename(temporary.c_str(), path.c_str()) != 0) return system_error(path);
-    return sync_directory(directory);
 }
 
 std::optional<std::string> read_small_file(const std::string& path) {

@@ -14,27 +14,23 @@
 namespace quorate::storage {
 namespace {
 
-rocksdb::Slice slice(std::string_view bytes) {
-    return {bytes.data(), bytes.size()};
-}
-
 class DatabaseRecords final : public LogRecords {
   public:
     explicit DatabaseRecords(rocksdb::DB& db) : db_(db) {}
 
     [[nodiscard]] Result<bool> get(std::string_view key, std::string& value) const override {
-        const rocksdb::Status status = db_.Get(rocksdb::ReadOptions(), slice(key), &value);
+        const rocksdb::Status status = db_.Get(rocksdb::ReadOptions(), key, &value);
         if (status.IsNotFound()) return false;
         if (!status.ok()) return rocks_error("reading the log", status);
         return true;
     }
     [[nodiscard]] Status scan(std::string_view from, std::string_view to,
                               const Callback& callback) const override {
-        const rocksdb::Slice upper = slice(to);
+        const rocksdb::Slice upper = to;
         rocksdb::ReadOptions options;
         options.iterate_upper_bound = &upper;
         const std::unique_ptr<rocksdb::Iterator> at(db_.NewIterator(options));
-        for (at->Seek(slice(from)); at->Valid(); at->Next()) {
+        for (at->Seek(from); at->Valid(); at->Next()) {
             if (!callback(at->key().ToStringView(), at->value().ToStringView())) break;
         }
         if (!at->status().ok()) return rocks_error("reading the log", at->status());
@@ -50,7 +46,7 @@ void add(rocksdb::WriteBatch& out, const LogOperation& operation) {
         case LogOp::Put: {
             const rocksdb::Slice key(operation.key);
             const std::array<rocksdb::Slice, 2> value = {rocksdb::Slice(operation.value),
-                                                         slice(operation.data.text())};
+                                                         operation.data.text()};
             out.Put(rocksdb::SliceParts(&key, 1),
                     rocksdb::SliceParts(value.data(), static_cast<int>(value.size())))
                 .PermitUncheckedError();

@@ -15,9 +15,6 @@
 namespace quorate::storage {
 namespace {
 
-rocksdb::Slice slice(std::string_view bytes) {
-    return {bytes.data(), bytes.size()};
-}
 std::string_view view(const rocksdb::Slice& bytes) {
     return {bytes.data(), bytes.size()};
 }
@@ -42,7 +39,7 @@ class RocksCursor final : public StateCursor {
         open();
     }
     void seek(std::string_view key) override {
-        iterator_->Seek(slice(std::max<std::string_view>(key, from_)));
+        iterator_->Seek(std::max<std::string_view>(key, from_));
         open();
     }
     [[nodiscard]] Status status() const override { return status_; }
@@ -79,8 +76,8 @@ class RocksCursor final : public StateCursor {
 void put_framed(rocksdb::WriteBatch& out, const StateChange& change) {
     std::string frame;
     append_frame(frame, change.key, change.value);
-    const rocksdb::Slice key = slice(change.key);
-    const std::array<rocksdb::Slice, 2> value = {rocksdb::Slice(frame), slice(change.value)};
+    const rocksdb::Slice key = change.key;
+    const std::array<rocksdb::Slice, 2> value = {rocksdb::Slice(frame), change.value};
     out.Put(rocksdb::SliceParts(&key, 1),
             rocksdb::SliceParts(value.data(), static_cast<int>(value.size())))
         .PermitUncheckedError();
@@ -118,10 +115,10 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
                 put_framed(out, change);
                 break;
             case StateOp::Remove:
-                out.Delete(slice(change.key)).PermitUncheckedError();
+                out.Delete(change.key).PermitUncheckedError();
                 break;
             case StateOp::RemoveRange:
-                out.DeleteRange(slice(change.key), slice(change.value)).PermitUncheckedError();
+                out.DeleteRange(change.key, change.value).PermitUncheckedError();
                 break;
         }
     }
@@ -138,7 +135,7 @@ Result<bool> RocksStateStore::get(std::string_view key, std::string& value) cons
     if (Status passed = gathered_.pass_on(key, key); !passed) return passed.error();
     rocksdb::PinnableSlice stored;
     const rocksdb::Status status =
-        db_->Get(rocksdb::ReadOptions(), db_->DefaultColumnFamily(), slice(key), &stored);
+        db_->Get(rocksdb::ReadOptions(), db_->DefaultColumnFamily(), key, &stored);
     if (status.IsNotFound()) return false;
     if (!status.ok()) return counted(StorageOp::Read, rocks_error("reading state", status));
     const Result<std::string_view> body = open_frame(key, view(stored));

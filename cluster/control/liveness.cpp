@@ -39,20 +39,6 @@ std::vector<IncarnationDown> incarnations_down(const MetaState& meta,
     return out;
 }
 
-const char* to_string(NodeStanding standing) {
-    switch (standing) {
-        case NodeStanding::Serving:
-            return "serving";
-        case NodeStanding::Suspended:
-            return "suspended";
-        case NodeStanding::Minority:
-            return "minority";
-        case NodeStanding::Fenced:
-            return "fenced";
-    }
-    return "unknown";
-}
-
 NodeStanding NodeView::at(Time now, const TableView& meta, const TableView& wildcards) const {
     if (meta.fenced || wildcards.fenced) return NodeStanding::Fenced;
     if (!last_contact_ || *last_contact_ + silence_max_ <= now) return NodeStanding::Minority;

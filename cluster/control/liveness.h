@@ -76,7 +76,6 @@ enum class NodeStanding : uint8_t {
     Minority,   // it hears no leader of `meta`: it refuses honestly
     Fenced,     // its incarnation is down: it rejoins under a new one
 };
-[[nodiscard]] const char* to_string(NodeStanding standing);
 
 // What the TableHolder of `meta` or of `wildcards` says, at the moment of the question.
 struct TableView {

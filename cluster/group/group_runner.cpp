@@ -163,7 +163,6 @@ void GroupRunner::write_log() {
         request.batch.remove(id);
     }
     if (writers.empty() && request.batch.empty()) return;
-    figures_.groups_written = writers.size();
     figures_.entries_written = request.batch.entries();
     requests_.push_back(Request{std::move(writers), std::exchange(to_remove_, {}), proposes});
     if (proposes) ++proposing_;

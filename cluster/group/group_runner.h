@@ -26,7 +26,6 @@
 namespace quorate::cluster {
 
 struct TurnFigures {
-    std::size_t groups_written = 0;
     std::size_t entries_written = 0;
     std::size_t entries_applied = 0;
     std::size_t commands_applied = 0;

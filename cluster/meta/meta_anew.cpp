@@ -14,11 +14,6 @@ namespace {
 constexpr uint32_t kStartsSkipped = 1U << 20U;
 constexpr NodeId kSelf{1};
 
-template <typename Record>
-void put(storage::StateBatch& batch, const StateKey& key, const Record& record) {
-    batch.put_with(key.view(), [&record](RecordWriter& out) { write_record(out, record); });
-}
-
 }  // namespace
 
 void write_anew(const MetaState& before, uint64_t cluster_id, std::string_view name,

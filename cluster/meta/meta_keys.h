@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <string_view>
 
+#include "cluster/meta/meta_records.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/ids.h"
+#include "storage/state_store.h"
 
 namespace quorate::cluster {
 
@@ -33,6 +35,11 @@ inline constexpr uint8_t kRulesKind = 4;
     StateKey key(Family::Meta);
     key.u8(kind).last_text(name);
     return key;
+}
+
+template <typename Record>
+void put(storage::StateBatch& batch, const StateKey& key, const Record& record) {
+    batch.put_with(key.view(), [&record](RecordWriter& out) { write_record(out, record); });
 }
 
 }  // namespace quorate::cluster

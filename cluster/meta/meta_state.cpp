@@ -13,11 +13,6 @@
 namespace quorate::cluster {
 namespace {
 
-template <typename Record>
-void put(storage::StateBatch& batch, const StateKey& key, const Record& record) {
-    batch.put_with(key.view(), [&record](RecordWriter& out) { write_record(out, record); });
-}
-
 void write_texts(storage::StateBatch& batch, uint8_t kind, const std::set<std::string>& changed,
                  const MetaTexts& texts) {
     for (const std::string& name : changed) {

@@ -80,7 +80,6 @@ class SubscriptionIndex {
     void owed(RouteSerial after, Visit&& visit) const;
 
     [[nodiscard]] uint64_t filters() const { return tree_.size(); }
-    [[nodiscard]] uint64_t shared_routes() const { return shared_.size(); }
     [[nodiscard]] RouteSerial last_serial() const { return last_serial_; }
     [[nodiscard]] uint64_t digest() const;
 

@@ -100,7 +100,6 @@ TEST_CASE("A node says that it is in the minority within two election timeouts",
     CHECK(view.at(seconds(9), lags, holds) == NodeStanding::Minority);
     CHECK(view.at(seconds(4), holds, fenced) == NodeStanding::Fenced);
     CHECK(view.at(seconds(9), fenced, holds) == NodeStanding::Fenced);
-    CHECK(std::string(to_string(NodeStanding::Minority)) == "minority");
 }
 
 TEST_CASE("Who holds what was committed a second ago has caught up", "[R-8]") {
