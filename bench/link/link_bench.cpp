@@ -231,13 +231,13 @@ int main(int argc, char** argv) {
     Settings settings;
     bool receiver = false;
     std::vector<uint32_t> batches{1, 16, 64, 256};
-    CLI::App app("CPU time of a link between two processes, in microseconds an item");
-    app.add_option("--seconds", settings.seconds, "time of each measurement");
-    app.add_option("--batches", batches, "items in a message, at most 256")->delimiter(',');
-    app.add_option("--tls", settings.tls, "folder with cert.pem, key.pem and ca.pem");
-    app.add_flag("--receiver", receiver, "the other process; started by the first one");
-    app.add_option("--batch", settings.batch, "of the other process");
-    app.add_option("--peer-port", settings.peer_port, "of the other process");
+    CLI::App app("Measure the CPU time of a link between two processes, in microseconds per item");
+    app.add_option("--seconds", settings.seconds, "Duration of each measurement");
+    app.add_option("--batches", batches, "Items per message, at most 256")->delimiter(',');
+    app.add_option("--tls", settings.tls, "Directory with cert.pem, key.pem and ca.pem");
+    app.add_flag("--receiver", receiver, "Internal: run as the receiver process");
+    app.add_option("--batch", settings.batch, "Internal: batch size of the receiver");
+    app.add_option("--peer-port", settings.peer_port, "Internal: port of the sender");
     CLI11_PARSE(app, argc, argv);
     if (receiver) return run_receiver(settings);
     fmt::print("{:>5} {:>10} {:>10} {:>10} {:>10}\n", "batch", "items/s", "sender", "receiver",
@@ -245,7 +245,7 @@ int main(int argc, char** argv) {
     for (const uint32_t batch : batches) {
         settings.batch = batch;
         if (!run_sender(settings)) {
-            fmt::print(stderr, "the items did not arrive\n");
+            fmt::print(stderr, "the receiver did not get all items\n");
             return 1;
         }
     }

@@ -132,7 +132,7 @@ Failure Exchange::setup() {
     if (Failure failure = dial(publishers, dialed)) return failure;
     for (std::uint32_t i = 0; i < share_.publishers; ++i) {
         if (dialed[i].connack.maximum_qos < options_.qos)
-            return "the broker's Maximum QoS is too low";
+            return "the broker's Maximum QoS is below --qos";
         publishers_[i].attach(*dialed[i].connection, dialed[i].connack.receive_maximum);
     }
     if (options_.persistent) {
@@ -236,7 +236,7 @@ void Exchange::count_missing() {
             if (missing <= publisher.refused) continue;
             findings_.lost += missing - publisher.refused;
             findings_.note(
-                fmt::format("{}: {} of {} messages never came{}", publisher.topic(),
+                fmt::format("{}: {} of {} messages were not delivered{}", publisher.topic(),
                             missing - publisher.refused, publisher.owed(),
                             one_stream ? "" : fmt::format(" to subscriber {}", receiver)));
         }

@@ -28,8 +28,7 @@ void Exchange::on_frame(Connection& connection, const Frame& frame, Nanos now) {
         case PacketType::pingresp:
             return;
         case PacketType::disconnect:
-            findings_.note(fmt::format("{}: DISCONNECT with reason 0x{:02X}", name(connection),
-                                       disconnect_reason(frame)));
+            findings_.note(fmt::format("{}: {}", name(connection), describe_disconnect(frame)));
             return;  // the broker closes next, which is counted
         case PacketType::connect:
         case PacketType::connack:
@@ -79,14 +78,15 @@ void Exchange::on_publish(Connection& connection, const Frame& frame, Nanos now)
 void Exchange::on_message(Connection& connection, const Publish& publish, Nanos now) {
     if (publish.payload.size() != options_.payload_bytes) {
         ++findings_.corrupted;
-        findings_.note(fmt::format("{}: payload of {} bytes on '{}'", name(connection),
-                                   publish.payload.size(), publish.topic));
+        findings_.note(fmt::format("{}: unexpected payload size of {} bytes on '{}'",
+                                   name(connection), publish.payload.size(), publish.topic));
         return;
     }
     const std::optional<Stamp> stamp = read_stamp(publish.payload, options_.run_id);
     if (!stamp) {
         ++findings_.corrupted;
-        findings_.note(fmt::format("{}: damaged payload on '{}'", name(connection), publish.topic));
+        findings_.note(
+            fmt::format("{}: corrupted payload on '{}'", name(connection), publish.topic));
         return;
     }
     const std::uint32_t publisher = stamp->publisher - share_.first_publisher;
@@ -97,9 +97,10 @@ void Exchange::on_message(Connection& connection, const Publish& publish, Nanos 
                           publish.qos == options_.qos && !publish.retain;
     if (!expected) {
         ++findings_.misrouted;
-        findings_.note(fmt::format("{}: got message {} of publisher {} on '{}', QoS {}, RETAIN {}",
-                                   name(connection), stamp->sequence, stamp->publisher,
-                                   publish.topic, publish.qos, publish.retain));
+        findings_.note(
+            fmt::format("{}: unexpected message {} of publisher {} on '{}', QoS {}, RETAIN {}",
+                        name(connection), stamp->sequence, stamp->publisher, publish.topic,
+                        publish.qos, publish.retain));
         return;
     }
     if (measuring_) end_to_end_.add(now - stamp->sent);
@@ -114,8 +115,8 @@ void Exchange::judge(std::uint32_t subscriber, std::uint32_t index, std::uint64_
     const Verdict verdict = stream.accept(sequence);
     if (verdict == Verdict::duplicate) {
         ++findings_.duplicated;
-        findings_.note(fmt::format("subscriber {}: message {} of publisher {} again", subscriber,
-                                   sequence, index));
+        findings_.note(fmt::format("subscriber {}: message {} of publisher {} is a duplicate",
+                                   subscriber, sequence, index));
         return;
     }
     ++counters_.delivered;
@@ -130,8 +131,8 @@ void Exchange::judge(std::uint32_t subscriber, std::uint32_t index, std::uint64_
     }
     if (!in_order) {
         ++findings_.reordered;
-        findings_.note(fmt::format("subscriber {}: message {} of publisher {} after {}", subscriber,
-                                   sequence, index, before - 1));
+        findings_.note(fmt::format("subscriber {}: message {} of publisher {} arrived after {}",
+                                   subscriber, sequence, index, before - 1));
     }
     make_ready(publisher);
 }
@@ -156,7 +157,8 @@ void Exchange::on_ack(Connection& connection, const Frame& frame, Nanos now) {
         case AckOutcome::refused:
             ++publisher.refused;
             ++findings_.refused;
-            findings_.note(fmt::format("{}: refused with 0x{:02X}", name(connection), ack->reason));
+            findings_.note(fmt::format("{}: refused with {}", name(connection),
+                                       describe_reason(frame.type(), ack->reason)));
             break;
         case AckOutcome::done:
             ++counters_.acknowledged;

@@ -93,7 +93,7 @@ Failure Feed::publish_all(std::uint64_t count,
         now = monotonic_now();
         if (now - last_arrival_ > options_.timeout) {
             findings_.unacknowledged += acks_->unacknowledged();
-            return fmt::format("{} of {} messages sent, and then no acknowledgement", next, count);
+            return fmt::format("no acknowledgement after {} of {} messages were sent", next, count);
         }
     }
     return "the broker closed the publisher's connection";
@@ -151,8 +151,7 @@ void Feed::on_frame(Connection& connection, const Frame& frame, Nanos now) {
             if (&connection == publisher_) pong_ = true;
             return;
         case PacketType::disconnect:
-            findings_.note(
-                fmt::format("DISCONNECT with reason 0x{:02X}", disconnect_reason(frame)));
+            findings_.note(describe_disconnect(frame));
             return;
         case PacketType::connect:
         case PacketType::connack:
@@ -190,7 +189,8 @@ void Feed::on_ack(Connection& connection, const Frame& frame, Nanos now) {
             return;
         case AckOutcome::refused:
             ++findings_.refused;
-            findings_.note(fmt::format("a message was refused with 0x{:02X}", ack->reason));
+            findings_.note("a message was refused with " +
+                           describe_reason(frame.type(), ack->reason));
             return;
         case AckOutcome::stray:
             broken(connection, frame.first);

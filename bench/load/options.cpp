@@ -80,70 +80,85 @@ ModeDefaults defaults_of(Mode mode) {
 }
 
 void declare_load(CLI::App& app, Typed& typed, Options& options) {
-    app.add_option("mode", typed.mode, "What to run")
+    app.add_option("mode", typed.mode, "Workload to run")
         ->required()
         ->check(
             CLI::IsMember({"pairs", "fanin", "fanout", "shared", "conns", "retained", "sessions"}));
-    app.add_option("--host", typed.hosts, "Brokers, HOST:PORT[,HOST:PORT...]")->delimiter(',');
+    app.add_option("--host", typed.hosts,
+                   "Broker addresses, HOST:PORT[,HOST:PORT...] (default 127.0.0.1:1883)")
+        ->delimiter(',');
     app.add_option("--qos", typed.qos, "QoS of publishers and subscriptions")
         ->check(CLI::Range(0, 2));
     app.add_option("--v", typed.version, "MQTT version: 3 (3.1), 4 (3.1.1) or 5")
         ->check(CLI::IsMember({3, 4, 5}));
-    app.add_option("--payload", options.payload_bytes, "Bytes of each payload (64)")
+    app.add_option("--payload", options.payload_bytes, "Payload size in bytes (default 64)")
         ->check(CLI::Range(static_cast<std::uint32_t>(kPayloadBytesMin), kPayloadBytesMax));
     app.add_option("--clients", typed.clients,
-                   "pairs: pairs; fanin: publishers; fanout: subscribers; conns: connections; "
-                   "retained: topics; sessions: sessions")
+                   "Number of pairs, publishers (fanin), subscribers (fanout), connections "
+                   "(conns), topics (retained) or sessions")
         ->check(CLI::Range(1U, 10'000'000U));
-    app.add_option("--pubs", typed.publishers, "Publishers")->check(CLI::Range(1U, 1'000'000U));
-    app.add_option("--subs", typed.subscribers, "Subscribers")->check(CLI::Range(1U, 1'000'000U));
-    app.add_option("--window", typed.window, "Unacknowledged messages per publisher")
+    app.add_option("--pubs", typed.publishers, "Number of publishers")
+        ->check(CLI::Range(1U, 1'000'000U));
+    app.add_option("--subs", typed.subscribers, "Number of subscribers")
+        ->check(CLI::Range(1U, 1'000'000U));
+    app.add_option("--window", typed.window, "Maximum unacknowledged messages per publisher")
         ->check(CLI::Range(1U, kWindowMax));
     app.add_option("--e2e", typed.end_to_end,
-                   "Messages of one publisher not yet received by everybody; 0: no limit")
+                   "Maximum messages per publisher that have not reached every subscriber; 0 means "
+                   "no limit")
         ->check(CLI::Range(0U, kWindowMax));
-    app.add_option("--rate", options.rate_per_s,
-                   "Messages a second of all publishers; 0: no limit");
+    app.add_option("--rate", options.rate_per_s, "Total messages per second; 0 means no limit");
     app.add_option("--gather", typed.gather,
-                   "Microseconds to let packets gather between reads, without --rate; 0: none (50)")
+                   "Pause between reads in microseconds, to batch packets; ignored with --rate "
+                   "(default 50, or 0 with fewer than 64 messages in flight)")
         ->check(CLI::Range(0U, 100'000U));
     app.add_option("--messages", options.messages,
-                   "sessions: messages for each while it is away (10)")
+                   "Messages to queue for each offline session, in sessions mode (default 10)")
         ->check(CLI::Range(1U, 10'000'000U));
-    app.add_option("--filters", options.filters, "Other subscriptions, held by further clients");
-    app.add_option("--filters-per-client", options.filters_per_client, "of those (1000)")
+    app.add_option("--filters", options.filters,
+                   "Number of extra subscriptions, held by separate clients");
+    app.add_option("--filters-per-client", options.filters_per_client,
+                   "Extra subscriptions per client (default 1000)")
         ->check(CLI::Range(1U, 1'000'000U));
-    app.add_option("--filter-kind", typed.filter_kind, "of those")
+    app.add_option("--filter-kind", typed.filter_kind,
+                   "Kind of the extra subscriptions (default exact)")
         ->check(CLI::IsMember({"exact", "wildcard"}));
-    app.add_flag("--persistent", options.persistent, "Sessions that outlive their connection");
-    app.add_flag("--subscribe", options.subscribe, "conns: one subscription for each connection");
-    app.add_option("--topic-prefix", options.topic_prefix, "First part of every topic (bench)");
+    app.add_flag("--persistent", options.persistent, "Use persistent sessions");
+    app.add_flag("--subscribe", options.subscribe,
+                 "Add one subscription per connection, in conns mode");
+    app.add_option("--topic-prefix", options.topic_prefix, "Prefix of every topic (default bench)");
 }
 
 void declare_rest(CLI::App& app, Typed& typed, Options& options) {
-    app.add_option("--seconds", typed.seconds, "Measured time (3)")
+    app.add_option("--seconds", typed.seconds, "Measurement time in seconds (default 3)")
         ->check(CLI::Range(0.1, 86400.0));
-    app.add_option("--warmup", typed.warmup, "Time before it (1)")->check(CLI::Range(0.0, 3600.0));
-    app.add_option("--hold", typed.hold, "conns: how long to hold them (2)")
+    app.add_option("--warmup", typed.warmup, "Warm-up time in seconds (default 1)")
+        ->check(CLI::Range(0.0, 3600.0));
+    app.add_option("--hold", typed.hold,
+                   "Seconds to keep the connections open, in conns mode (default 2)")
         ->check(CLI::Range(0.0, 86400.0));
-    app.add_option("--timeout", typed.timeout, "Seconds without any progress that end a step (10)")
+    app.add_option("--timeout", typed.timeout,
+                   "Fail a step after this many seconds without progress (default 10)")
         ->check(CLI::Range(0.1, 3600.0));
-    app.add_option("--drain", typed.drain, "Seconds of silence that end the draining (2)")
+    app.add_option("--drain", typed.drain,
+                   "Stop waiting for remaining messages after this many idle seconds (default 2)")
         ->check(CLI::Range(0.1, 3600.0));
-    app.add_option("--keepalive", options.keep_alive_s, "Keep Alive in seconds; 0: none (60)");
-    app.add_option("--connect-rate", options.connects_per_s, "Connections a second; 0: no limit");
-    app.add_option("--threads", options.threads, "Threads; more than one in pairs only (1)")
+    app.add_option("--keepalive", options.keep_alive_s,
+                   "Keep Alive in seconds; 0 disables it (default 60)");
+    app.add_option("--connect-rate", options.connects_per_s,
+                   "New connections per second; 0 means no limit");
+    app.add_option("--threads", options.threads, "Number of threads, in pairs mode (default 1)")
         ->check(CLI::Range(1U, 64U));
-    app.add_option("--username", options.username, "User Name of every client");
-    app.add_option("--password", options.password, "Password of every client")
+    app.add_option("--username", options.username, "User name for all clients");
+    app.add_option("--password", options.password, "Password for all clients")
         ->envname("QUORATEBENCH_PASSWORD");
-    app.add_option("--pid", options.pids, "Processes of the broker, for CPU and memory")
+    app.add_option("--pid", options.pids, "Broker process IDs, to report CPU time and memory")
         ->delimiter(',');
-    app.add_flag("--verify", options.verify,
-                 "Exit with 1 on loss, duplicates, disorder, damage or close");
-    app.add_flag("--allow-loss", options.allow_loss,
-                 "Loss of QoS 0 messages does not fail --verify");
-    app.add_flag("--json", options.json, "One JSON object instead of a table");
+    app.add_flag(
+        "--verify", options.verify,
+        "Exit with 1 on lost, duplicated, reordered or corrupted messages, or a disconnect");
+    app.add_flag("--allow-loss", options.allow_loss, "Do not fail --verify on lost QoS 0 messages");
+    app.add_flag("--json", options.json, "Print one JSON object instead of a table");
 }
 
 Failure fill_in(const Typed& typed, Options& options) {
@@ -167,16 +182,16 @@ Failure fill_in(const Typed& typed, Options& options) {
     } else if (typed.clients && options.mode == Mode::fanout) {
         options.subscribers = *typed.clients;
     } else if (typed.clients && options.mode == Mode::shared) {
-        return "shared takes --pubs and --subs, not --clients";
+        return "shared mode takes --pubs and --subs, not --clients";
     }
     if (options.mode == Mode::pairs && options.publishers != options.subscribers) {
-        return "pairs have as many publishers as subscribers; use --clients";
+        return "pairs mode needs as many publishers as subscribers; use --clients";
     }
-    if (options.threads > 1 && options.mode != Mode::pairs) return "--threads works in pairs only";
+    if (options.threads > 1 && options.mode != Mode::pairs) return "--threads requires pairs mode";
     options.threads = std::min(options.threads, std::max(options.publishers, 1U));
     if (options.mode == Mode::sessions && options.qos == 0) {
-        return "sessions need --qos 1 or 2: a broker need not keep QoS 0 messages for an absent "
-               "client";
+        return "sessions mode requires --qos 1 or 2: brokers may drop QoS 0 messages for offline "
+               "clients";
     }
     options.window =
         typed.window.value_or(options.qos == 0 ? defaults.window_qos0 : defaults.window);
@@ -230,11 +245,11 @@ const Endpoint& Options::subscriber_host(std::uint32_t index) const {
 std::variant<Options, int> parse_options(int argc, char** argv) {
     Options options;
     Typed typed;
-    CLI::App app("Loads any MQTT broker, measures it, and checks what it delivers.",
+    CLI::App app("Generate load on any MQTT broker, measure it, and verify its deliveries.",
                  "quorate-bench");
     declare_load(app, typed, options);
     declare_rest(app, typed, options);
-    app.footer("Exit code: 0 done, 1 the run failed or --verify found something, 2 wrong usage.");
+    app.footer("Exit codes: 0 success, 1 the run or --verify failed, 2 usage error.");
     try {
         app.parse(argc, argv);
     } catch (const CLI::ParseError& error) {

@@ -97,7 +97,7 @@ void print_text(const Options& options, const Result& result) {
     fmt::print("{} QoS {}, {} B payload, measured for {:.2f} s\n", mode_name(options.mode),
                options.qos, options.payload_bytes, result.measured_s);
     if (options.mode != Mode::conns) {
-        fmt::print("{:<22} {:.0f}/s ({} in all)\n", "delivered", per(delivered, result.measured_s),
+        fmt::print("{:<22} {:.0f}/s ({} total)\n", "delivered", per(delivered, result.measured_s),
                    result.delivered);
         fmt::print("{:<22} {:.0f}/s\n", "acknowledged",
                    per(static_cast<double>(result.acknowledged), result.measured_s));
@@ -126,8 +126,8 @@ void print_text(const Options& options, const Result& result) {
         "refused {}, unacknowledged {}, disconnected {}, protocol errors {}\n",
         found.lost, found.duplicated, found.reordered, found.corrupted, found.misrouted,
         found.refused, found.unacknowledged, found.disconnected, found.protocol_errors);
-    if (result.stalls > 0) fmt::print("{:<22} {}\n", "windows given up", result.stalls);
-    if (result.skipped > 0) fmt::print("{:<22} {}\n", "not sent in time", result.skipped);
+    if (result.stalls > 0) fmt::print("{:<22} {}\n", "stalled windows", result.stalls);
+    if (result.skipped > 0) fmt::print("{:<22} {}\n", "skipped (behind rate)", result.skipped);
     for (const std::string& note : found.notes)
         fmt::print(stderr, "  {}\n", note);
 }

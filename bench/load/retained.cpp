@@ -117,21 +117,21 @@ class Retained final : public Feed {
         const std::optional<Stamp> stamp = read_stamp(publish.payload, options_.run_id);
         if (!stamp || publish.payload.size() != options_.payload_bytes) {
             ++findings_.corrupted;
-            findings_.note(fmt::format("damaged payload on '{}'", publish.topic));
+            findings_.note(fmt::format("corrupted payload on '{}'", publish.topic));
             return;
         }
         if (reader.role != Role::subscriber || stamp->sequence >= options_.clients ||
             publish.topic != topic(stamp->sequence) || !publish.retain ||
             publish.qos != options_.qos) {
             ++findings_.misrouted;
-            findings_.note(fmt::format("got retained message {} on '{}', QoS {}, RETAIN {}",
+            findings_.note(fmt::format("unexpected retained message {} on '{}', QoS {}, RETAIN {}",
                                        stamp->sequence, publish.topic, publish.qos,
                                        publish.retain));
             return;
         }
         if (seen_[reader.index][stamp->sequence]) {
             ++findings_.duplicated;
-            findings_.note(fmt::format("'{}' came twice", publish.topic));
+            findings_.note(fmt::format("duplicate retained message on '{}'", publish.topic));
             return;
         }
         seen_[reader.index][stamp->sequence] = true;

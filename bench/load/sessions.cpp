@@ -82,7 +82,7 @@ class Sessions final : public Feed {
         for (const Dialed& dialed : again.dialed()) {
             if (dialed.connack.session_present) continue;
             ++findings_.misrouted;
-            findings_.note("a session was not there any more");
+            findings_.note("the broker lost a persistent session");
         }
         wait_until([this, count] { return received_ >= count; });
         result.measured_s = std::chrono::duration<double>(last_message_ - begin).count();
@@ -121,15 +121,15 @@ class Sessions final : public Feed {
         const std::optional<Stamp> stamp = read_stamp(publish.payload, options_.run_id);
         if (!stamp || publish.payload.size() != options_.payload_bytes) {
             ++findings_.corrupted;
-            findings_.note(fmt::format("damaged payload on '{}'", publish.topic));
+            findings_.note(fmt::format("corrupted payload on '{}'", publish.topic));
             return;
         }
         if (reader.role != Role::subscriber || stamp->publisher != reader.index ||
             stamp->sequence >= options_.messages || publish.topic != topic(reader.index) ||
             publish.qos != options_.qos || publish.retain) {
             ++findings_.misrouted;
-            findings_.note(fmt::format("session {}: got message {} on '{}', QoS {}", reader.index,
-                                       stamp->sequence, publish.topic, publish.qos));
+            findings_.note(fmt::format("session {}: unexpected message {} on '{}', QoS {}",
+                                       reader.index, stamp->sequence, publish.topic, publish.qos));
             return;
         }
         const std::uint64_t expected = streams_[reader.index].next();
@@ -140,13 +140,13 @@ class Sessions final : public Feed {
             case Verdict::late:
                 ++received_;
                 ++findings_.reordered;
-                findings_.note(fmt::format("session {}: message {} when {} was next", reader.index,
-                                           stamp->sequence, expected));
+                findings_.note(fmt::format("session {}: received message {}, expected {}",
+                                           reader.index, stamp->sequence, expected));
                 return;
             case Verdict::duplicate:
                 ++findings_.duplicated;
-                findings_.note(
-                    fmt::format("session {}: message {} again", reader.index, stamp->sequence));
+                findings_.note(fmt::format("session {}: message {} is a duplicate", reader.index,
+                                           stamp->sequence));
                 return;
         }
     }

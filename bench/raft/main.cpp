@@ -27,7 +27,7 @@ void print_machine() {
 }
 
 void print_proposals(uint64_t proposals) {
-    fmt::print("3 replicas in one thread, 128 B a command, {} commands a line\n", proposals);
+    fmt::print("3 replicas in one thread, 128 B per command, {} commands per row\n", proposals);
     fmt::print("{:>6} {:>6} {:>7} {:>16} {:>14} {:>14}\n", "groups", "batch", "encoded",
                "proposals/core-s", "us/proposal", "messages/each");
     for (const uint32_t groups : kGroups) {
@@ -46,12 +46,12 @@ void print_proposals(uint64_t proposals) {
 }
 
 void print_idle() {
-    fmt::print("\n1,024 idle groups, 60 s of ticks of 100 ms, share of a core at each node\n");
+    fmt::print("\n1,024 idle groups, 60 s of 100 ms ticks, share of one core per node\n");
     for (const uint32_t quiesce_rounds : {0U, 3U}) {
         const IdleLoad load{1'024, 600, quiesce_rounds};
         const IdleFigures figures = measure_idle(load);
         const double time = kTickSeconds * load.ticks;
-        fmt::print("{:>10}: {:.4f} %, {:.0f} messages a second, {} groups asleep\n",
+        fmt::print("{:>10}: {:.4f} %, {:.0f} messages per second, {} groups quiescent\n",
                    quiesce_rounds == 0 ? "awake" : "quiescent",
                    100 * figures.seconds / time / kReplicas,
                    static_cast<double>(figures.messages) / time / kReplicas, figures.asleep);
@@ -65,7 +65,7 @@ int run_main(int argc, char** argv) {
         const auto parsed = std::from_chars(text.data(), text.data() + text.size(), proposals);
         if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() || proposals == 0 ||
             proposals > 1'000'000'000) {
-            fmt::print(stderr, "raft_bench: {} is no number of proposals\n", text);
+            fmt::print(stderr, "raft_bench: invalid number of proposals: {}\n", text);
             return 2;
         }
     } else if (argc > 2) {

@@ -30,7 +30,7 @@ Failure Dialer::run(std::span<const DialPlan> plans) {
         const std::size_t left = plans_.size() - finished_;
         if (!limits_.failures_allowed) {
             return fmt::format(
-                "{} of {} connections not up: no answer for {} s", left, plans_.size(),
+                "{} of {} connections not established: no response for {} s", left, plans_.size(),
                 std::chrono::duration_cast<std::chrono::seconds>(limits_.timeout).count());
         }
         abandon();
@@ -42,7 +42,7 @@ void Dialer::abandon() {
     for (std::uint32_t slot = 0; slot < started_; ++slot) {
         Connection* connection = opened_[slot];
         if (connection == nullptr || connection->dial_slot != slot) continue;
-        fail(connection, slot, "no answer within the timeout");
+        fail(connection, slot, "no response within the timeout");
     }
 }
 
@@ -102,8 +102,7 @@ void Dialer::on_frame(Connection& connection, const Frame& frame, Nanos now) {
     } else if (frame.type() == PacketType::suback) {
         take_suback(connection, frame);
     } else if (frame.type() == PacketType::disconnect) {
-        fail(&connection, connection.dial_slot,
-             fmt::format("DISCONNECT with reason 0x{:02X}", disconnect_reason(frame)));
+        fail(&connection, connection.dial_slot, describe_disconnect(frame));
     } else {
         next_.on_frame(connection, frame, now);  // a PUBLISH may overtake the SUBACK
     }
@@ -115,7 +114,8 @@ void Dialer::take_connack(Connection& connection, const Frame& frame) {
     if (!connack) {
         fail(&connection, slot, "the first packet is not a well-formed CONNACK");
     } else if (connack->code != 0) {
-        fail(&connection, slot, fmt::format("CONNACK with code 0x{:02X}", connack->code));
+        fail(&connection, slot,
+             "CONNACK with code " + describe_reason(PacketType::connack, connack->code));
     } else {
         dialed_[slot] = Dialed{&connection, *connack};
         connection.keep_alive_s = connack->server_keep_alive_s != 0
@@ -135,7 +135,8 @@ void Dialer::take_suback(Connection& connection, const Frame& frame) {
     for (const std::uint8_t reason : suback->reasons) {
         if (reason == plans_[slot].qos) continue;
         fail(&connection, slot,
-             fmt::format("SUBACK 0x{:02X} for '{}', asked for QoS {}", reason,
+             fmt::format("SUBACK {} for '{}', requested QoS {}",
+                         describe_reason(PacketType::suback, reason),
                          plans_[slot].filters[filters_granted_[slot]], plans_[slot].qos));
         return;
     }

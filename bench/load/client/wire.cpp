@@ -1,6 +1,9 @@
 #include "bench/load/client/wire.h"
 
+#include <array>
 #include <limits>
+
+#include <fmt/format.h>
 
 namespace quorate::bench {
 namespace {
@@ -9,6 +12,46 @@ constexpr std::uint8_t kSessionExpiryInterval = 0x11;
 constexpr std::uint8_t kServerKeepAlive = 0x13;
 constexpr std::uint8_t kReceiveMaximum = 0x21;
 constexpr std::uint8_t kMaximumQos = 0x24;
+
+// The reason codes from 0x80 on. MQTT 5 §2.4.
+constexpr std::array<std::string_view, 35> kFailureNames = {
+    "Unspecified error",
+    "Malformed Packet",
+    "Protocol Error",
+    "Implementation specific error",
+    "Unsupported Protocol Version",
+    "Client Identifier not valid",
+    "Bad User Name or Password",
+    "Not authorized",
+    "Server unavailable",
+    "Server busy",
+    "Banned",
+    "Server shutting down",
+    "Bad authentication method",
+    "Keep Alive timeout",
+    "Session taken over",
+    "Topic Filter invalid",
+    "Topic Name invalid",
+    "Packet Identifier in use",
+    "Packet Identifier not found",
+    "Receive Maximum exceeded",
+    "Topic Alias invalid",
+    "Packet too large",
+    "Message rate too high",
+    "Quota exceeded",
+    "Administrative action",
+    "Payload format invalid",
+    "Retain not supported",
+    "QoS not supported",
+    "Use another server",
+    "Server moved",
+    "Shared Subscriptions not supported",
+    "Connection rate exceeded",
+    "Maximum connect time",
+    "Subscription Identifiers not supported",
+    "Wildcard Subscriptions not supported"};
+// The failures that the CONNACK return codes 1 to 5 of MQTT 3 stand for.
+constexpr std::array<std::uint8_t, 5> kConnackFailures = {0x84, 0x85, 0x88, 0x86, 0x87};
 
 void append_u16(Bytes& out, std::size_t value) {
     out.push_back(static_cast<std::uint8_t>((value >> 8U) & 0xFFU));
@@ -318,8 +361,20 @@ std::optional<Suback> parse_suback(const Frame& frame, Version version) noexcept
     return suback;
 }
 
-std::uint8_t disconnect_reason(const Frame& frame) noexcept {
-    return frame.body.empty() ? std::uint8_t{0} : frame.body[0];
+std::string describe_reason(PacketType type, std::uint8_t code) {
+    if (type == PacketType::suback && code <= 2)
+        return fmt::format("0x{0:02X} (Granted QoS {0})", code);
+    const bool legacy = type == PacketType::connack && code >= 1 && code <= kConnackFailures.size();
+    const std::size_t failure = legacy ? kConnackFailures[code - 1U] : code;
+    std::string_view name = code == 0 ? "Success" : "unknown";
+    if (failure >= 0x80 && failure - 0x80 < kFailureNames.size())
+        name = kFailureNames[failure - 0x80];
+    return fmt::format("0x{:02X} ({})", code, name);
+}
+
+std::string describe_disconnect(const Frame& frame) {
+    const std::uint8_t code = frame.body.empty() ? std::uint8_t{0} : frame.body[0];
+    return "DISCONNECT with reason " + describe_reason(PacketType::disconnect, code);
 }
 
 }  // namespace quorate::bench

@@ -130,7 +130,10 @@ struct Suback {
 [[nodiscard]] bool parse_publish(const Frame& frame, Version version, Publish& publish) noexcept;
 [[nodiscard]] std::optional<Ack> parse_ack(const Frame& frame, Version version) noexcept;
 [[nodiscard]] std::optional<Suback> parse_suback(const Frame& frame, Version version) noexcept;
-// The Reason Code of a DISCONNECT from the server; 0 when it has none.
-[[nodiscard]] std::uint8_t disconnect_reason(const Frame& frame) noexcept;
+
+// A reason code in a packet of this type, with its name: "0x87 (Not authorized)".
+[[nodiscard]] std::string describe_reason(PacketType type, std::uint8_t code);
+// A DISCONNECT from the server, with its reason code.
+[[nodiscard]] std::string describe_disconnect(const Frame& frame);
 
 }  // namespace quorate::bench

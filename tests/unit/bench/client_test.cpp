@@ -141,3 +141,17 @@ TEST_CASE("a stamp reads back, and any flipped bit or other run is noticed") {
         }
     }
 }
+
+TEST_CASE("the generator shows a reason code in hex with its name") {
+    CHECK(describe_reason(PacketType::puback, 0x80) == "0x80 (Unspecified error)");
+    CHECK(describe_reason(PacketType::puback, 0x97) == "0x97 (Quota exceeded)");
+    CHECK(describe_reason(PacketType::suback, 0xA2) ==
+          "0xA2 (Wildcard Subscriptions not supported)");
+    CHECK(describe_reason(PacketType::suback, 0xA3) == "0xA3 (unknown)");
+    CHECK(describe_reason(PacketType::suback, 1) == "0x01 (Granted QoS 1)");
+    CHECK(describe_reason(PacketType::connack, 5) == "0x05 (Not authorized)");
+    CHECK(describe_reason(PacketType::connack, 6) == "0x06 (unknown)");
+    const Bytes disconnect = {0xE0, 0x01, 0x8E};
+    CHECK(describe_disconnect(frame_of(disconnect)) ==
+          "DISCONNECT with reason 0x8E (Session taken over)");
+}
