@@ -14,6 +14,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
+constexpr LogMessage kDropped{"message_dropped", "dropped"};
+constexpr LogMessage kRefused{"message_refused", "refused"};
+
 class LimitLogRig {
   public:
     LimitLogRig() : logger_(Logger::open({.file = path_, .lines_per_second = 0}).value()) {}
@@ -44,15 +47,16 @@ class LimitLogRig {
 
 TEST_CASE("a limit is logged at once, and its repeats in one line when the episode ends") {
     LimitLogRig rig;
-    rig.limits().note(milliseconds(0), {"dropped", "a", "x.y"});
-    rig.limits().note(milliseconds(1), {"dropped", "a", "x.y", 5});
-    rig.limits().note(milliseconds(2), {"dropped", "a", "x.y"});
+    rig.limits().note(milliseconds(0), {kDropped, "a", "x.y"});
+    rig.limits().note(milliseconds(1), {kDropped, "a", "x.y", 5});
+    rig.limits().note(milliseconds(2), {kDropped, "a", "x.y"});
     rig.limits().tick(LimitLog::kEpisode - milliseconds(1));
-    CHECK(rig.lines() == std::vector<std::string>{"client=a option=x.y count=1"});
+    CHECK(rig.lines() ==
+          std::vector<std::string>{"client=a option=x.y count=1 event=message_dropped"});
     rig.limits().tick(LimitLog::kEpisode);
     REQUIRE(rig.lines().size() == 2);
-    CHECK(rig.lines()[1] == "client=a option=x.y count=6 period_s=60");
-    rig.limits().note(LimitLog::kEpisode, {"dropped", "a", "x.y"});
+    CHECK(rig.lines()[1] == "client=a option=x.y count=6 period_s=60 event=message_dropped");
+    rig.limits().note(LimitLog::kEpisode, {kDropped, "a", "x.y"});
     rig.limits().tick(3 * LimitLog::kEpisode);
     CHECK(rig.lines().size() == 3);  // a new episode, which had no repeats
 }
@@ -60,10 +64,10 @@ TEST_CASE("a limit is logged at once, and its repeats in one line when the episo
 TEST_CASE("each client, option and message has an episode of its own") {
     LimitLogRig rig;
     for (int round = 0; round < 2; ++round) {
-        rig.limits().note(milliseconds(0), {"dropped", "a", "x.y"});
-        rig.limits().note(milliseconds(0), {"dropped", "b", "x.y"});
-        rig.limits().note(milliseconds(0), {"dropped", "a", "x.z"});
-        rig.limits().note(milliseconds(0), {"refused", "a", "x.y"});
+        rig.limits().note(milliseconds(0), {kDropped, "a", "x.y"});
+        rig.limits().note(milliseconds(0), {kDropped, "b", "x.y"});
+        rig.limits().note(milliseconds(0), {kDropped, "a", "x.z"});
+        rig.limits().note(milliseconds(0), {kRefused, "a", "x.y"});
     }
     CHECK(rig.lines().size() == 4);
 }
@@ -71,10 +75,10 @@ TEST_CASE("each client, option and message has an episode of its own") {
 TEST_CASE("a fleet that hits one limit shares an episode, and every event is counted") {
     LimitLogRig rig;
     for (std::size_t i = 0; i < LimitLog::kEpisodesMax + 1000; ++i)
-        rig.limits().note(milliseconds(0), {"dropped", "c" + std::to_string(i), "x.y"});
+        rig.limits().note(milliseconds(0), {kDropped, "c" + std::to_string(i), "x.y"});
     CHECK(rig.lines().size() == LimitLog::kEpisodesMax + 1);
     rig.limits().tick(LimitLog::kEpisode);
-    CHECK(rig.lines().back().ends_with("option=x.y count=999 period_s=60"));
+    CHECK(rig.lines().back().ends_with("option=x.y count=999 period_s=60 event=message_dropped"));
 }
 
 }  // namespace quorate

@@ -62,18 +62,18 @@ TEST_CASE("a text line has time, level, component, message and fields", "[log]")
     const LogFile file;
     const auto logger = file.open();
     Log(*logger, "net")
-        .info("listening", {{"url", "tcp://127.0.0.1:1883"},
-                            {"connections", 7},
-                            {"bytes", uint64_t{8}},
-                            {"ratio", 0.5},
-                            {"secure", false},
-                            {"note", "two words"}});
+        .info({"test_listening", "listening"}, {{"url", "tcp://127.0.0.1:1883"},
+                                                {"connections", 7},
+                                                {"bytes", uint64_t{8}},
+                                                {"ratio", 0.5},
+                                                {"secure", false},
+                                                {"note", "two words"}});
     logger->flush();
     const auto lines = file.lines();
     REQUIRE(lines.size() == 1);
     CHECK(tail(lines[0]) ==
           "info  net: listening url=tcp://127.0.0.1:1883 connections=7 bytes=8 ratio=0.5 "
-          "secure=false note=\"two words\"");
+          "secure=false note=\"two words\" event=test_listening");
     CHECK(lines[0].substr(10, 1) == "T");
     CHECK(lines[0].substr(23, 1) == "Z");
 }
@@ -82,18 +82,18 @@ TEST_CASE("a line of client text can neither start a line nor reach a terminal",
     const LogFile file;
     const auto logger = file.open();
     Log(*logger, "net")
-        .warn("bad", {{"id", "a\nb\x1b[31m\x7f\"\\"},
-                      {"not_utf8", "\xff\xc0\x80\xed\xa0\x80"},
-                      {"c1", "\xc2\x9b"},
-                      {"bidi", "\xe2\x80\xae"},
-                      {"good", "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80"}});
+        .warn({"test_bad", "bad"}, {{"id", "a\nb\x1b[31m\x7f\"\\"},
+                                    {"not_utf8", "\xff\xc0\x80\xed\xa0\x80"},
+                                    {"c1", "\xc2\x9b"},
+                                    {"bidi", "\xe2\x80\xae"},
+                                    {"good", "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80"}});
     logger->flush();
     const auto lines = file.lines();
     REQUIRE(lines.size() == 1);
     CHECK(tail(lines[0]) ==
           "warn  net: bad id=\"a\\u000ab\\u001b[31m\\u007f\\\"\\\\\" "
           "not_utf8=\\xff\\xc0\\x80\\xed\\xa0\\x80 c1=\\u009b bidi=\\u202e "
-          "good=\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
+          "good=\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80 event=test_bad");
 }
 
 TEST_CASE("every JSON line parses, whatever a client put into it", "[log]") {
@@ -103,9 +103,9 @@ TEST_CASE("every JSON line parses, whatever a client put into it", "[log]") {
     for (int c = 0; c < 256; ++c)
         all += static_cast<char>(c);
     const Log log(*logger, "net");
-    log.error("bytes", {{"id", all}, {"n", -1}, {"nan", 0.0 / std::stod("0")}});
+    log.error({"test_bytes", "bytes"}, {{"id", all}, {"n", -1}, {"nan", 0.0 / std::stod("0")}});
     const std::string large(5000, '"');
-    log.error("large",
+    log.error({"test_large", "large"},
               {{"a", large}, {"b", large}, {"c", large}, {"d", large}, {"e", large}, {"f", large}});
     logger->flush();
     const auto lines = file.lines();
@@ -122,20 +122,52 @@ TEST_CASE("every JSON line parses, whatever a client put into it", "[log]") {
     CHECK(lines[1].size() <= 8192 + 16);
 }
 
+TEST_CASE("the event ends a text line and precedes the message in JSON", "[log]") {
+    const LogLine line{LogLevel::Warn, "auth", "fetch failed", {{"tries", 3}}, "jwks_fetch_failed"};
+    CHECK(tail(format_line(line, LogFormat::Text)) ==
+          "warn  auth: fetch failed tries=3 event=jwks_fetch_failed");
+    CHECK(format_line(line, LogFormat::Json)
+              .ends_with(
+                  R"("auth","event":"jwks_fetch_failed","message":"fetch failed","tries":3})"));
+}
+
+TEST_CASE("the event survives when a line is cut", "[log]") {
+    const std::string large(5000, '\n');
+    const LogLine line{LogLevel::Info,
+                       "net",
+                       "large",
+                       {{"a", large},
+                        {"b", large},
+                        {"c", large},
+                        {"d", large},
+                        {"e", large},
+                        {"f", large},
+                        {"g", large},
+                        {"h", large},
+                        {"i", large}},
+                       "test_large"};
+    const std::string text = format_line(line, LogFormat::Text);
+    CHECK(text.size() == 8192);
+    CHECK(text.ends_with("... event=test_large"));
+    const auto json = nlohmann::json::parse(format_line(line, LogFormat::Json));
+    CHECK(json["cut"] == true);
+    CHECK(json["event"] == "test_large");
+}
+
 TEST_CASE("a level below the limit is not written, and the limit may change", "[log]") {
     const LogFile file;
     const auto logger = file.open();
     const Log log(*logger, "net");
-    log.debug("one");
+    log.debug({"test_one", "one"});
     logger->set_level(LogLevel::Debug);
     CHECK(log.debug_enabled());
-    log.debug("two");
+    log.debug({"test_two", "two"});
     logger->set_level(LogLevel::Error);
-    log.warn("three");
+    log.warn({"test_three", "three"});
     logger->flush();
     const auto lines = file.lines();
     REQUIRE(lines.size() == 1);
-    CHECK(tail(lines[0]) == "debug net: two");
+    CHECK(tail(lines[0]) == "debug net: two event=test_two");
     CHECK(logger->lines(LogLevel::Debug) == 1);
     CHECK(logger->lines(LogLevel::Warn) == 0);
 }
@@ -146,14 +178,14 @@ TEST_CASE("one cause gets its lines a second, the rest is counted and told", "[l
     const Log log(*logger, "net");
     // A second may end in between, so a little more than five may pass, but never thousands.
     for (int i = 0; i < 3000; ++i)
-        log.warn("flood", {{"i", i}});
-    log.warn("another cause");
+        log.warn({"test_flood", "flood"}, {{"i", i}});
+    log.warn({"test_another_cause", "another cause"});
     logger->flush();
     const uint64_t held_back = logger->suppressed_lines();
     CHECK(held_back >= 2900);
     const auto lines = file.lines();
     CHECK(lines.size() <= 100);
-    CHECK(tail(lines.back()) == "warn  net: another cause");
+    CHECK(tail(lines.back()) == "warn  net: another cause event=test_another_cause");
 
     // The rest is told once the second is over, even if the cause stays silent.
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
@@ -163,7 +195,8 @@ TEST_CASE("one cause gets its lines a second, the rest is counted and told", "[l
         logger->flush();
         const auto now = file.lines();
         told = std::ranges::any_of(now, [](const std::string& line) {
-            return line.find("lines suppressed cause=flood lines=") != std::string::npos;
+            return line.find("lines suppressed cause=flood lines=") != std::string::npos &&
+                   line.ends_with(" event=log_lines_suppressed");
         });
         std::this_thread::yield();
     }
@@ -178,7 +211,7 @@ TEST_CASE("lines of several threads stay whole and in their order", "[log]") {
     for (int t = 0; t < 4; ++t) {
         threads.emplace_back([&, t] {
             for (int i = 0; i < kLines; ++i) {
-                Log(*logger, "test").info("line", {{"thread", t}, {"i", i}});
+                Log(*logger, "test").info({"test_line", "line"}, {{"thread", t}, {"i", i}});
             }
         });
     }
@@ -202,14 +235,14 @@ TEST_CASE("after reopen lines go to a new file under the old name", "[log]") {
     const LogFile file;
     const auto logger = file.open();
     const Log log(*logger, "net");
-    log.info("old");
+    log.info({"test_old", "old"});
     logger->flush();
     const std::string rotated = file.path() + ".1";
     std::filesystem::rename(file.path(), rotated);
     logger->reopen();
-    log.info("new");
+    log.info({"test_new", "new"});
     logger->flush();
-    CHECK(tail(file.lines().at(0)) == "info  net: new");
+    CHECK(tail(file.lines().at(0)) == "info  net: new event=test_new");
     std::filesystem::remove(rotated);
 }
 

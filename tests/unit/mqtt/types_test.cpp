@@ -22,6 +22,14 @@ TEST_CASE("version 3 says what its six return codes can say and closes silently 
     CHECK(connack_return_code(ReasonCode::TopicNameInvalid) == std::nullopt);
 }
 
+TEST_CASE("a reason code is described in hex with its name") {
+    CHECK(describe(ReasonCode::Success) == "0x00 (Success)");
+    CHECK(describe(ReasonCode::GrantedQos2) == "0x02 (Granted QoS 2)");
+    CHECK(describe(ReasonCode::NotAuthorized) == "0x87 (Not authorized)");
+    CHECK(describe(ReasonCode::Banned) == "0x8A (Banned)");
+    CHECK(describe(static_cast<ReasonCode>(0xFF)) == "0xFF (unknown)");
+}
+
 TEST_CASE("SUBACK of 3.1.1 has the granted QoS or 0x80", "[MQTT311-3.9.3-2]") {
     CHECK(suback_return_code(ReasonCode::GrantedQos0) == 0);
     CHECK(suback_return_code(ReasonCode::GrantedQos1) == 1);
