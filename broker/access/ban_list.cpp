@@ -66,7 +66,7 @@ const char* BanList::add(std::string_view line) {
         return nullptr;
     }
     const auto range = AddressRange::parse(value);
-    if (!range) return "an address or a network such as 10.0.0.0/8";
+    if (!range) return "an IP address or a network such as 10.0.0.0/8";
     if (ranges_.size() == kRangesMax) return "at most 4096 addresses and networks";
     ranges_.push_back({*range, until});
     return nullptr;

@@ -20,7 +20,7 @@ Result<ClientIdRule> ClientIdRule::parse(std::string_view text) {
     const bool apart = !many || !behind.empty();
     if (at == std::string_view::npos || !plain(before) || !plain(behind) || !apart) {
         return Error{ErrorCode::InvalidArgument,
-                     "expected ${username} or, with a character between, ${username}:*"};
+                     "expected ${username}, or a separator between it and *, as in ${username}:*"};
     }
     rule.before_ = before;
     rule.behind_ = behind;

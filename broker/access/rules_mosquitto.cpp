@@ -70,7 +70,7 @@ std::string_view add_rule(std::string_view rest, bool pattern, std::string_view 
     if (!access) return "expected read, write, readwrite or deny before the topic";
     auto parsed = TopicPattern::parse(
         topic, pattern ? TopicPattern::Places::Percent : TopicPattern::Places::None);
-    if (!parsed) return "expected a Topic Filter";
+    if (!parsed) return "expected a valid topic filter";
     AccessRule rule;
     rule.allow = access->allow;
     rule.kinds = access->kinds;
@@ -125,7 +125,7 @@ Result<AccessRules> parse_mosquitto_rules(const AccessText& from) {
         std::string_view wrong;
         if (word == "user") {
             user = text;
-            if (user.empty()) wrong = "expected the name of a user";
+            if (user.empty()) wrong = "expected a user name";
         } else if (word == "topic" || word == "pattern") {
             wrong = add_rule(text, word == "pattern", user, line, sections);
         } else {

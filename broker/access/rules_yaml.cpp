@@ -80,7 +80,7 @@ class AccessReader final : public RuleReader {
     void take_topics(const YAML::Node& node) {
         for (const std::string& text : texts("topic", node)) {
             if (text.starts_with("$share/")) {
-                fail(node, "topic: expected the filter without $share/{name}/; see the key shared");
+                fail(node, "topic: expected a filter without $share/{name}/; use the key shared");
             }
             auto pattern = TopicPattern::parse(text, TopicPattern::Places::Braces);
             if (pattern) {
@@ -99,8 +99,8 @@ class AccessReader final : public RuleReader {
                 rule_.addresses.push_back(*range);
             } else {
                 fail(node,
-                     "address: expected an address or a network such as 10.0.0.0/8, without bits "
-                     "beyond its prefix");
+                     "address: expected an IP address or a network such as 10.0.0.0/8, with no "
+                     "host bits set");
             }
         }
     }
@@ -112,9 +112,9 @@ class AccessReader final : public RuleReader {
                 std::ranges::find(listeners, text) != listeners.end()) {
                 rule_.listeners.push_back(text);
             } else {
-                fail(node, fmt::format("listener: expected the url of one in the configuration, "
-                                       "such as {}",
-                                       listeners.empty() ? "none" : listeners.front()));
+                fail(node,
+                     fmt::format("listener: expected the URL of a configured listener, such as {}",
+                                 listeners.empty() ? "none" : listeners.front()));
                 return;
             }
         }
@@ -135,10 +135,10 @@ class AccessReader final : public RuleReader {
             fail(node, "expected either allow or deny");
         }
         if (conditions_.retain && !conditions_.publish) {
-            fail(node, "retain: a condition of publish, which this rule does not speak of");
+            fail(node, "retain: applies only to rules that allow or deny publish");
         }
         if (conditions_.shared && !conditions_.subscribe) {
-            fail(node, "shared: a condition of subscribe, which this rule does not speak of");
+            fail(node, "shared: applies only to rules that allow or deny subscribe");
         }
         if (rule_.topics.empty()) rule_.topics.emplace_back();
         if (conditions_.qos.empty()) {

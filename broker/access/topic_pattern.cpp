@@ -73,7 +73,7 @@ bool OwnNames::plain() const {
 
 Result<TopicPattern> TopicPattern::parse(std::string_view text, Places places) {
     if (!mqtt::valid_topic_filter(text)) {
-        return expected("a Topic Filter, with # as its last level and + as whole levels only");
+        return expected("a topic filter; + and # must each fill a level, and # must be last");
     }
     TopicPattern out;
     for (mqtt::Levels levels(text); !levels.done(); levels.next()) {

@@ -61,10 +61,10 @@ std::string last_bytes(int descriptor, uint64_t size) {
 }
 
 Error no_log(const std::string& file) {
-    return {
-        ErrorCode::InvalidArgument,
-        fmt::format("expected an audit log to go on with, \"{}\": its end is none; move it away",
-                    file)};
+    return {ErrorCode::InvalidArgument,
+            fmt::format(
+                "\"{}\" does not end with an audit record; move the file away to start a new log",
+                file)};
 }
 
 // A name that was made or changed is there after a power loss, too.
@@ -90,8 +90,8 @@ Result<std::unique_ptr<AuditFiles>> AuditFiles::open(Options options) {
 Status AuditFiles::continue_file() {
     const std::string& file = options_.file;
     const auto unusable = [&file](int why) {
-        return Error{ErrorCode::Io, fmt::format("expected a file to append to, \"{}\": {}", file,
-                                                std::strerror(why))};
+        return Error{ErrorCode::Io,
+                     fmt::format("cannot open and lock \"{}\": {}", file, std::strerror(why))};
     };
     descriptor_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (descriptor_ < 0) return unusable(errno);

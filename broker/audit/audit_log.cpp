@@ -138,7 +138,9 @@ bool AuditLog::write_out(Chain& chain) {
         return false;
     }
     if (files.full() && !files.rotate(chain.mark.number)) {
-        log_.error("the audit log goes on in a file that is full", {{"error", files.failure()}});
+        log_.error(
+            {"audit_log_rotation_failed", "audit log rotation failed; writing to the current file"},
+            {{"error", files.failure()}});
     }
     return true;
 }
@@ -146,10 +148,11 @@ bool AuditLog::write_out(Chain& chain) {
 void AuditLog::tell_failing(bool failing) {
     if (failing_.exchange(failing) == failing) return;
     if (failing) {
-        log_.error("the audit log cannot be written; what happens waits in memory",
-                   {{"error", failure_}});
+        log_.error(
+            {"audit_log_write_failed", "audit log write failed; buffering records in memory"},
+            {{"error", failure_}});
     } else {
-        log_.info("the audit log is written again", {{"lost", lost_.load()}});
+        log_.info({"audit_log_recovered", "audit log writes resumed"}, {{"lost", lost_.load()}});
     }
 }
 

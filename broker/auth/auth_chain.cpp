@@ -91,7 +91,8 @@ std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
         made->tokens_ = TokenVerifier(options.tokens);  // refuses all until keys have come
         if (!KeyUrl::is_safe(keys)) {
             faults.push_back(
-                {AuthMethod::Jwt, "expected a file or a URL of https without user and password"});
+                {AuthMethod::Jwt,
+                 "expected a file, or an https JWKS URL without a user name or password"});
         }
     } else if (!keys.empty()) {
         auto tokens = TokenVerifier::load(options.tokens);

@@ -32,7 +32,7 @@ Result<std::string> download(const std::string& url, std::atomic<bool>& stops) {
     static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
     const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(
         ready == CURLE_OK ? curl_easy_init() : nullptr, curl_easy_cleanup);
-    if (!handle) return Error{ErrorCode::Unavailable, shown(url) + ": libcurl does not work"};
+    if (!handle) return Error{ErrorCode::Unavailable, shown(url) + ": cannot initialize libcurl"};
     const long limit = std::chrono::milliseconds(KeyUrl::kFetchLimit).count();
     std::string text;
     CURL* const it = handle.get();

@@ -36,7 +36,8 @@ std::optional<std::vector<std::string>> parse_groups(std::string_view text) {
 
 // What was expected, when the line is not a user.
 std::optional<std::string> parse_user(std::string_view line, PasswordUser& user) {
-    if (line.size() > kLineBytesMax) return fmt::format("at most {} bytes", kLineBytesMax);
+    if (line.size() > kLineBytesMax)
+        return fmt::format("a line of at most {} bytes", kLineBytesMax);
     const std::size_t colon = line.find(':');
     const std::string_view name = line.substr(0, colon);
     if (colon == std::string_view::npos || name.empty() || std::ranges::any_of(name, is_control)) {
@@ -45,7 +46,7 @@ std::optional<std::string> parse_user(std::string_view line, PasswordUser& user)
     std::string_view hash = line.substr(colon + 1);
     if (const std::size_t end = hash.find(':'); end != std::string_view::npos) {
         auto groups = parse_groups(hash.substr(end + 1));
-        if (!groups) return fmt::format("at most {} groups, with commas between", kGroupsMax);
+        if (!groups) return fmt::format("at most {} comma-separated groups", kGroupsMax);
         user.groups = std::move(*groups);
         hash = hash.substr(0, end);
     }
@@ -90,7 +91,7 @@ Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::strin
     const auto twice = std::ranges::adjacent_find(out.users_, {}, &PasswordUser::name);
     if (twice != out.users_.end()) {
         return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}: expected one line for user \"{}\"", file, twice->name)};
+                     fmt::format("{}: user \"{}\" is listed more than once", file, twice->name)};
     }
     return out;
 }

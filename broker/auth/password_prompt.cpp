@@ -68,14 +68,14 @@ int hash_password(const std::string& user, const std::string& form) {
         return 2;
     };
     const bool typed = ::isatty(STDIN_FILENO) != 0;
-    auto password = typed ? ask(fmt::format("Password of {}: ", user)) : read_line();
+    auto password = typed ? ask(fmt::format("Password for {}: ", user)) : read_line();
     if (!password || password->empty()) return fail("a password of 1 to 65535 bytes");
-    if (typed && ask("Again: ") != password) return fail("the same password twice");
+    if (typed && ask("Repeat the password: ") != password) return fail("the same password twice");
     const std::string line = user + ":" + hash_as(form, *password);
     OPENSSL_cleanse(password->data(), password->size());
     // What a broker would say of the line.
     if (!PasswordFile::parse(line, "", 0)) {
-        return fail("a user name without colons and control characters");
+        return fail("a user name without colons or control characters");
     }
     fmt::print("{}\n", line);
     return 0;

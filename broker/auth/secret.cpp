@@ -21,8 +21,8 @@ bool same_secret(std::string_view one, std::string_view other) {
 
 Result<std::string> read_secret_file(const std::string& file, std::size_t bytes_max) {
     const auto unreadable = [&file] {
-        return Error{ErrorCode::Io, fmt::format("expected a file to read, \"{}\": {}", file,
-                                                std::strerror(errno))};
+        return Error{ErrorCode::Io,
+                     fmt::format("cannot read \"{}\": {}", file, std::strerror(errno))};
     };
     const std::unique_ptr<FILE, int (*)(FILE*)> in(std::fopen(file.c_str(), "re"), &std::fclose);
     if (!in) return unreadable();

@@ -300,12 +300,12 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text, const std::string& fil
     if (text.find("-----BEGIN ") != std::string_view::npos) {
         out.keys_ = read_pem(text);
         if (!out.keys_.empty()) return out;
-        return refused("PEM public keys alone, RSA of 2048 to 8192 bits or P-256, -384, -521");
+        return refused("only PEM public keys: RSA (2048 to 8192 bits), P-256, P-384 or P-521");
     }
     const json document = json::parse(text, nullptr, false);
     const auto keys = document.is_object() ? document.find("keys") : document.end();
     if (keys == document.end() || !keys->is_array() || keys->size() > kKeysMax) {
-        return refused("PEM public keys or a JWK Set: {\"keys\": [...]}");
+        return refused("PEM public keys or a JWKS: {\"keys\": [...]}");
     }
     for (const json& each : *keys) {
         TokenKey key;
@@ -315,11 +315,11 @@ Result<TokenKeys> TokenKeys::parse(std::string_view text, const std::string& fil
         if (read == Read::Good) out.keys_.push_back(std::move(key));
         if (read != Read::Bad) continue;
         return refused(
-            fmt::format("a whole key of its kind at place {} (RSA from 2048 bits, secrets "
-                        "from 32 bytes)",
+            fmt::format("a valid key in JWKS entry {} (RSA keys need at least 2048 bits, secrets "
+                        "at least 32 bytes)",
                         &each - &keys->front() + 1));
     }
-    if (out.keys_.empty()) return refused("at least one key for signatures of a known kind");
+    if (out.keys_.empty()) return refused("at least one signing key of a supported type");
     return out;
 }
 

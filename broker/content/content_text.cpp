@@ -69,7 +69,10 @@ class ContentReader final : public RuleReader {
             rule_.quarantine = text(key, value);
             const bool good = mqtt::valid_topic_name(rule_.quarantine) &&
                               !rule_.quarantine.starts_with('$') && rule_.quarantine.size() <= 1024;
-            if (!good) fail(value, "quarantine: expected a topic of at most 1024 bytes");
+            if (!good)
+                fail(value,
+                     "quarantine: expected a topic of at most 1024 bytes, without wildcards or a "
+                     "leading $");
         } else {
             fail(name, fmt::format("unknown key \"{:.40}\"; expected topic, max_size, text, json, "
                                    "json_schema, protobuf, sparkplug, forbid, action, quarantine",
@@ -82,7 +85,7 @@ class ContentReader final : public RuleReader {
         const bool good = std::ranges::all_of(rule_.topics, [](const std::string& topic) {
             return mqtt::valid_topic_filter(topic) && !topic.starts_with("$share/");
         });
-        if (!good) fail(node, "topic: expected Topic Filters");
+        if (!good) fail(node, "topic: expected valid topic filters without $share/");
     }
 
     void take_protobuf(const YAML::Node& node) {
@@ -90,7 +93,7 @@ class ContentReader final : public RuleReader {
         const bool strict = whole && !node["unknown_fields"];
         if (!whole || node.size() != (strict ? 2U : 3U)) {
             return fail(node,
-                        "protobuf: expected {descriptors: FILE, message: TYPE}, and perhaps "
+                        "protobuf: expected {descriptors: FILE, message: TYPE}, optionally with "
                         "unknown_fields: true");
         }
         const auto set = from_.read(text("descriptors", node["descriptors"]));
@@ -108,7 +111,8 @@ class ContentReader final : public RuleReader {
             rule_.checks.insert(rule_.checks.begin(),
                                 size_check(max_size_.value_or(kParsedBytesMax)));
         }
-        if (rule_.checks.empty()) fail(node, "expected something that messages have to be");
+        if (rule_.checks.empty())
+            fail(node, "expected at least one check, such as max_size or json");
         rules.push_back(std::move(rule_));
     }
 

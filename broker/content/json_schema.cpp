@@ -354,19 +354,19 @@ class Cutter {
         const auto among = [&](const auto& keys) { return std::ranges::count(keys, key) > 0; };
         if (key == "$ref") {
             const auto text = value.get<std::string>();
-            expect(text.starts_with('#'), "a $ref to a place in this schema", value);
+            expect(text.starts_with('#'), "a local $ref that starts with #", value);
             link(out, root_.at(Json::json_pointer(text.substr(1))));
         } else if (among(kPlain)) {
             if (key == "pattern") add_pattern(value.get<std::string>());
-            if (key == "multipleOf") expect(value.get<double>() > 0, "more than 0", value);
+            if (key == "multipleOf") expect(value.get<double>() > 0, "a multipleOf above 0", value);
             out[key] = value;
         } else if (among(kNested)) {
             if (!value.is_array()) return link(out[key], value);
-            expect(!value.empty(), "some schemas", value);
+            expect(!value.empty(), "a non-empty array of schemas", value);
             for (const Json& each : value)
                 link(out[key].emplace_back(), each);
         } else if (among(kNamed)) {
-            expect(value.is_object(), "schemas by names", value);
+            expect(value.is_object(), "an object that maps names to schemas", value);
             for (const auto& [name, each] : value.items()) {
                 if (key == "patternProperties") add_pattern(name);
                 if (key == "dependencies" && each.is_array()) {
@@ -376,7 +376,7 @@ class Cutter {
                 }
             }
         } else {
-            expect(among(kSilent) || key.starts_with("x-"), "a keyword of draft 7", key);
+            expect(among(kSilent) || key.starts_with("x-"), "a draft 7 keyword", key);
         }
     }
 
@@ -385,7 +385,8 @@ class Cutter {
         options.set_log_errors(false);
         options.set_max_mem(kPatternBytesMax);
         const re2::RE2& pattern = whole_.patterns.try_emplace(text, text, options).first->second;
-        expect(pattern.ok() && text.find('\0') == std::string::npos, "a pattern of RE2", text);
+        expect(pattern.ok() && text.find('\0') == std::string::npos, "an RE2 regular expression",
+               text);
     }
 
     const Json& root_;
@@ -401,7 +402,8 @@ bool is_json(std::string_view text) {
 }
 
 Result<JsonSchema> JsonSchema::parse(std::string_view text) {
-    if (!is_json(text)) return Error{ErrorCode::InvalidArgument, "JSON Schema: expected JSON"};
+    if (!is_json(text))
+        return Error{ErrorCode::InvalidArgument, "JSON Schema: expected valid JSON"};
     Json root = Json::parse(text);
     mend_numbers(root);
     auto whole = std::make_shared<Compiled>();
@@ -414,19 +416,20 @@ Result<JsonSchema> JsonSchema::parse(std::string_view text) {
 }
 
 const char* JsonSchema::fault(std::string_view payload) const {
-    if (!may_be_parsed(payload)) return "it is no JSON, or nested too deep";
+    if (!may_be_parsed(payload)) return "payload is not JSON or is nested too deeply";
     Json value = Json::parse(payload, nullptr, false);
-    if (value.is_discarded()) return "it is no JSON";
+    if (value.is_discarded()) return "payload is not JSON";
     // One of them would not be checked, and a subscriber may read just that one.
-    if (members(value) != members_written(payload)) return "its JSON has a name twice";
+    if (members(value) != members_written(payload)) return "payload has a duplicate JSON key";
     mend_numbers(value);
     budget = {std::min(kStepsMin + kStepsAByte * payload.size(), kStepsMax), 0};
     try {
-        return fits(*compiled_, 0, Value(value)) ? nullptr : "its JSON does not fit the schema";
+        return fits(*compiled_, 0, Value(value)) ? nullptr
+                                                 : "payload does not match the JSON Schema";
     } catch (const std::length_error&) {
-        return "its JSON takes too long to check";
+        return "JSON Schema validation exceeded its work limit";
     } catch (const std::runtime_error&) {
-        return "its JSON cannot be checked";
+        return "payload cannot be validated against the JSON Schema";
     }
 }
 

@@ -46,7 +46,7 @@ Error wrong(std::string what) {
 
 PayloadCheck size_check(uint64_t bytes_max) {
     return {ContentCheck::Size, [bytes_max](const mqtt::MessageView& message) {
-                return message.payload.size() > bytes_max ? "it is too large" : nullptr;
+                return message.payload.size() > bytes_max ? "payload is too large" : nullptr;
             }};
 }
 
@@ -55,13 +55,14 @@ PayloadCheck text_check(bool declared) {
                 const auto format = mqtt::PropertyView(message.forward)
                                         .number(mqtt::PropertyId::PayloadFormatIndicator);
                 if (declared && format.value_or(0) == 0) return nullptr;
-                return mqtt::valid_utf8_payload(message.payload) ? nullptr : "it is no UTF-8 text";
+                return mqtt::valid_utf8_payload(message.payload) ? nullptr
+                                                                 : "payload is not UTF-8 text";
             }};
 }
 
 PayloadCheck json_check() {
     return {ContentCheck::Json, [](const mqtt::MessageView& message) {
-                return is_json(message.payload) ? nullptr : "it is no JSON";
+                return is_json(message.payload) ? nullptr : "payload is not JSON";
             }};
 }
 
@@ -78,13 +79,13 @@ Result<PayloadCheck> protobuf_check(const ProtobufType& type) {
     pb::FileDescriptorSet set;
     const int size = static_cast<int>(type.descriptors.size());
     if (!set.ParseFromArray(type.descriptors.data(), size) || set.file_size() == 0) {
-        return wrong("expected a descriptor set, as protoc --descriptor_set_out makes one");
+        return wrong("expected a descriptor set from protoc --descriptor_set_out");
     }
     const auto types = std::make_shared<Types>();
     for (const pb::FileDescriptorProto& file : set.file()) {
         FirstError error;
         if (types->pool.BuildFileCollectingErrors(file, &error) == nullptr) {
-            return wrong(error.text + "; it takes protoc --include_imports");
+            return wrong(error.text + "; run protoc with --include_imports");
         }
     }
     const pb::Descriptor* const found = types->pool.FindMessageTypeByName(type.message);
@@ -95,11 +96,11 @@ Result<PayloadCheck> protobuf_check(const ProtobufType& type) {
         const std::unique_ptr<pb::Message> read(prototype->New());
         const auto bytes = static_cast<int>(message.payload.size());
         if (!read->ParsePartialFromArray(message.payload.data(), bytes) || !read->IsInitialized())
-            return "it is no such protobuf message";
+            return "payload is not a protobuf message of the configured type";
         if (unknown) return nullptr;
         const std::size_t whole = read->ByteSizeLong();
         read->DiscardUnknownFields();
-        return read->ByteSizeLong() == whole ? nullptr : "its protobuf message has unknown fields";
+        return read->ByteSizeLong() == whole ? nullptr : "payload has unknown protobuf fields";
     };
     return PayloadCheck{ContentCheck::Protobuf, fault};
 }
@@ -112,8 +113,8 @@ Result<PayloadCheck> pattern_check(const std::vector<std::string>& patterns) {
     for (const std::string& text : patterns) {
         read.push_back(std::make_shared<const re2::RE2>(text, options));
         if (!read.back()->ok()) {
-            return wrong(fmt::format("expected a regular expression of RE2, got \"{:.80}\": {}",
-                                     text, read.back()->error()));
+            return wrong(fmt::format("expected an RE2 regular expression, got \"{:.80}\": {}", text,
+                                     read.back()->error()));
         }
     }
     return PayloadCheck{
@@ -121,7 +122,7 @@ Result<PayloadCheck> pattern_check(const std::vector<std::string>& patterns) {
             const re2::StringPiece text(message.payload.data(), message.payload.size());
             const bool found = std::ranges::any_of(
                 read, [&](const auto& pattern) { return re2::RE2::PartialMatch(text, *pattern); });
-            return found ? "it has what is forbidden" : nullptr;
+            return found ? "payload matches a forbidden pattern" : nullptr;
         }};
 }
 

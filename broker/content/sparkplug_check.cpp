@@ -33,7 +33,7 @@ constexpr std::array<Kind, 8> kKinds = {{{"NBIRTH", false, true, true},
 const char* fault_of(const Kind& kind, const Payload& payload) {
     constexpr uint64_t kSequenceMax = 255;
     if (kind.counted && (!payload.has_seq() || payload.seq() > kSequenceMax))
-        return "it has no Sparkplug sequence number from 0 to 255";
+        return "payload has no Sparkplug sequence number from 0 to 255";
     const bool named = std::ranges::all_of(payload.metrics(), [&](const Metric& metric) {
         return kind.birth ? metric.has_name() && metric.has_datatype()
                           : metric.has_name() || metric.has_alias();
@@ -42,11 +42,11 @@ const char* fault_of(const Kind& kind, const Payload& payload) {
     const bool of_birth = std::ranges::any_of(
         payload.metrics(), [](const Metric& metric) { return metric.name() == "bdSeq"; });
     const bool tells = kind.name == "NBIRTH" || kind.name == "NDEATH";
-    return tells && !of_birth ? "it has no Sparkplug metric bdSeq" : nullptr;
+    return tells && !of_birth ? "payload lacks the Sparkplug metric bdSeq" : nullptr;
 }
 
 const char* fault_of(const mqtt::MessageView& message) {
-    constexpr const char* kNoTopic = "its topic is none of Sparkplug B";
+    constexpr const char* kNoTopic = "topic is not a Sparkplug B topic";
     // namespace / group / kind / edge node / device, or namespace / STATE / host
     std::array<std::string_view, 5> levels;
     std::size_t count = 0;
@@ -56,12 +56,12 @@ const char* fault_of(const mqtt::MessageView& message) {
     }
     if (levels[0] != "spBv1.0") return kNoTopic;
     if (levels[1] == "STATE" && count == 3)
-        return is_json(message.payload) ? nullptr : "the state of a Sparkplug host is no JSON";
+        return is_json(message.payload) ? nullptr : "Sparkplug STATE payload is not JSON";
     const auto* const kind = std::ranges::find(kKinds, levels[2], &Kind::name);
     if (kind == kKinds.end() || count != (kind->device ? 5U : 4U)) return kNoTopic;
     Payload payload;
     if (!payload.ParseFromArray(message.payload.data(), static_cast<int>(message.payload.size())))
-        return "it is no payload of Sparkplug B";
+        return "payload is not a Sparkplug B payload";
     return fault_of(*kind, payload);
 }
 

@@ -170,11 +170,10 @@ class AuthHook::Impl {
         if (status.error_code() == grpc::StatusCode::CANCELLED) return;  // stop()
         if (failing_.exchange(!status.ok()) == !status.ok()) return;
         if (status.ok()) {
-            log_.info("the service that says who may connect answers again", {});
+            log_.info({"auth_hook_recovered", "auth hook is available again"}, {});
         } else {
             log_.error(
-                "the service that says who may connect does not answer; whom it let in is "
-                "remembered, others are refused",
+                {"auth_hook_unavailable", "auth hook unavailable; accepting cached clients only"},
                 {{"target", options_.target}, {"error", status.error_message()}});
         }
     }

@@ -38,9 +38,9 @@ const char* to_string(EndCause cause) {
         case EndCause::PeerReset:
             return "connection reset";
         case EndCause::WriteStalled:
-            return "the peer does not read";
+            return "write timed out: the peer is not reading";
         case EndCause::InputLimit:
-            return "too much unconsumed input";
+            return "input buffer limit exceeded";
         case EndCause::TlsFailed:
             return "TLS failed";
         case EndCause::WebSocketFailed:
@@ -48,7 +48,7 @@ const char* to_string(EndCause cause) {
         case EndCause::ProxyFailed:
             return "no valid PROXY header";
         case EndCause::LoopStopped:
-            return "the server stops";
+            return "the server is shutting down";
     }
     return "?";
 }

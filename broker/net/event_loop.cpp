@@ -278,8 +278,9 @@ void EventLoop::Impl::stay_with_host(EventLoop& self) {
 }
 
 void EventLoop::Impl::open() {
-    check_uv(uv_loop_init(&loop), "no event loop: out of file descriptors");
-    check_uv(uv_async_init(&loop, &wake, on_wake), "no event loop: out of file descriptors");
+    check_uv(uv_loop_init(&loop), "cannot create an event loop: out of file descriptors");
+    check_uv(uv_async_init(&loop, &wake, on_wake),
+             "cannot create an event loop: out of file descriptors");
     check_uv(uv_prepare_init(&loop, &prepare), "uv_prepare_init");
     check_uv(uv_check_init(&loop, &check), "uv_check_init");
     check_uv(uv_timer_init(&loop, &tick), "uv_timer_init");

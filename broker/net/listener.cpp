@@ -74,7 +74,7 @@ Result<SocketAddress> resolve(const ListenAddress& address) {
     addrinfo* found = nullptr;
     if (getaddrinfo(host.c_str(), std::to_string(address.port).c_str(), &hints, &found) != 0) {
         return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}: not a numeric address", address.text())};
+                     fmt::format("{}: the host is not a numeric IP address", address.text())};
     }
     SocketAddress result;
     std::memcpy(&result.storage, found->ai_addr, found->ai_addrlen);
@@ -172,8 +172,9 @@ Status ListenerGroup::bind_unix() {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     if (path.empty() || path.size() >= sizeof(address.sun_path)) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}: the path is empty or too long", options_.address.text())};
+        return Error{
+            ErrorCode::InvalidArgument,
+            fmt::format("{}: the socket path is empty or too long", options_.address.text())};
     }
     std::memcpy(address.sun_path, path.data(), path.size());
     struct stat existing {};
@@ -304,8 +305,9 @@ void Listener::take_in(AcceptedSocket accepted) {
     accepted.too_fast = admission == Admission::Tell && !uses_tls(options.address.kind);
     if (admission != Admission::Yes && !accepted.too_fast) {
         counts.refused_rate.fetch_add(1, std::memory_order_relaxed);
-        report("connection refused: its address connects too often", accepted.peer,
-               "limits.connect_rate_per_address");
+        report({"address_connect_rate_exceeded",
+                "connection refused: connection rate per address exceeded"},
+               accepted.peer, "limits.connect_rate_per_address");
         linger reset{1, 0};  // a refused flood shall not leave TIME_WAIT behind
         setsockopt(accepted.socket.get(), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
         return;
@@ -315,8 +317,9 @@ void Listener::take_in(AcceptedSocket accepted) {
                                  group_.connections_max_.load(std::memory_order_relaxed)) {
         counts.refused_full.fetch_add(1, std::memory_order_relaxed);
         if (group_.enabled()) {
-            report("connection refused: the listener is full", accepted.peer,
-                   fmt::format("listeners[{}].max_connections", options.index));
+            report({"listener_connection_limit_reached",
+                    "connection refused: the listener is at its connection limit"},
+                   accepted.peer, fmt::format("listeners[{}].max_connections", options.index));
         }
         return;
     }
@@ -343,8 +346,9 @@ bool Listener::make_room() {
     group_.counts_.refused_rate.fetch_add(1, std::memory_order_relaxed);
     const char* scarce =
         uses_tls(options.address.kind) ? "limits.max_tls_handshakes" : "limits.max_unauthenticated";
-    report("connection closed: too many connections of its address are waiting", evicted->peer,
-           obstacle() == Pause::Rate ? "limits.connect_rate" : scarce);
+    report({"pending_connection_evicted",
+            "connection closed: too many connections from this address are waiting"},
+           evicted->peer, obstacle() == Pause::Rate ? "limits.connect_rate" : scarce);
     return true;
 }
 
@@ -419,14 +423,17 @@ void Listener::note_delay(Pause reason, const PeerAddress& peer) {
     ListenerGroup::Atomics& counts = group_.counts_;
     if (reason == Pause::Rate) {
         counts.paused_rate.fetch_add(1, std::memory_order_relaxed);
-        report("connection delayed: too many new connections", peer, "limits.connect_rate");
+        report({"connection_delayed_by_rate", "connection delayed: too many new connections"}, peer,
+               "limits.connect_rate");
     } else if (reason == Pause::Handshakes) {
         counts.paused_handshakes.fetch_add(1, std::memory_order_relaxed);
-        report("connection delayed: too many open TLS handshakes", peer,
-               "limits.max_tls_handshakes");
+        report({"connection_delayed_by_handshakes",
+                "connection delayed: too many open TLS handshakes"},
+               peer, "limits.max_tls_handshakes");
     } else if (reason == Pause::Unauthenticated) {
-        report("connection delayed: too many unauthenticated sockets", peer,
-               "limits.max_unauthenticated");
+        report({"connection_delayed_by_unauthenticated",
+                "connection delayed: too many unauthenticated sockets"},
+               peer, "limits.max_unauthenticated");
     }
 }
 
@@ -438,8 +445,9 @@ void Listener::pause_because(Pause reason) {
     pause_ = reason;
     if (reason == Pause::Descriptors) {
         group_.counts_.paused_descriptors.fetch_add(1, std::memory_order_relaxed);
-        report("connections delayed: no file descriptors are left", PeerAddress(),
-               "limits.fd_reserve");
+        report({"file_descriptors_exhausted",
+                "connections delayed: out of file descriptors; raise the open file limit"},
+               PeerAddress(), "limits.fd_reserve");
     }
     update_watch();
     retry_.start(kRetryInterval);

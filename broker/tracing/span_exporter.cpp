@@ -185,10 +185,10 @@ class SpanExporter::Impl {
     void tell(const grpc::Status& status) {
         if (std::exchange(failing_, !status.ok()) == !status.ok()) return;
         if (status.ok()) {
-            log_.info("the receiver of traces answers again",
+            log_.info({"otlp_export_recovered", "OTLP trace export recovered"},
                       {{"dropped_spans", counts().dropped}});
         } else {
-            log_.warn("the receiver of traces does not take them",
+            log_.warn({"otlp_export_failed", "OTLP trace export failed"},
                       {{"target", options_.target}, {"error", status.error_message()}});
         }
     }

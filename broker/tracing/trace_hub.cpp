@@ -86,7 +86,7 @@ void TraceHub::note(const TraceEvent& event) {
 Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
     const std::string& topic = question.only().topic();
     if (!topic.empty() && !mqtt::valid_topic_filter(topic)) {
-        return Error{ErrorCode::InvalidArgument, "expected a Topic Filter, got " + topic};
+        return Error{ErrorCode::InvalidArgument, "expected a topic filter, got " + topic};
     }
     const std::lock_guard lock(mutex_);
     const std::string& name = question.name();
@@ -96,7 +96,8 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
         Clock::now() + (name.empty() ? kIdleMax : std::chrono::seconds(question.seconds()));
     if (found != traces_.end()) {
         if (!name.empty() && !question.end())
-            return Error{ErrorCode::AlreadyExists, name + " was started before; stop it first"};
+            return Error{ErrorCode::AlreadyExists,
+                         "trace " + name + " is already running; stop it first"};
         (*found)->until = until;
         (*found)->bytes = 0;
         out = std::exchange((*found)->part, v1::TracePart());
@@ -108,14 +109,14 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
     std::string started;
     for (const auto& each : traces_) {
         if (!each->name.empty())
-            started += (started.empty() ? "; started are " : ", ") + each->name;
+            started += (started.empty() ? "; running traces: " : ", ") + each->name;
     }
-    if (question.end()) return Error{ErrorCode::NotFound, "there is no such trace" + started};
+    if (question.end()) return Error{ErrorCode::NotFound, "trace not found" + started};
     // Recordings that nobody fetches leave room for who watches.
     const auto alike = std::ranges::count_if(
         traces_, [&](const auto& each) { return each->name.empty() == name.empty(); });
     if (static_cast<std::size_t>(alike) >= kTracesMax) {
-        return Error{ErrorCode::LimitExceeded, "too many trace at the same time" + started};
+        return Error{ErrorCode::LimitExceeded, "too many concurrent traces" + started};
     }
     traces_.push_back(
         std::make_unique<Trace>(Trace{question.id(), question.only(), {}, name, until}));

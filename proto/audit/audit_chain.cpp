@@ -115,15 +115,15 @@ Status AuditReader::add(std::string_view line) {
     }
     if (parsed->torn != open_torn_) {
         return Error{ErrorCode::InvalidArgument,
-                     fmt::format("line {} follows {} lines that are none, and says {}",
+                     fmt::format("line {} follows {} unreadable lines but records {}",
                                  parsed->number, open_torn_, parsed->torn)};
     }
     const bool follows =
         mark_.number == 0 || (parsed->number == mark_.number + 1 && parsed->prev == mark_.hash);
     if (!follows) {
         return Error{ErrorCode::InvalidArgument,
-                     fmt::format("line {} does not follow line {} as it is now", parsed->number,
-                                 mark_.number)};
+                     fmt::format("line {} does not follow line {}: the hash chain is broken",
+                                 parsed->number, mark_.number)};
     }
     mark_ = {parsed->number, sha256(line)};
     torn_ += open_torn_;
@@ -136,10 +136,11 @@ Status AuditReader::add(std::string_view line) {
 
 Status AuditReader::finish() const {
     if (open_torn_ > 0) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{} lines behind line {} are none", open_torn_, mark_.number)};
+        return Error{
+            ErrorCode::InvalidArgument,
+            fmt::format("{} lines after line {} are not audit records", open_torn_, mark_.number)};
     }
-    if (lines_ == 0) return Error{ErrorCode::InvalidArgument, "there is no line of an audit log"};
+    if (lines_ == 0) return Error{ErrorCode::InvalidArgument, "no audit records found"};
     return {};
 }
 

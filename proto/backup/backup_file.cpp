@@ -79,7 +79,8 @@ Status BackupReader::add(std::string_view bytes, const Visit& visit) {
     if (!named_) {
         const std::size_t known = std::min(rest.size(), kName.size());
         if (rest.substr(0, known) != kName.substr(0, known)) {
-            return Error{ErrorCode::Corrupt, "this is no backup that this version can read"};
+            return Error{ErrorCode::Corrupt,
+                         "the file is not a backup, or this version cannot read its format"};
         }
         if (known < kName.size()) return {};
         named_ = true;
@@ -87,15 +88,15 @@ Status BackupReader::add(std::string_view bytes, const Visit& visit) {
         rest.remove_prefix(known);
     }
     while (!rest.empty()) {
-        if (ended_) return damaged("something follows its end");
+        if (ended_) return damaged("data follows the end record");
         RecordReader reader(rest);
         const std::size_t size = reader.u32();
         if (reader.failed()) break;
-        if (size == 0 || size > kRecordBytesMax) return damaged("a length that cannot be");
+        if (size == 0 || size > kRecordBytesMax) return damaged("invalid record length");
         if (reader.rest().size() < size + kHashBytes) break;
         const std::string_view record = reader.raw(size);
         hash_ = hash64(record, hash_);
-        if (reader.u64() != hash_) return damaged("not what was written");
+        if (reader.u64() != hash_) return damaged("checksum mismatch");
         if (Status taken = take(record, visit); !taken.ok()) return taken;
         offset_ += kSizeBytes + size + kHashBytes;
         rest = reader.rest();
@@ -107,7 +108,7 @@ Status BackupReader::add(std::string_view bytes, const Visit& visit) {
 Status BackupReader::take(std::string_view record, const Visit& visit) {
     RecordReader in(record);
     const auto kind = static_cast<Kind>(in.u8());
-    if ((kind == Kind::Head) == begun_) return damaged("its records are not in order");
+    if ((kind == Kind::Head) == begun_) return damaged("records are out of order");
     if (kind == Kind::Head) {
         head_.cluster_id = in.u64();
         head_.shards = in.u32();
@@ -115,11 +116,11 @@ Status BackupReader::take(std::string_view record, const Visit& visit) {
         head_.made_s = in.u64();
         head_.version = in.text();
         begun_ = true;
-        return in.finished() ? Status() : damaged("an unknown head");
+        return in.finished() ? Status() : damaged("invalid header record");
     }
     if (kind == Kind::End) {
         const bool whole = in.u32() == groups_ && in.u64() == bytes_ && in.finished();
-        if (!whole || group_open_) return damaged("something is missing");
+        if (!whole || group_open_) return damaged("records are missing");
         ended_ = true;
         return {};
     }
@@ -128,7 +129,8 @@ Status BackupReader::take(std::string_view record, const Visit& visit) {
     part.last = in.u8() == 1;
     part.bytes = in.rest();
     const bool follows = group_open_ ? part.group == group_ : part.group > group_;
-    if (kind != Kind::Part || in.failed() || !follows) return damaged("parts are not in order");
+    if (kind != Kind::Part || in.failed() || !follows)
+        return damaged("snapshot parts are out of order");
     group_ = part.group;
     group_open_ = !part.last;
     if (part.last) ++groups_;
@@ -138,7 +140,7 @@ Status BackupReader::take(std::string_view record, const Visit& visit) {
 
 Status BackupReader::finish() const {
     if (ended_ && buffer_.empty()) return {};
-    return damaged("it ends too early");
+    return damaged("the file is truncated");
 }
 
 }  // namespace quorate

@@ -260,7 +260,7 @@ Result<std::unique_ptr<Logger>> Logger::open(const LogOptions& options) {
     try {
         return std::make_unique<Logger>(std::make_unique<Impl>(options, descriptor));
     } catch (const std::exception& failure) {
-        return Error{ErrorCode::Io, fmt::format("cannot start the log: {}", failure.what())};
+        return Error{ErrorCode::Io, fmt::format("cannot start the logger: {}", failure.what())};
     }
 }
 

@@ -25,14 +25,15 @@ FrameScan refused(DecodeResult error) {
 const char* first_byte_error(uint8_t type, uint8_t flags) {
     constexpr std::array<uint8_t, 16> kFlags = {0, 0, 0, 0, 0, 0, 2, 0, 2, 0, 2, 0, 0, 0, 0, 0};
     if (type == static_cast<uint8_t>(PacketType::Publish)) {
-        if ((flags & 0x06U) == 0x06U) return "QoS 3";
-        if ((flags & 0x0EU) == kDupFlag) return "DUP set at QoS 0";
+        if ((flags & 0x06U) == 0x06U) return "invalid QoS 3";
+        if ((flags & 0x0EU) == kDupFlag) return "DUP flag is set at QoS 0";
         return nullptr;
     }
-    if (type == 0) return "packet type 0";
+    if (type == 0) return "packet type 0 is reserved";
     const uint8_t wanted = kFlags[type];
     const bool dup_tolerated = wanted != 0 && flags == (wanted | kDupFlag);
-    return flags == wanted || dup_tolerated ? nullptr : "reserved flags of the fixed header";
+    return flags == wanted || dup_tolerated ? nullptr
+                                            : "invalid reserved flags in the fixed header";
 }
 
 DecodeResult check_topic(ProtocolVersion version, const PublishView& publish,
@@ -41,7 +42,8 @@ DecodeResult check_topic(ProtocolVersion version, const PublishView& publish,
     const std::string_view topic = publish.topic;
     if (topic.empty()) {
         if (publish.topic_alias != 0) return {};
-        if (version == ProtocolVersion::V5) return protocol_error("neither topic nor topic alias");
+        if (version == ProtocolVersion::V5)
+            return protocol_error("PUBLISH has neither a topic nor a topic alias");
         return {ReasonCode::TopicNameInvalid, "empty topic name"};
     }
     const TextTraits traits = traits_of(topic);
@@ -98,11 +100,12 @@ FrameScan scan_frame(ByteView in, uint32_t max_packet_size) {
         const auto digit = static_cast<uint8_t>(in[i]);
         remaining |= (digit & 0x7FU) << (7 * (i - 1));
         if ((digit & 0x80U) == 0) {
-            if (digit == 0 && i > 1) return refused(malformed("overlong remaining length"));
+            if (digit == 0 && i > 1)
+                return refused(malformed("remaining length is not minimally encoded"));
             scan.header_size = static_cast<uint8_t>(i + 1);
             break;
         }
-        if (i == 4) return refused(malformed("remaining length of more than four bytes"));
+        if (i == 4) return refused(malformed("remaining length is longer than four bytes"));
     }
     scan.type = static_cast<PacketType>(first >> 4);
     scan.flags = flags;
@@ -119,7 +122,7 @@ DecodeResult take_properties(WireReader& reader, PropertyOwner owner, const Prop
     uint32_t length = 0;
     std::string_view bytes;
     if (!reader.variable(length) || !reader.raw(length, bytes)) {
-        return malformed("property length does not fit the packet");
+        return malformed("properties are truncated or their length is invalid");
     }
     out = PropertyView(bytes, 0);
     if (length == 0) return {};
@@ -128,7 +131,7 @@ DecodeResult take_properties(WireReader& reader, PropertyOwner owner, const Prop
 
 DecodeResult check_flags(ProtocolVersion version, const Frame& frame) {
     if (version != ProtocolVersion::V31 && (frame.flags & kDupFlag) != 0) {
-        return malformed("reserved flags of the fixed header");
+        return malformed("invalid reserved flags in the fixed header");
     }
     return {};
 }
@@ -150,11 +153,11 @@ DecodeResult decode_publish(ProtocolVersion version, const Frame& frame, const D
     out.forward = {};
     out.properties = PropertyView({}, 0);
     WireReader reader(frame.body);
-    if (!reader.text(out.topic)) return malformed("topic name does not fit the packet");
+    if (!reader.text(out.topic)) return malformed("topic name is truncated");
     if (qos != 0) {
         uint16_t id = 0;
-        if (!reader.u16(id)) return malformed("no packet identifier");
-        if (id == 0) return protocol_error("packet identifier 0");
+        if (!reader.u16(id)) return malformed("packet identifier is missing");
+        if (id == 0) return protocol_error("packet identifier is 0");
         out.packet_id = PacketId(id);
     }
     if (version == ProtocolVersion::V5) {
@@ -180,26 +183,27 @@ DecodeResult decode_ack(ProtocolVersion version, const Frame& frame, const Decod
     if (!flags.ok()) return flags;
     WireReader reader(frame.body);
     uint16_t id = 0;
-    if (!reader.u16(id)) return malformed("no packet identifier");
-    if (id == 0) return protocol_error("packet identifier 0");
+    if (!reader.u16(id)) return malformed("packet identifier is missing");
+    if (id == 0) return protocol_error("packet identifier is 0");
     out.packet_id = PacketId(id);
     if (reader.empty()) return {};
-    if (version != ProtocolVersion::V5) return malformed("bytes after the packet identifier");
+    if (version != ProtocolVersion::V5)
+        return malformed("unexpected bytes after the packet identifier");
     uint8_t reason = 0;
-    if (!reader.u8(reason)) return malformed("no reason code");
+    if (!reader.u8(reason)) return malformed("reason code is missing");
     if (!reason_allowed(frame.type, reason))
-        return protocol_error("reason code not of this packet");
+        return protocol_error("invalid reason code for this packet type");
     out.reason = static_cast<ReasonCode>(reason);
     if (reader.empty()) return {};
     const DecodeResult result = take_properties(reader, static_cast<PropertyOwner>(frame.type),
                                                 limits.properties, out.properties);
     if (!result.ok()) return result;
-    if (!reader.empty()) return malformed("bytes after the properties");
+    if (!reader.empty()) return malformed("unexpected bytes after the properties");
     return {};
 }
 
 DecodeResult decode_ping(const Frame& frame) {
-    if (!frame.body.empty()) return malformed("PINGREQ or PINGRESP with a body");
+    if (!frame.body.empty()) return malformed("PINGREQ and PINGRESP must have no body");
     return {};
 }
 

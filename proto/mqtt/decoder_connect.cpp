@@ -17,7 +17,8 @@ constexpr uint8_t kUserNameFlag = 0x80;
 DecodeResult read_version(WireReader& reader, ProtocolVersion& version) {
     std::string_view name;
     uint8_t level = 0;
-    if (!reader.text(name) || !reader.u8(level)) return malformed("no protocol name and level");
+    if (!reader.text(name) || !reader.u8(level))
+        return malformed("protocol name or level is missing");
     if (name == "MQTT" && level == 4) {
         version = ProtocolVersion::V311;
     } else if (name == "MQTT" && level == 5) {
@@ -33,12 +34,12 @@ DecodeResult read_version(WireReader& reader, ProtocolVersion& version) {
 
 DecodeResult check_connect_flags(ProtocolVersion version, uint8_t flags) {
     if (version != ProtocolVersion::V31 && (flags & kReservedFlag) != 0) {
-        return malformed("reserved flag of CONNECT");
+        return malformed("reserved CONNECT flag is set");
     }
     const unsigned will_qos = (flags >> 3) & 0x03U;
-    if (will_qos == 3) return malformed("will QoS 3");
+    if (will_qos == 3) return malformed("invalid will QoS 3");
     if ((flags & kWillFlag) == 0 && (will_qos != 0 || (flags & kWillRetainFlag) != 0)) {
-        return malformed("will QoS or will retain without a will");
+        return malformed("will QoS or will retain is set without a will");
     }
     const bool password_alone = (flags & (kUserNameFlag | kPasswordFlag)) == kPasswordFlag;
     if (version == ProtocolVersion::V311 && password_alone) {
@@ -79,8 +80,8 @@ DecodeResult read_connect_properties(WireReader& reader, const DecodeLimits& lim
 }
 
 DecodeResult read_client_id(WireReader& reader, const DecodeLimits& limits, Connect& out) {
-    if (!reader.text(out.client_id)) return malformed("client identifier does not fit the packet");
-    if (!valid_utf8(out.client_id)) return malformed("client identifier is not valid UTF-8");
+    if (!reader.text(out.client_id)) return malformed("client ID is truncated");
+    if (!valid_utf8(out.client_id)) return malformed("client ID is not valid UTF-8");
     if (out.client_id.size() > limits.client_id_bytes_max) {
         return {ReasonCode::ClientIdentifierNotValid, "client identifier too long"};
     }
@@ -88,7 +89,7 @@ DecodeResult read_client_id(WireReader& reader, const DecodeLimits& limits, Conn
     const bool may_be_empty = out.version == ProtocolVersion::V5 ||
                               (out.version == ProtocolVersion::V311 && out.clean_start);
     if (out.client_id.empty() && !may_be_empty) {
-        return {ReasonCode::ClientIdentifierNotValid, "empty client identifier"};
+        return {ReasonCode::ClientIdentifierNotValid, "client ID is empty"};
     }
     return {};
 }
@@ -107,11 +108,11 @@ DecodeResult read_will(WireReader& reader, ProtocolVersion version, const Decode
             return malformed("control character in a property");
         }
     }
-    if (!reader.text(will.topic)) return malformed("will topic does not fit the packet");
-    if (!reader.text(will.payload)) return malformed("will payload does not fit the packet");
+    if (!reader.text(will.topic)) return malformed("will topic is truncated");
+    if (!reader.text(will.payload)) return malformed("will payload is truncated");
     if (!valid_utf8(will.topic)) return malformed("will topic is not valid UTF-8");
     if (!valid_topic_name(will.topic)) {
-        return {ReasonCode::TopicNameInvalid, "will topic is not a topic name"};
+        return {ReasonCode::TopicNameInvalid, "will topic is empty or contains a wildcard"};
     }
     if (will.topic.size() > limits.topics.bytes_max) {
         return {ReasonCode::TopicNameInvalid, "topic too long"};
@@ -135,15 +136,15 @@ DecodeResult read_credentials(WireReader& reader, uint8_t flags, Connect& out) {
     const bool may_be_cut = out.version == ProtocolVersion::V31;
     std::string_view text;
     if ((flags & kUserNameFlag) != 0 && !(may_be_cut && reader.empty())) {
-        if (!reader.text(text)) return malformed("user name does not fit the packet");
+        if (!reader.text(text)) return malformed("user name is truncated");
         if (!valid_utf8(text)) return malformed("user name is not valid UTF-8");
         out.user_name = text;
     }
     if ((flags & kPasswordFlag) != 0 && !(may_be_cut && reader.empty())) {
-        if (!reader.text(text)) return malformed("password does not fit the packet");
+        if (!reader.text(text)) return malformed("password is truncated");
         out.password = text;
     }
-    if (!reader.empty()) return malformed("bytes after the payload");
+    if (!reader.empty()) return malformed("unexpected bytes after the payload");
     return {};
 }
 
@@ -174,12 +175,12 @@ DecodeResult decode_connect(const Frame& frame, const DecodeLimits& limits, std:
     WireReader reader(frame.body);
     if (const DecodeResult result = read_version(reader, out.version); !result.ok()) return result;
     uint8_t flags = 0;
-    if (!reader.u8(flags)) return malformed("no connect flags");
+    if (!reader.u8(flags)) return malformed("connect flags are missing");
     if (const DecodeResult result = check_connect_flags(out.version, flags); !result.ok()) {
         return result;
     }
     out.clean_start = (flags & kCleanFlag) != 0;
-    if (!reader.u16(out.keep_alive_s)) return malformed("no keep alive");
+    if (!reader.u16(out.keep_alive_s)) return malformed("keep alive is missing");
     if (out.version == ProtocolVersion::V5) {
         const DecodeResult result = read_connect_properties(reader, limits, out);
         if (!result.ok()) return result;
@@ -203,26 +204,26 @@ DecodeResult decode_connack(ProtocolVersion version, const Frame& frame, const D
     WireReader reader(frame.body);
     uint8_t flags = 0;
     uint8_t code = 0;
-    if (!reader.u8(flags) || !reader.u8(code)) return malformed("CONNACK cut short");
+    if (!reader.u8(flags) || !reader.u8(code)) return malformed("CONNACK is truncated");
     if (version != ProtocolVersion::V31 && (flags & 0xFEU) != 0) {
-        return malformed("reserved flags of CONNACK");
+        return malformed("reserved CONNACK flags are set");
     }
     out.session_present = version != ProtocolVersion::V31 && flags != 0;
     if (version == ProtocolVersion::V5) {
         if (!reason_allowed(PacketType::Connack, code)) {
-            return protocol_error("reason code not of CONNACK");
+            return protocol_error("invalid CONNACK reason code");
         }
         out.reason = static_cast<ReasonCode>(code);
         const DecodeResult result =
             take_properties(reader, PropertyOwner::Connack, limits.properties, out.properties);
         if (!result.ok()) return result;
     } else {
-        if (code > 5) return protocol_error("return code not of CONNACK");
+        if (code > 5) return protocol_error("invalid CONNACK return code");
         out.reason = reason_of_return_code(code);
     }
-    if (!reader.empty()) return malformed("bytes after the CONNACK");
+    if (!reader.empty()) return malformed("unexpected bytes at the end of CONNACK");
     if (out.session_present && out.reason != ReasonCode::Success) {
-        return protocol_error("session present in a refusal");
+        return protocol_error("session present is set in a failed CONNACK");
     }
     return {};
 }
@@ -233,16 +234,17 @@ DecodeResult decode_disconnect(ProtocolVersion version, const Frame& frame,
     WireReader reader(frame.body);
     uint8_t reason = 0;
     if (!reader.u8(reason)) return {};
-    if (version != ProtocolVersion::V5) return malformed("DISCONNECT with a body");
+    if (version != ProtocolVersion::V5)
+        return malformed("DISCONNECT must have no body before MQTT 5");
     if (!reason_allowed(PacketType::Disconnect, reason)) {
-        return protocol_error("reason code not of DISCONNECT");
+        return protocol_error("invalid DISCONNECT reason code");
     }
     out.reason = static_cast<ReasonCode>(reason);
     if (reader.empty()) return {};
     const DecodeResult result =
         take_properties(reader, PropertyOwner::Disconnect, limits.properties, out.properties);
     if (!result.ok()) return result;
-    if (!reader.empty()) return malformed("bytes after the properties");
+    if (!reader.empty()) return malformed("unexpected bytes after the properties");
     if (limits.sender == Sender::Server &&
         out.properties.number(PropertyId::SessionExpiryInterval).has_value()) {
         return protocol_error("session expiry interval in a server's DISCONNECT");
@@ -253,18 +255,18 @@ DecodeResult decode_disconnect(ProtocolVersion version, const Frame& frame,
 DecodeResult decode_auth(ProtocolVersion version, const Frame& frame, const DecodeLimits& limits,
                          Auth& out) {
     out = Auth{};
-    if (version != ProtocolVersion::V5) return protocol_error("AUTH before version 5");
+    if (version != ProtocolVersion::V5) return protocol_error("AUTH requires MQTT 5");
     WireReader reader(frame.body);
     uint8_t reason = 0;
     if (!reader.u8(reason)) return {};
     if (!reason_allowed(PacketType::Auth, reason)) {
-        return protocol_error("reason code not of AUTH");
+        return protocol_error("invalid AUTH reason code");
     }
     out.reason = static_cast<ReasonCode>(reason);
     const DecodeResult result =
         take_properties(reader, PropertyOwner::Auth, limits.properties, out.properties);
     if (!result.ok()) return result;
-    if (!reader.empty()) return malformed("bytes after the properties");
+    if (!reader.empty()) return malformed("unexpected bytes after the properties");
     if (!out.properties.text(PropertyId::AuthenticationMethod).has_value()) {
         return protocol_error("AUTH without an authentication method");
     }

@@ -12,8 +12,8 @@ DecodeResult read_head(WireReader& reader, ProtocolVersion version, const Frame&
     const DecodeResult flags = check_flags(version, frame);
     if (!flags.ok()) return flags;
     uint16_t number = 0;
-    if (!reader.u16(number)) return malformed("no packet identifier");
-    if (number == 0) return protocol_error("packet identifier 0");
+    if (!reader.u16(number)) return malformed("packet identifier is missing");
+    if (number == 0) return protocol_error("packet identifier is 0");
     id = PacketId(number);
     properties = PropertyView();
     if (version != ProtocolVersion::V5) return {};
@@ -26,20 +26,20 @@ DecodeResult count_filters(WireReader reader, bool with_options, uint32_t limit,
     uint8_t options = 0;
     for (count = 0; !reader.empty(); ++count) {
         if (!reader.text(filter) || (with_options && !reader.u8(options))) {
-            return malformed("topic filter does not fit the packet");
+            return malformed("topic filter is truncated");
         }
         if (count == limit) return {ReasonCode::QuotaExceeded, "too many filters in one packet"};
     }
-    if (count == 0) return protocol_error("no topic filter");
+    if (count == 0) return protocol_error("packet has no topic filter");
     return {};
 }
 
 DecodeResult read_filter(WireReader& reader, std::string_view& filter, std::size_t& share_prefix) {
-    if (!reader.text(filter)) return malformed("topic filter does not fit the packet");
+    if (!reader.text(filter)) return malformed("topic filter is truncated");
     const std::optional<ParsedFilter> parsed = parse_filter(filter);
     if (!parsed.has_value()) {
         if (!valid_utf8(filter)) return malformed("topic filter is not valid UTF-8");
-        return {ReasonCode::TopicFilterInvalid, "topic filter invalid"};
+        return {ReasonCode::TopicFilterInvalid, "invalid topic filter"};
     }
     share_prefix = filter.size() - parsed->filter.size();
     return {};
@@ -50,21 +50,21 @@ DecodeResult read_options(ProtocolVersion version, uint8_t options, Subscription
     const unsigned retain_handling = (options >> 4) & 0x03U;
     if (version != ProtocolVersion::V5) {
         if (version == ProtocolVersion::V311 && options > 2) {
-            return malformed("requested QoS is neither 0, 1 nor 2");
+            return malformed("requested QoS is not 0, 1 or 2");
         }
-        if (qos == 3) return malformed("requested QoS 3");
+        if (qos == 3) return malformed("invalid requested QoS 3");
         out.qos = static_cast<QoS>(qos);
         return {};
     }
-    if ((options & 0xC0U) != 0) return malformed("reserved subscription options");
-    if (qos == 3) return protocol_error("maximum QoS 3");
-    if (retain_handling == 3) return protocol_error("retain handling 3");
+    if ((options & 0xC0U) != 0) return malformed("reserved subscription option bits are set");
+    if (qos == 3) return protocol_error("invalid maximum QoS 3");
+    if (retain_handling == 3) return protocol_error("invalid Retain Handling value 3");
     out.qos = static_cast<QoS>(qos);
     out.no_local = (options & 0x04U) != 0;
     out.retain_as_published = (options & 0x08U) != 0;
     out.retain_handling = static_cast<RetainHandling>(retain_handling);
     if (out.no_local && out.share_prefix != 0) {
-        return protocol_error("no local on a shared subscription");
+        return protocol_error("No Local is not allowed on a shared subscription");
     }
     return {};
 }
@@ -72,11 +72,12 @@ DecodeResult read_options(ProtocolVersion version, uint8_t options, Subscription
 template <typename Packet>
 DecodeResult read_reasons(WireReader& reader, PacketType type, Packet& out) {
     out.reasons.clear();
-    if (reader.empty()) return protocol_error("no reason code");
+    if (reader.empty()) return protocol_error("reason code is missing");
     out.reasons.reserve(reader.size());
     uint8_t code = 0;
     while (reader.u8(code)) {
-        if (!reason_allowed(type, code)) return protocol_error("reason code not of this packet");
+        if (!reason_allowed(type, code))
+            return protocol_error("invalid reason code for this packet type");
         out.reasons.push_back(static_cast<ReasonCode>(code));
     }
     return {};
@@ -103,7 +104,7 @@ DecodeResult decode_subscribe(ProtocolVersion version, const Frame& frame,
         if (!filter.ok()) return filter;
         request.share_prefix = static_cast<uint16_t>(share_prefix);
         uint8_t options = 0;
-        if (!reader.u8(options)) return malformed("no subscription options");
+        if (!reader.u8(options)) return malformed("subscription options are missing");
         const DecodeResult result = read_options(version, options, request);
         if (!result.ok()) return result;
         if (!limits.allow_control_characters && has_control_character(request.filter)) {
@@ -145,7 +146,7 @@ DecodeResult decode_suback(ProtocolVersion version, const Frame& frame, const De
     if (!result.ok() || version == ProtocolVersion::V5) return result;
     for (const ReasonCode code : out.reasons) {
         if (is_failure(code) && code != ReasonCode::UnspecifiedError) {
-            return protocol_error("return code not of SUBACK");
+            return protocol_error("invalid SUBACK return code");
         }
     }
     return {};
@@ -159,7 +160,7 @@ DecodeResult decode_unsuback(ProtocolVersion version, const Frame& frame,
     if (!head.ok()) return head;
     if (version == ProtocolVersion::V5) return read_reasons(reader, PacketType::Unsuback, out);
     out.reasons.clear();
-    if (!reader.empty()) return malformed("UNSUBACK with a payload");
+    if (!reader.empty()) return malformed("UNSUBACK must have no payload before MQTT 5");
     return {};
 }
 

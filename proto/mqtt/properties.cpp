@@ -109,7 +109,7 @@ DecodeResult check_text(const Property& property) {
     if (property.id == PropertyId::ResponseTopic) {
         const TextTraits traits = traits_of(property.text);
         if (traits.wildcard || property.text.empty()) {
-            return protocol_error("response topic is not a topic name");
+            return protocol_error("response topic is empty or contains a wildcard");
         }
     }
     if (!valid_utf8(property.text) || !valid_utf8(property.value)) {
@@ -211,7 +211,7 @@ DecodeResult check_properties(PropertyOwner owner, std::string_view bytes,
     while (next_property(bytes, property)) {
         const Row& row = row_of(property.id);
         if (!property_allowed(owner, property.id)) {
-            return malformed("property does not belong in this packet");
+            return malformed("property is not allowed in this packet");
         }
         const PropertySet bit = set_of(property.id);
         if ((seen & bit) != 0 && !may_repeat(owner, property.id)) {
@@ -233,7 +233,7 @@ DecodeResult check_properties(PropertyOwner owner, std::string_view bytes,
         const DecodeResult result = is_text ? check_text(property) : check_integer(property);
         if (!result.ok()) return result;
     }
-    if (!bytes.empty()) return malformed("property is unknown or cut short");
+    if (!bytes.empty()) return malformed("property is unknown or truncated");
     out = PropertyView(block, seen);
     return {};
 }

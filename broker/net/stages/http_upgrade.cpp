@@ -151,15 +151,15 @@ void HttpUpgrade::decide(OutputBuffer& out) {
         refuse(404, "no such path", out);
     } else if (!has_token(request, http::field::upgrade, "websocket") ||
                !has_token(request, http::field::connection, "upgrade")) {
-        refuse(426, "no upgrade to WebSocket", out);
+        refuse(426, "the request does not ask for a WebSocket upgrade", out);
     } else if (single_field(request, http::field::sec_websocket_version) != "13") {
         refuse(426, "WebSocket version is not 13", out);
     } else if (!is_valid_key(key)) {
         refuse(400, "malformed Sec-WebSocket-Key", out);
     } else if (!origin.empty() && !may_connect(origin, host, *rules_)) {
-        refuse(403, "a page that the listener's `origins` do not name", out);
+        refuse(403, "Origin is not allowed by the listener's `origins`", out);
     } else if (subprotocol_.empty()) {
-        refuse(400, "no subprotocol mqtt", out);
+        refuse(400, "Sec-WebSocket-Protocol does not offer mqtt", out);
     } else {
         state_ = State::Upgraded;
         out.append(

@@ -151,7 +151,7 @@ void ProxyParser::parse_binary() {
             return;
     }
     if (length < needed) {
-        static_cast<void>(fail("PROXY header: addresses are cut short"));
+        static_cast<void>(fail("PROXY header: addresses are truncated"));
         return;
     }
     if (source.family == PeerAddress::Family::V4) {

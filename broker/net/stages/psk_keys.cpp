@@ -127,14 +127,14 @@ Status PskKeys::parse(std::string_view text, const std::string& file) {
         std::string key = from_hex(item.substr(std::min(colon + 1, item.size())));
         if (!is_identity(identity) || key.empty() || keys_.contains(identity)) {
             return Error{ErrorCode::InvalidArgument,
-                         fmt::format("{}:{}: expected identity:KEY, once for an identity, with 32 "
-                                     "to 128 hexadecimal digits",
+                         fmt::format("{}:{}: expected identity:KEY with a unique identity and a "
+                                     "key of 32 to 128 hexadecimal digits",
                                      file, line)};
         }
         keys_.emplace(identity, std::move(key));
     }
     if (!keys_.empty()) return {};
-    return Error{ErrorCode::InvalidArgument, file + ": expected at least one line identity:KEY"};
+    return Error{ErrorCode::InvalidArgument, file + ": expected at least one identity:KEY line"};
 }
 
 PskKeys::~PskKeys() {

@@ -57,7 +57,7 @@ Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
     if (options.verify_client == ClientCertificate::None) return {};
     if (options.ca_file.empty()) {
         return Error{ErrorCode::InvalidArgument,
-                     "TLS: verify_client needs a ca file to check certificates against"};
+                     "TLS: verify_client requires a CA file; set the ca option"};
     }
     if (SSL_CTX_load_verify_file(context, options.ca_file.c_str()) != 1)
         return unusable_file("ca", options.ca_file);
@@ -150,7 +150,7 @@ Status TlsContext::add(const TlsIdentityFiles& files, const TlsOptions& options)
         !set_rules(context, psk_keys_ != nullptr ? kCiphers12Psk : kCiphers12) ||
         !ticket_keys_->install(context)) {
         return Error{ErrorCode::InvalidArgument,
-                     fmt::format("TLS: OpenSSL refuses our settings: {}", openssl_reason())};
+                     fmt::format("TLS: OpenSSL rejected the settings: {}", openssl_reason())};
     }
     if (psk_keys_ != nullptr) psk_keys_->install(context);
     const bool shown = psk_keys_ == nullptr || !files.certificate_file.empty();
@@ -162,7 +162,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& o
     ERR_clear_error();
     auto made = std::make_shared<TlsContext>(Passkey{});
     made->bio_method_ = TlsStream::make_bio_method();
-    if (made->bio_method_ == nullptr) return Error{ErrorCode::InvalidArgument, "TLS: no memory"};
+    if (made->bio_method_ == nullptr)
+        return Error{ErrorCode::InvalidArgument, "TLS: out of memory"};
     made->verify_client_ = options.verify_client;
     made->ticket_keys_ = std::make_unique<TicketKeys>();
     if (!options.psk_file.empty()) {
@@ -232,42 +233,43 @@ std::vector<TlsFault> check_tls_files(const TlsOptions& options) {
         const PrivateKeyPtr key(read_private_key(file, password), EVP_PKEY_free);
         if (!key) {
             add(Option::Key,
-                password.empty() ? "a PEM private key without a password"
-                                 : "a PEM private key that key_password_file opens",
+                password.empty() ? "an unencrypted PEM private key (or set key_password_file)"
+                                 : "a PEM private key that key_password_file decrypts",
                 file);
         } else if (leaf && X509_check_private_key(leaf.get(), key.get()) != 1) {
-            add(Option::Key, "the key of the certificate", file);
+            add(Option::Key, "the private key that matches the certificate", file);
         }
     }
     if (const std::string& file = options.ca_file; !file.empty()) {
         const X509Ptr authority(read_certificate(file), X509_free);
-        if (!authority) add(Option::Authority, "PEM certificates", file);
+        if (!authority) add(Option::Authority, "PEM CA certificates", file);
     }
     if (const std::string& file = options.crl_file; !file.empty()) {
         const BioPtr in(BIO_new_file(file.c_str(), "re"), BIO_free_all);
         X509_CRL* const list =
             in ? PEM_read_bio_X509_CRL(in.get(), nullptr, nullptr, no_password()) : nullptr;
-        if (list == nullptr) add(Option::Revocations, "a PEM revocation list", file);
+        if (list == nullptr) add(Option::Revocations, "a PEM revocation list (CRL)", file);
         X509_CRL_free(list);
     }
     if (const std::string& file = options.psk_file; !file.empty()) {
         if (const auto keys = PskKeys::load(file); !keys) {
             faults.push_back(
-                {Option::PresharedKeys, "expected shared keys: " + keys.error().message});
+                {Option::PresharedKeys, "expected valid pre-shared keys: " + keys.error().message});
         }
     }
     for (const TlsIdentityFiles& other : options.others) {
         TlsIdentity identity;
         if (const Status read = identity.load(other); !read) {
-            faults.push_back(
-                {Option::Other, "expected a certificate with its key: " + read.error().message});
+            faults.push_back({Option::Other,
+                              "expected an SNI certificate and its key: " + read.error().message});
         }
     }
     const bool complete = !options.certificate_file.empty() && !options.key_file.empty();
     if (!faults.empty() || !complete) return faults;
     // The rest of a chain, of a list of authorities, and what OpenSSL thinks of weak keys.
     if (auto made = TlsContext::create(options); !made) {
-        faults.push_back({Option::Certificate, "expected files that fit: " + made.error().message});
+        faults.push_back(
+            {Option::Certificate, "expected valid TLS files: " + made.error().message});
     }
     return faults;
 }

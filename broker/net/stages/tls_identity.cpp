@@ -104,19 +104,19 @@ Status TlsIdentity::load_status(const std::string& file) {
     status_.resize(kStatusBytesMax + 1);
     in.read(status_.data(), static_cast<std::streamsize>(status_.size()));
     status_.resize(static_cast<std::size_t>(in.gcount()));
-    if (status_.size() > kStatusBytesMax) return wrong("it has more than 64 KiB");
+    if (status_.size() > kStatusBytesMax) return wrong("the file is larger than 64 KiB");
     const auto* at = reinterpret_cast<const unsigned char*>(status_.data());
     const ResponsePtr response(d2i_OCSP_RESPONSE(nullptr, &at, static_cast<long>(status_.size())),
                                OCSP_RESPONSE_free);
     const BasicPtr basic(response ? OCSP_response_get1_basic(response.get()) : nullptr,
                          OCSP_BASICRESP_free);
-    if (!basic) return wrong("expected a successful response in DER");
+    if (!basic) return wrong("expected a successful DER-encoded response");
     OCSP_SINGLERESP* single = said_of(basic.get(), SSL_CTX_get0_certificate(context_));
-    if (single == nullptr) return wrong("it is about another certificate");
+    if (single == nullptr) return wrong("the response is for another certificate");
     ASN1_GENERALIZEDTIME* until = nullptr;
     if (OCSP_single_get0_status(single, nullptr, nullptr, nullptr, &until) !=
         V_OCSP_CERTSTATUS_GOOD) {
-        return wrong("it does not say that the certificate is good");
+        return wrong("the certificate status is revoked or unknown");
     }
     if (until != nullptr) status_until_ = ASN1_STRING_dup(until);
     SSL_CTX_set_tlsext_status_cb(context_, staple);

@@ -132,12 +132,16 @@ bool WebSocketStream::accept_header(OutputBuffer& out) {
     }
     switch (frame.opcode) {
         case kText:
-            return refuse(WebSocketStatus::UnsupportedData, "text message [MQTT-6.0.0-1]");
+            return refuse(WebSocketStatus::UnsupportedData,
+                          "text frames are not allowed [MQTT-6.0.0-1]");
         case kBinary:
-            if (in_message_) return refuse(WebSocketStatus::ProtocolError, "message in a message");
+            if (in_message_)
+                return refuse(WebSocketStatus::ProtocolError,
+                              "new message inside a fragmented message");
             break;
         case kContinuation:
-            if (!in_message_) return refuse(WebSocketStatus::ProtocolError, "stray continuation");
+            if (!in_message_)
+                return refuse(WebSocketStatus::ProtocolError, "unexpected continuation frame");
             break;
         case kClose:
         case kPing:

@@ -98,10 +98,10 @@ TEST_CASE("a file of mosquitto keeps its meaning", "[access]") {
 
 TEST_CASE("a line that mosquitto would not read is told with its number", "[access]") {
     CHECK(refusal("topic a\nusers b\n") == "acl:2: expected user, topic or pattern");
-    CHECK(refusal("topic a\nuser\n") == "acl:2: expected the name of a user");
+    CHECK(refusal("topic a\nuser\n") == "acl:2: expected a user name");
     CHECK(refusal("topic a\n\ntopic rw b\n") ==
           "acl:3: expected read, write, readwrite or deny before the topic");
-    CHECK(refusal("topic read a#\n") == "acl:1: expected a Topic Filter");
+    CHECK(refusal("topic read a#\n") == "acl:1: expected a valid topic filter");
     CHECK(refusal("topic\n") == "acl:1: expected a topic");
 }
 

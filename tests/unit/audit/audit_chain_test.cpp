@@ -61,14 +61,14 @@ TEST_CASE("a line that was changed, taken out or put in shows", "[audit]") {
     CHECK(complaint({lines.begin() + 1, lines.end()}).empty());  // older files may be gone
     std::vector<std::string> changed = lines;
     changed[1].replace(changed[1].find("act 1"), 5, "act 9");
-    CHECK(complaint(changed) == "line 3 does not follow line 2 as it is now");
+    CHECK(complaint(changed) == "line 3 does not follow line 2: the hash chain is broken");
     changed = lines;
     changed.erase(changed.begin() + 2);
-    CHECK(complaint(changed) == "line 4 does not follow line 2 as it is now");
+    CHECK(complaint(changed) == "line 4 does not follow line 2: the hash chain is broken");
     changed = lines;
     changed.insert(changed.begin() + 2, "nonsense");
-    CHECK(complaint(changed) == "line 3 follows 1 lines that are none, and says 0");
-    CHECK(complaint({}) == "there is no line of an audit log");
+    CHECK(complaint(changed) == "line 3 follows 1 unreadable lines but records 0");
+    CHECK(complaint({}) == "no audit records found");
 }
 
 TEST_CASE("a log goes on behind a line that a crash has cut off", "[audit]") {

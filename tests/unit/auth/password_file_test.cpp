@@ -51,10 +51,12 @@ TEST_CASE("One bad line refuses the whole file, is named, and not shown", "[auth
         CHECK(message.starts_with("users:3: expected "));
         CHECK(message.find("CANARY") == std::string::npos);
     }
-    CHECK(bad(line("a", "x,,y")).starts_with("users:1: expected at most 64 groups"));
+    CHECK(
+        bad(line("a", "x,,y")).starts_with("users:1: expected at most 64 comma-separated groups"));
     CHECK(bad(line("a", ",")).starts_with("users:1: "));
-    CHECK(bad(line(std::string(5000, 'a'))).starts_with("users:1: expected at most 4096 bytes"));
-    CHECK(bad(line("a") + line("b") + line("a")) == "users: expected one line for user \"a\"");
+    CHECK(bad(line(std::string(5000, 'a')))
+              .starts_with("users:1: expected a line of at most 4096 bytes"));
+    CHECK(bad(line("a") + line("b") + line("a")) == "users: user \"a\" is listed more than once");
 }
 
 TEST_CASE("A password file without users is refused, not taken for nobody's", "[auth]") {

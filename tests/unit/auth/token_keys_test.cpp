@@ -86,9 +86,9 @@ TEST_CASE("A PEM file may hold several keys, and nothing else", "[auth][jwt]") {
     const TokenKeys keys = good("# of two issuers\n" + one.pem() + "\n" + other.pem());
     CHECK(takes(keys, one, "RS256"));
     CHECK(takes(keys, other, "ES256"));
-    CHECK(bad(one.pem() + SigningKey("RSA-1024").pem()).starts_with("keys: expected PEM"));
+    CHECK(bad(one.pem() + SigningKey("RSA-1024").pem()).starts_with("keys: expected only PEM"));
     CHECK(bad(one.pem() + "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
-              .starts_with("keys: expected PEM"));
+              .starts_with("keys: expected only PEM"));
 }
 
 TEST_CASE("A token without a key's name is tried with few keys", "[auth][jwt]") {
@@ -124,7 +124,7 @@ TEST_CASE("Keys of other kinds and uses are passed over, but one must remain", "
                                R"({"kty":"EC","crv":"secp256k1","x":"AA","y":"AA"},)" +
                                SigningKey("RSA").jwk(R"(,"use":"enc")");
     CHECK(good(set_of(others + "," + key.jwk(R"(,"use":"sig")"))).all().size() == 1);
-    CHECK(bad(set_of(others)).find("at least one key") != std::string::npos);
+    CHECK(bad(set_of(others)).find("at least one signing key") != std::string::npos);
 }
 
 TEST_CASE("A malformed or weak key refuses the whole file", "[auth][jwt]") {

@@ -58,7 +58,7 @@ TEST_CASE("no bit of a backup can change and no end be missing without being not
         CHECK(read(backup.substr(0, at), backup.size()).back().find("damaged") !=
               std::string::npos);
     }
-    CHECK(read(backup + "x", 64).back().find("follows its end") != std::string::npos);
+    CHECK(read(backup + "x", 64).back().find("follows the end") != std::string::npos);
 }
 
 TEST_CASE("records of a backup that change places are noticed", "[backup]") {
@@ -68,7 +68,6 @@ TEST_CASE("records of a backup that change places are noticed", "[backup]") {
     const std::string two = writer.part({GroupId(2), true, "two"});
     const std::string end = writer.end();
     CHECK(read(head + one + two + end, 64).size() == 2);
-    CHECK(read(head + two + one + end, 64).back().find("not what was written") !=
-          std::string::npos);
-    CHECK(read(head + one + end, 64).back().find("not what was written") != std::string::npos);
+    CHECK(read(head + two + one + end, 64).back().find("checksum mismatch") != std::string::npos);
+    CHECK(read(head + one + end, 64).back().find("checksum mismatch") != std::string::npos);
 }

@@ -225,7 +225,7 @@ TEST_CASE("a WebSocket client that breaks the rules is closed with a status", "[
     REQUIRE(frames.size() == 1);
     CHECK(frames[0].payload == "\x03\xEB");
     CHECK(server.handler.seen().closed == EndCause::WebSocketFailed);
-    CHECK(server.handler.seen().detail.find("text message") != std::string::npos);
+    CHECK(server.handler.seen().detail.find("text frames") != std::string::npos);
     CHECK(server.handler.seen().bytes.empty());
 }
 
