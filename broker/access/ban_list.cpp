@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/text.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -75,9 +77,7 @@ const char* BanList::add(std::string_view line) {
 Result<BanList> BanList::parse(std::string_view text, const std::string& file) {
     BanList out;
     for (std::size_t number = 1; !text.empty(); ++number) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        std::string_view line = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
+        std::string_view line = take_line(text);
         while (line.ends_with('\r') || line.ends_with(' '))
             line.remove_suffix(1);
         if (line.empty() || line.starts_with('#')) continue;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "broker/access/rules_text.h"
+#include "proto/base/text.h"
 
 namespace quorate::broker {
 namespace {
@@ -23,13 +24,6 @@ std::string_view take_word(std::string_view& line) {
     const std::string_view word = line.substr(0, line.find(' '));
     line = trimmed(line.substr(word.size()));
     return word;
-}
-
-std::string_view take_line(std::string_view& text) {
-    const std::size_t end = text.find('\n');
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
-    return line;
 }
 
 // "read", "write", "readwrite", "deny"; nothing for any other word.

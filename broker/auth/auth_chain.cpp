@@ -7,6 +7,7 @@
 
 #include "broker/auth/key_url.h"
 #include "proto/base/hash.h"
+#include "proto/base/text.h"
 
 namespace quorate::broker {
 namespace {
@@ -60,12 +61,6 @@ std::string_view name_of(const TlsPeer& peer, CertificateName which) {
             return only(peer.emails);
     }
     return {};
-}
-
-bool usable(std::string_view name) {
-    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::none_of(name, [](char c) {
-        return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
-    });
 }
 
 }  // namespace
@@ -231,7 +226,7 @@ std::unique_ptr<const Proof> AuthChain::proof_of_key(const TlsPeer* peer) {
 std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown) const {
     if (shown.peer == nullptr || !shown.peer->verified) return std::nullopt;
     const std::string_view name = name_of(*shown.peer, certificate_name_);
-    if (!usable(name)) {
+    if (!is_printable_name(name, kNameBytesMax)) {
         return refused(AuthMethod::Certificate, "its certificate has no such name, or several");
     }
     auto proof = std::make_unique<Proof>();

@@ -7,6 +7,7 @@
 
 #include "broker/auth/secret.h"
 #include "proto/base/hash.h"
+#include "proto/base/text.h"
 
 namespace quorate::broker {
 namespace {
@@ -15,17 +16,13 @@ constexpr std::size_t kFileBytesMax = 256U << 20;
 constexpr std::size_t kLineBytesMax = 4096;
 constexpr std::size_t kGroupsMax = 64;
 
-bool is_control(char c) {
-    return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
-}
-
 std::optional<std::vector<std::string>> parse_groups(std::string_view text) {
     std::vector<std::string> groups;
     for (;;) {
         const std::size_t comma = std::min(text.find(','), text.size());
         const std::string_view name = text.substr(0, comma);
-        const auto plain = [](char c) { return c != ' ' && c != ':' && !is_control(c); };
-        if (name.empty() || !std::ranges::all_of(name, plain) || groups.size() == kGroupsMax) {
+        if (!is_printable_name(name, kLineBytesMax) ||
+            name.find_first_of(" :") != std::string_view::npos || groups.size() == kGroupsMax) {
             return std::nullopt;
         }
         groups.emplace_back(name);
@@ -40,7 +37,7 @@ std::optional<std::string> parse_user(std::string_view line, PasswordUser& user)
         return fmt::format("a line of at most {} bytes", kLineBytesMax);
     const std::size_t colon = line.find(':');
     const std::string_view name = line.substr(0, colon);
-    if (colon == std::string_view::npos || name.empty() || std::ranges::any_of(name, is_control)) {
+    if (colon == std::string_view::npos || !is_printable_name(name, kLineBytesMax)) {
         return "name:HASH or name:HASH:group,group";
     }
     std::string_view hash = line.substr(colon + 1);
@@ -72,10 +69,7 @@ Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::strin
     std::size_t number = 0;
     while (!text.empty()) {
         ++number;
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        std::string_view line = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
-        if (line.ends_with('\r')) line.remove_suffix(1);
+        const std::string_view line = take_line(text);
         if (line.empty() || line.starts_with('#')) continue;
         PasswordUser user;
         if (const auto expected = parse_user(line, user)) return refused(number, *expected);

@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 #include <openssl/evp.h>
-#include <openssl/rand.h>
 
 #include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
@@ -34,14 +33,6 @@ constexpr std::size_t kSha512Bytes = 64;
 
 std::string scram_head(ScramHash hash) {
     return hash == ScramHash::Sha256 ? "$scram-sha-256$" : "$scram-sha-512$";
-}
-
-std::string make_salt() {
-    std::string salt(kOwnSaltBytes, '\0');
-    ASSERT(RAND_bytes(reinterpret_cast<unsigned char*>(salt.data()),
-                      static_cast<int>(salt.size())) == 1,
-           "the system gives no random numbers");
-    return salt;
 }
 
 std::optional<uint32_t> number(std::string_view text, uint32_t min, uint32_t max) {
@@ -179,7 +170,7 @@ std::optional<PasswordHash> PasswordHash::parse_mosquitto(std::string_view text)
 }
 
 std::string PasswordHash::make(std::string_view password) {
-    return make_salted(password, make_salt());
+    return make_salted(password, random_bytes(kOwnSaltBytes));
 }
 
 bool PasswordHash::outdated() const {
@@ -206,7 +197,8 @@ std::string PasswordHash::make_salted(std::string_view password, std::string sal
 }
 
 std::string PasswordHash::make_scram(std::string_view password, ScramHash hash) {
-    const ScramSecret secret = ScramSecret::of(hash, password, make_salt(), kScramIterations);
+    const ScramSecret secret =
+        ScramSecret::of(hash, password, random_bytes(kOwnSaltBytes), kScramIterations);
     return fmt::format("{}i={}${}${}${}", scram_head(hash), secret.iterations,
                        encode_base64(secret.salt, Base64::Unpadded),
                        encode_base64(secret.stored_key, Base64::Unpadded),

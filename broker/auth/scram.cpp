@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/rand.h>
 
 #include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
@@ -107,11 +106,7 @@ ScramSecret ScramSecret::stand_in(ScramHash hash, std::string_view name, std::st
 }
 
 std::string ScramExchange::make_nonce() {
-    std::string bytes(kNonceBytes, '\0');
-    ASSERT(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()),
-                      static_cast<int>(bytes.size())) == 1,
-           "the system gives no random numbers");
-    return encode_base64(bytes, Base64::Padded);
+    return encode_base64(random_bytes(kNonceBytes), Base64::Padded);
 }
 
 std::optional<ScramExchange> ScramExchange::begin(ScramHash hash, std::string_view client_first) {

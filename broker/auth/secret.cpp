@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
+#include <openssl/rand.h>
 
 namespace quorate::broker {
 
@@ -17,6 +18,13 @@ SecretText::~SecretText() {
 
 bool same_secret(std::string_view one, std::string_view other) {
     return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
+}
+
+std::string random_bytes(std::size_t count) {
+    std::string bytes(count, '\0');
+    ASSERT(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(count)) == 1,
+           "the system gives no random numbers");
+    return bytes;
 }
 
 Result<std::string> read_secret_file(const std::string& file, std::size_t bytes_max) {

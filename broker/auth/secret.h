@@ -35,6 +35,9 @@ class SecretText {
 // Whether two texts are equal, in a time that depends on their lengths alone.
 [[nodiscard]] bool same_secret(std::string_view one, std::string_view other);
 
+// For salts and nonces.
+[[nodiscard]] std::string random_bytes(std::size_t count);
+
 // The bytes of a file. Errors: Io when it cannot be read, InvalidArgument when it is longer than
 // `bytes_max`; they name the file and nothing of what it holds.
 [[nodiscard]] Result<std::string> read_secret_file(const std::string& file, std::size_t bytes_max);

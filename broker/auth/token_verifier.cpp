@@ -12,6 +12,7 @@
 #include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
 #include "proto/base/hash.h"
+#include "proto/base/text.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -80,12 +81,6 @@ std::string_view text_of(const json& claims, const std::string& name) {
     return found->get_ref<const std::string&>();
 }
 
-bool is_name(std::string_view text) {
-    return !text.empty() && text.size() <= kNameBytesMax && std::ranges::none_of(text, [](char c) {
-        return static_cast<unsigned char>(c) < 0x20 || c == 0x7F;
-    });
-}
-
 // `aud` is a text or a list of texts.
 bool for_audience(const json& claims, const std::string& wanted) {
     const auto found = claims.find("aud");
@@ -103,7 +98,9 @@ std::optional<std::vector<std::string>> groups_of(const json& claims, const std:
     if (found == claims.end()) return groups;
     if (!found->is_array() || found->size() > kGroupsMax) return std::nullopt;
     for (const json& each : *found) {
-        if (!each.is_string() || !is_name(each.get_ref<const std::string&>())) return std::nullopt;
+        if (!each.is_string() ||
+            !is_printable_name(each.get_ref<const std::string&>(), kNameBytesMax))
+            return std::nullopt;
         groups.push_back(each.get<std::string>());
     }
     return groups;
@@ -208,7 +205,8 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
     auto proof = std::make_unique<Proof>();
     proof->username = text_of(claims, options_.username_claim);
     auto groups = groups_of(claims, options_.groups_claim);
-    if (!is_name(proof->username) || !groups) return refuse("its token names no user, or badly");
+    if (!is_printable_name(proof->username, kNameBytesMax) || !groups)
+        return refuse("its token names no user, or badly");
     proof->groups = std::move(*groups);
     if (!options_.access_claim.empty()) {
         proof->access = access_of(claims, options_.access_claim);

@@ -2,24 +2,10 @@
 
 #include <algorithm>
 
+#include "proto/base/text.h"
+
 namespace quorate::broker {
 namespace {
-
-// The parts between stars are taken leftmost first, which never needs to backtrack.
-bool matches_pattern(std::string_view pattern, std::string_view name) {
-    std::size_t star = pattern.find('*');
-    if (star == std::string_view::npos) return pattern == name;
-    if (!name.starts_with(pattern.substr(0, star))) return false;
-    name.remove_prefix(star);
-    pattern.remove_prefix(star + 1);
-    while ((star = pattern.find('*')) != std::string_view::npos) {
-        const std::size_t found = name.find(pattern.substr(0, star));
-        if (found == std::string_view::npos) return false;
-        name.remove_prefix(found + star);
-        pattern.remove_prefix(star + 1);
-    }
-    return name.ends_with(pattern);
-}
 
 bool matches_any(const std::vector<std::string>& patterns, std::string_view name) {
     return std::ranges::any_of(

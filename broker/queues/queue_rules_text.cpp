@@ -10,6 +10,7 @@
 #include "broker/config/rule_list.h"
 #include "broker/config/units.h"
 #include "broker/queues/queue_rules.h"
+#include "proto/base/text.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
@@ -40,8 +41,7 @@ std::size_t second_document_line(std::string_view text) {
     bool begun = false;
     bool ended = false;
     for (std::size_t number = 1; !text.empty(); ++number) {
-        std::string_view line = text.substr(0, text.find('\n'));
-        text.remove_prefix(std::min(text.size(), line.size() + 1));
+        std::string_view line = take_line(text);
         if (line.starts_with("---") || line.starts_with("...")) {
             ended = begun;
             line.remove_prefix(3);

@@ -5,10 +5,14 @@
 
 #include <string_view>
 
+#include "proto/base/text.h"
+
 namespace quorate::broker {
 
 // `*` stands for any characters; an empty pattern fits everything. Takes no longer than the product
 // of both lengths.
-[[nodiscard]] bool fits(std::string_view pattern, std::string_view text);
+[[nodiscard]] inline bool fits(std::string_view pattern, std::string_view text) {
+    return pattern.empty() || matches_pattern(pattern, text);
+}
 
 }  // namespace quorate::broker

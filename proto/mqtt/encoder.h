@@ -57,11 +57,6 @@ inline void patch_packet_id(std::byte* at, PacketId id) {
     at[1] = static_cast<std::byte>(id.value() & 0xFF);
 }
 
-// Sets or clears DUP in the first byte of a written PUBLISH.
-inline void patch_dup(std::byte* first, bool dup) {
-    *first = (*first & std::byte{0xF7}) | (dup ? std::byte{0x08} : std::byte{0});
-}
-
 // An acknowledgement without properties: at most kShortAckBytesMax bytes, returns how many.
 inline constexpr std::size_t kShortAckBytesMax = 5;
 std::size_t write_ack(std::byte* out, ProtocolVersion version, PacketType type, PacketId id,

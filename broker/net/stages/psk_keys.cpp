@@ -10,6 +10,8 @@
 #include <openssl/crypto.h>
 #include <openssl/ssl.h>
 
+#include "proto/base/text.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -89,12 +91,6 @@ std::string from_hex(std::string_view text) {
     return out;
 }
 
-bool is_identity(std::string_view text) {
-    return !text.empty() && text.size() <= PskKeys::kIdentityBytesMax &&
-           std::ranges::none_of(
-               text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; });
-}
-
 }  // namespace
 
 Result<std::unique_ptr<const PskKeys>> PskKeys::load(const std::string& file) {
@@ -117,15 +113,13 @@ Result<std::unique_ptr<const PskKeys>> PskKeys::load(const std::string& file) {
 
 Status PskKeys::parse(std::string_view text, const std::string& file) {
     for (std::size_t line = 1; !text.empty(); ++line) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        std::string_view item = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
-        if (item.ends_with('\r')) item.remove_suffix(1);
+        const std::string_view item = take_line(text);
         if (item.empty() || item.starts_with('#')) continue;
         const std::size_t colon = std::min(item.rfind(':'), item.size());
         const std::string_view identity = item.substr(0, colon);
         std::string key = from_hex(item.substr(std::min(colon + 1, item.size())));
-        if (!is_identity(identity) || key.empty() || keys_.contains(identity)) {
+        if (!is_printable_name(identity, kIdentityBytesMax) || key.empty() ||
+            keys_.contains(identity)) {
             return Error{ErrorCode::InvalidArgument,
                          fmt::format("{}:{}: expected identity:KEY with a unique identity and a "
                                      "key of 32 to 128 hexadecimal digits",

@@ -164,7 +164,6 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& o
     made->bio_method_ = TlsStream::make_bio_method();
     if (made->bio_method_ == nullptr)
         return Error{ErrorCode::InvalidArgument, "TLS: out of memory"};
-    made->verify_client_ = options.verify_client;
     made->ticket_keys_ = std::make_unique<TicketKeys>();
     if (!options.psk_file.empty()) {
         auto keys = PskKeys::load(options.psk_file);

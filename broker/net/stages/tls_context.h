@@ -50,9 +50,6 @@ struct TlsPeer {
     std::vector<std::string> dns_names;
     std::vector<std::string> uris;
     std::vector<std::string> emails;
-    std::string protocol;  // "TLSv1.3"
-    std::string cipher;
-    std::string server_name;   // SNI, empty when absent
     std::string psk_identity;  // whose shared key it has; empty: it showed none
 };
 
@@ -74,7 +71,6 @@ class TlsContext {
 
     [[nodiscard]] ssl_ctx_st* get() const { return identities_.front()->context(); }
     [[nodiscard]] bio_method_st* bio_method() const { return bio_method_; }
-    [[nodiscard]] ClientCertificate verify_client() const { return verify_client_; }
     [[nodiscard]] const std::vector<std::unique_ptr<TlsIdentity>>& identities() const {
         return identities_;
     }
@@ -100,7 +96,6 @@ class TlsContext {
     std::vector<std::unique_ptr<TlsIdentity>> identities_;  // connections begin with the first
     bio_method_st* bio_method_ = nullptr;                   // owned
     std::vector<uint64_t> revoked_;                         // marks, sorted
-    ClientCertificate verify_client_ = ClientCertificate::None;
 };
 
 // The context that new connections get; replacing it leaves the existing ones alone.

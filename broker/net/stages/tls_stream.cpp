@@ -110,10 +110,6 @@ void add_alternative_names(const X509* certificate, TlsPeer& peer) {
 
 std::unique_ptr<TlsPeer> describe(SSL* ssl) {
     auto peer = std::make_unique<TlsPeer>();
-    peer->protocol = SSL_get_version(ssl);
-    peer->cipher = SSL_get_cipher_name(ssl);
-    if (const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name))
-        peer->server_name = name;
     peer->psk_identity = PskKeys::identity_of(ssl);
     X509* certificate = SSL_get1_peer_certificate(ssl);
     if (certificate == nullptr) return peer;

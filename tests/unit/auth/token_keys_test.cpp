@@ -138,7 +138,7 @@ TEST_CASE("A malformed or weak key refuses the whole file", "[auth][jwt]") {
           R"({"kty":"EC","crv":"P-256","x":")" + std::string(43, 'A') + R"(","y":")" +
               std::string(43, 'A') + R"("})"}) {
         INFO(wrong);
-        CHECK(bad(set_of(whole + "," + wrong)).find("at place 2") != std::string::npos);
+        CHECK(bad(set_of(whole + "," + wrong)).find("JWKS entry 2") != std::string::npos);
     }
     for (const std::string& text :
          {std::string(), std::string("CANARY"), std::string("{}"), std::string(R"({"keys":{}})"),

@@ -52,7 +52,7 @@ TEST_CASE("a PUBLISH is written as its version wants it", "[MQTT-2.2.2-1][MQTT-2
     CHECK(publish_bytes(ProtocolVersion::V31, plain) == packet("30 \"t\""));
 }
 
-TEST_CASE("the packet identifier and DUP can be patched in place") {
+TEST_CASE("the packet identifier can be patched in place") {
     for (const std::size_t payload : {1U, 200U, 20'000U}) {
         const std::string body(payload, 'p');
         PublishFields fields;
@@ -65,14 +65,9 @@ TEST_CASE("the packet identifier and DUP can be patched in place") {
         auto* out = reinterpret_cast<std::byte*>(bytes.data());
         const std::size_t at = write_publish(out, ProtocolVersion::V5, fields, size);
         patch_packet_id(out + at, PacketId(0xABCD));
-        patch_dup(out, true);
         Decoded decoded;
         REQUIRE(decode_bytes(ProtocolVersion::V5, bytes, decoded).ok());
         CHECK(decoded.publish.packet_id == PacketId(0xABCD));
-        CHECK(decoded.publish.dup);
-        patch_dup(out, false);
-        REQUIRE(decode_bytes(ProtocolVersion::V5, bytes, decoded).ok());
-        CHECK_FALSE(decoded.publish.dup);
         CHECK(decoded.publish.payload == body);
     }
     PublishFields fields;

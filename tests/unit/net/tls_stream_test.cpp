@@ -42,7 +42,6 @@ TEST_CASE("TLS carries bytes in both directions") {
     pair.carry();
     CHECK(pair.received == up);
     CHECK(pair.client.plain() == "down");
-    CHECK(pair.server.peer()->server_name == "localhost");
     CHECK_FALSE(pair.server.peer()->verified);
     pair.server.close(pair.out);
     pair.carry();
