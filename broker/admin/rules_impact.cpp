@@ -1,6 +1,8 @@
 #include "broker/admin/rules_impact.h"
 
+#include <algorithm>
 #include <chrono>
+#include <utility>
 #include <vector>
 
 #include <quorate/v1/inspect.pb.h>
@@ -10,6 +12,16 @@ namespace {
 
 // No further round begins after this: the change may be an urgent revocation.
 constexpr std::chrono::seconds kImpactWithin{2};
+constexpr int kEndedListedMax = 1000;
+constexpr std::size_t kEndedTextBytesMax = 512;
+
+// Cuts between characters: protobuf rejects a whole message for one string of invalid UTF-8.
+std::string_view cut_for_listing(std::string_view text) {
+    std::size_t size = std::min(text.size(), kEndedTextBytesMax);
+    while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80)
+        --size;
+    return text.substr(0, size);
+}
 
 // Adds what the nodes have counted, and the durable clients that they could not judge.
 void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
@@ -22,11 +34,31 @@ void add_trials(const std::vector<NodeAnswer>& answers, v1::AclReply& out,
         out.set_subscriptions_ended(out.subscriptions_ended() +
                                     part.counts().subscriptions_ended());
         out.set_clients_affected(out.clients_affected() + part.counts().clients_affected());
+        for (const v1::EndedSubscription& each : part.counts().subscriptions())
+            list_ended_subscription(each.client_id(), each.user(), each.filter(), out);
         durable.mutable_client_ids()->MergeFrom(part.durable_clients());
     }
 }
 
 }  // namespace
+
+void list_ended_subscription(std::string_view client_id, std::string_view user,
+                             std::string_view filter, v1::AclReply& out) {
+    using Key = std::pair<std::string_view, std::string_view>;
+    const Key key(cut_for_listing(client_id), cut_for_listing(filter));
+    const auto before = [](const Key& added, const v1::EndedSubscription& each) {
+        return added < Key(each.client_id(), each.filter());
+    };
+    auto& list = *out.mutable_subscriptions();
+    const auto at = std::upper_bound(list.begin(), list.end(), key, before) - list.begin();
+    if (at >= kEndedListedMax) return;
+    if (list.size() == kEndedListedMax) list.RemoveLast();
+    v1::EndedSubscription& ended = *list.Add();
+    ended.set_client_id(std::string(key.first));
+    ended.set_user(std::string(cut_for_listing(user)));
+    ended.set_filter(std::string(key.second));
+    std::rotate(list.pointer_begin() + at, list.pointer_end() - 1, list.pointer_end());
+}
 
 void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,
                                const std::string& text, v1::AclReply& out) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "broker/admin/node_asker.h"
 
@@ -15,6 +16,11 @@ class AclReply;
 }
 
 namespace quorate::broker {
+
+// Inserts it into `out.subscriptions`, which stays sorted and keeps only its first 1,000 entries.
+// Requires: the texts are valid UTF-8.
+void list_ended_subscription(std::string_view client_id, std::string_view user,
+                             std::string_view filter, v1::AclReply& out);
 
 // Before the change. `text` is empty when the list is to be removed.
 void count_ended_subscriptions(const NodeAsker& nodes, const std::string& name,

@@ -8,6 +8,7 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include "broker/admin/rules_impact.h"
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/loop_visit.h"
 #include "proto/mqtt/topic.h"
@@ -58,15 +59,19 @@ class RulesTrial {
         return 0;
     }
     int judge(const Principal& who, const v1::Client& client) {
+        v1::AclReply& counts = *part_.mutable_counts();
         uint64_t denied = 0;
         for (const v1::ClientSubscription& each : client.subscribed()) {
             const auto filter = mqtt::parse_filter(each.filter());
             if (!filter) continue;
             const auto qos = static_cast<mqtt::QoS>(std::min(each.qos(), 2U));
             const AccessKinds kind = subscribe_kind(qos, filter->shared());
-            if (!rules_->decide_subscription(who, filter->filter, kind).allowed) ++denied;
+            if (rules_->decide_subscription(who, filter->filter, kind).allowed) continue;
+            ++denied;
+            // Names may come from a certificate, which need not hold UTF-8.
+            list_ended_subscription(readable(std::string(who.client_id)),
+                                    readable(std::string(who.username)), each.filter(), counts);
         }
-        v1::AclReply& counts = *part_.mutable_counts();
         counts.set_subscriptions_ended(counts.subscriptions_ended() + denied);
         if (denied > 0) counts.set_clients_affected(counts.clients_affected() + 1);
         return client.subscribed_size();
