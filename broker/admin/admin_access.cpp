@@ -42,10 +42,7 @@ std::array<unsigned char, 32> hash_of(std::string_view token) {
 }
 
 std::string in_hex(const std::array<unsigned char, 32>& bytes) {
-    std::string out;
-    for (const unsigned char byte : bytes)
-        out += fmt::format("{:02x}", byte);
-    return out;
+    return fmt::format("{:02x}", fmt::join(bytes, ""));
 }
 
 // False for anything but 64 hexadecimal digits.
@@ -85,13 +82,13 @@ std::string_view to_string(AdminRole role) {
 
 Result<std::string> make_token(IssuedToken& record) {
     if (!is_name(record.name) || !role_of(record.role)) {
-        return Error{
-            ErrorCode::InvalidArgument,
-            "expected a name without colons and blanks, and the role read, operate or admin"};
+        return Error{ErrorCode::InvalidArgument,
+                     "a token needs a name without colons or spaces, and the role read, "
+                     "operate or admin"};
     }
     std::array<unsigned char, 32> random{};
     if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
-        return Error{ErrorCode::Io, "the system has no random bytes"};
+        return Error{ErrorCode::Io, "cannot generate a token: the random number generator failed"};
     std::string token = in_hex(random);
     record.hash = in_hex(hash_of(token));
     return token;
@@ -114,10 +111,11 @@ Result<AdminTokens> AdminTokens::parse(std::string_view text, const std::string&
         const bool good = is_name(made.holder.name) && role &&
                           read_hash(line.substr(std::min(second + 1, line.size())), made.hash);
         if (!good || out.lines_.size() == kTokensMax) {
-            return Error{ErrorCode::InvalidArgument,
-                         fmt::format("expected at most {} lines such as name:read:HASH, name:"
-                                     "operate:HASH or name:admin:HASH; see {}:{}",
-                                     kTokensMax, file, number)};
+            return Error{
+                ErrorCode::InvalidArgument,
+                fmt::format("invalid admin tokens file: expected at most {} lines of the form "
+                            "NAME:ROLE:HASH, with the role read, operate or admin; see {}:{}",
+                            kTokensMax, file, number)};
         }
         out.lines_.push_back(std::move(made));
     }
@@ -148,8 +146,9 @@ int hash_token(const std::string& name, const std::string& role) {
     const bool known = is_name(name) && role_of(role);
     if (!known || token.size() < AdminTokens::kTokenBytesMin || token.size() > kTokenBytesMax) {
         fmt::print(stderr,
-                   "quorate: expected a name without colons and blanks, and on standard input a "
-                   "random token of {} to {} characters, as `openssl rand -hex 32` makes one\n",
+                   "quorate: --hash-token needs a name without colons or spaces, and "
+                   "a random token of {} to {} characters on standard input; generate "
+                   "one with `openssl rand -hex 32`\n",
                    AdminTokens::kTokenBytesMin, kTokenBytesMax);
         return 2;
     }
@@ -184,14 +183,18 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
     const auto given = metadata.find("authorization");
     if (given != metadata.end()) {
         const std::string_view text(given->second.data(), given->second.size());
-        if (!text.starts_with(kBearer)) return unknown("expected a token: authorization: Bearer");
+        if (!text.starts_with(kBearer))
+            return unknown("invalid authorization header: expected `Bearer TOKEN`");
         const auto holder = holder_of(text.substr(kBearer.size()));
-        if (!holder) return unknown("nobody has this token: see admin.tokens_file, token list");
+        if (!holder)
+            return unknown(
+                "the token is unknown, expired or revoked; check admin.tokens_file "
+                "and `quoratectl token list`");
         who = "token " + holder->name;
         if (holder->role >= needed) return grpc::Status::OK;
         return {grpc::StatusCode::PERMISSION_DENIED,
-                fmt::format("{} has the role {}; this takes {}", holder->name,
-                            to_string(holder->role), to_string(needed))};
+                fmt::format("token {} has the role {}, but this request requires the role {}",
+                            holder->name, to_string(holder->role), to_string(needed))};
     }
     if (context.peer().starts_with("unix:")) {
         who = "socket";
@@ -202,7 +205,9 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
         return grpc::Status::OK;
     }
     const std::lock_guard lock(mutex_);
-    if (tokens_) return unknown("expected a token: --token-file, or QUORATECTL_TOKEN");
+    if (tokens_)
+        return unknown(
+            "authentication required: pass a token with --token-file or QUORATECTL_TOKEN");
     who = "loopback";
     return grpc::Status::OK;
 }

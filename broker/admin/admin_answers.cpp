@@ -16,24 +16,20 @@ using cluster::MetaCode;
 using cluster::NodeOrder;
 using cluster::NodeSummary;
 
-grpc::Status failed(grpc::StatusCode code, const std::string& text) {
-    return {code, text};
-}
-
 }  // namespace
 
 grpc::Status status_of(const Error& error) {
     switch (error.code) {
         case ErrorCode::InvalidArgument:
-            return failed(grpc::StatusCode::INVALID_ARGUMENT, error.message);
+            return {grpc::StatusCode::INVALID_ARGUMENT, error.message};
         case ErrorCode::NotFound:
-            return failed(grpc::StatusCode::NOT_FOUND, error.message);
+            return {grpc::StatusCode::NOT_FOUND, error.message};
         case ErrorCode::NotAuthorized:
-            return failed(grpc::StatusCode::PERMISSION_DENIED, error.message);
+            return {grpc::StatusCode::PERMISSION_DENIED, error.message};
         case ErrorCode::AlreadyExists:
-            return failed(grpc::StatusCode::ALREADY_EXISTS, error.message);
+            return {grpc::StatusCode::ALREADY_EXISTS, error.message};
         default:
-            return failed(grpc::StatusCode::UNAVAILABLE, error.message);
+            return {grpc::StatusCode::UNAVAILABLE, error.message};
     }
 }
 
@@ -44,24 +40,39 @@ grpc::Status status_of(MetaCode code, const NodeOrder& order) {
         case MetaCode::Applied:
             return grpc::Status::OK;
         case MetaCode::NotFound:
-            return failed(NOT_FOUND, node + " is not known");
+            return not_found("node", std::to_string(order.node.value()));
         case MetaCode::Running:
-            return failed(FAILED_PRECONDITION,
-                          node + " is running; only a node that is down can be forgotten");
+            return {FAILED_PRECONDITION,
+                    node + " is running; only a node that is down can be forgotten"};
         case MetaCode::Holds:
-            return failed(FAILED_PRECONDITION,
-                          node + " still holds replicas; decommission it, then forget it");
+            return {
+                FAILED_PRECONDITION,
+                node + " still holds replicas; run `quoratectl node remove` before forgetting it"};
         case MetaCode::LastNode:
-            return failed(FAILED_PRECONDITION, "no other node would be left to serve");
+            return {FAILED_PRECONDITION,
+                    node + " is the last node serving clients; add or undrain another one first"};
         case MetaCode::TooFew:
-            return failed(FAILED_PRECONDITION,
-                          "cannot remove " + node +
-                              ": too few nodes would be left running to hold all replicas of each "
-                              "shard. Add a node or start the stopped ones first, or pass --force "
-                              "to accept fewer replicas");
+            return {FAILED_PRECONDITION,
+                    "cannot remove " + node +
+                        ": too few nodes would be left running to hold all replicas of each "
+                        "shard. Add a node or start the stopped ones first, or pass --force "
+                        "to accept fewer replicas"};
         default:
-            return failed(FAILED_PRECONDITION, node + ": " + to_string(code));
+            return {FAILED_PRECONDITION, node + ": " + to_string(code)};
     }
+}
+
+grpc::Status not_found(const char* kind, const std::string& name) {
+    return {grpc::StatusCode::NOT_FOUND, fmt::format("{} \"{:.256}\" not found", kind, name)};
+}
+
+grpc::Status cancelled() {
+    return {grpc::StatusCode::CANCELLED, "the caller cancelled the request"};
+}
+
+void fill(const NodeAnswer& from, v1::MissingNode& to) {
+    to.set_node(from.node.value());
+    to.set_why(from.bytes.ok() ? "the node sent an invalid response" : from.bytes.error().message);
 }
 
 void fill(const ClusterSummary& from, v1::ClusterStatusReply& to) {

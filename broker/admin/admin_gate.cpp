@@ -35,11 +35,11 @@ grpc::Status AdminGate::perform(const grpc::ServerContext& context, AdminRole ne
     const bool admitted = status.ok();
     if (admitted) status = act();
     const std::string answer = status.ok() ? "done" : status.error_message();
-    log_.info("asked by an administrator", {{"who", who},
-                                            {"peer", context.peer()},
-                                            {"act", what},
-                                            {"on", on.substr(0, kLoggedBytesMax)},
-                                            {"answer", answer}});
+    log_.info({"admin_request", "admin request handled"}, {{"who", who},
+                                                           {"peer", context.peer()},
+                                                           {"act", what},
+                                                           {"on", on.substr(0, kLoggedBytesMax)},
+                                                           {"answer", answer}});
     if (audit_) {
         audit_({who, context.peer(), what, on, answer, change.before, change.after, admitted});
     }

@@ -39,10 +39,6 @@ constexpr unsigned kTlsFilesEvery_s = 1;
 constexpr std::size_t kNoteBytesMax = 512;
 constexpr int kTailsMax = 4;  // traces that this node passes on at a time
 
-grpc::Status failed(grpc::StatusCode code, const std::string& text) {
-    return {code, text};
-}
-
 const char* to_string(NodeOrder::Verb verb) {
     switch (verb) {
         case NodeOrder::Verb::Drain:
@@ -93,10 +89,11 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions&
     const AdminTls& tls = *options.tls;
     for (const std::string& file : {tls.cert, tls.key, tls.ca}) {
         if (file.empty() || std::ifstream(file).peek() != EOF) continue;
-        return Error{ErrorCode::InvalidArgument, "admin.tls: cannot read " + file};
+        return Error{ErrorCode::InvalidArgument,
+                     "admin.tls: " + file + " is empty or cannot be read"};
     }
     // gRPC would abort.
-    if (tls.key.empty()) return Error{ErrorCode::InvalidArgument, "admin.tls: expected a key"};
+    if (tls.key.empty()) return Error{ErrorCode::InvalidArgument, "admin.tls.key is not set"};
     grpc::experimental::TlsServerCredentialsOptions out(
         std::make_shared<grpc::experimental::FileWatcherCertificateProvider>(
             tls.key, tls.cert, tls.ca, kTlsFilesEvery_s));
@@ -185,8 +182,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
         AdminChange told;
         const auto put = [&]() -> grpc::Status {
             if (name.size() == line.size()) {
-                return failed(grpc::StatusCode::INVALID_ARGUMENT,
-                              "expected a line of a password file: name:HASH");
+                return {grpc::StatusCode::INVALID_ARGUMENT,
+                        "expected a password file line of the form NAME:HASH"};
             }
             const std::string text = line.substr(name.size() + 1);
             told = {user_now(name), without_hash(text)};
@@ -222,9 +219,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
         const cluster::MetaRules rules = target_.rules();
         const auto found = rules.find(request->name());
-        if (found == rules.end()) {
-            return failed(grpc::StatusCode::NOT_FOUND, "no list is called " + request->name());
-        }
+        if (found == rules.end()) return not_found("ACL", request->name());
         reply->set_text(found->second);
         return grpc::Status::OK;
     }
@@ -266,9 +261,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
             const auto summary = target_.summary();
             if (!summary.ok()) return status_of(summary.error());
             const NodeSummary* found = find_node(*summary, request->node());
-            if (found == nullptr) {
-                return failed(grpc::StatusCode::NOT_FOUND, "no node is called " + request->node());
-            }
+            if (found == nullptr) return not_found("node", request->node());
             node = found->node;
         }
         return ClientViews(nodes_).list(*request, node, [&](const v1::ClientListReply& reply) {
@@ -309,24 +302,24 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     grpc::Status TraceTail(grpc::ServerContext* context, const v1::TraceTailRequest* request,
                            grpc::ServerWriter<v1::TraceTailReply>* writer) override {
+        const auto tail = [&]() -> grpc::Status {
+            // Others need threads, too.
+            if (tails_.fetch_add(1) >= kTailsMax) {
+                --tails_;
+                return {grpc::StatusCode::RESOURCE_EXHAUSTED,
+                        "too many traces are running through this node; use another node"};
+            }
+            grpc::Status allowed;  // its token may be revoked, or expire
+            const auto sink = [&](const v1::TraceTailReply& reply) {
+                allowed = gate_.may_look(*context);
+                return allowed.ok() && !context->IsCancelled() && writer->Write(reply);
+            };
+            const grpc::Status ended = trace(nodes_, *request, sink);
+            --tails_;
+            return allowed.ok() ? ended : allowed;
+        };
         return gate_.perform(*context, AdminRole::Read, "trace tail",
-                             request->only().ShortDebugString(), [&]() -> grpc::Status {
-                                 // Others need threads, too.
-                                 if (tails_.fetch_add(1) >= kTailsMax) {
-                                     --tails_;
-                                     return failed(grpc::StatusCode::RESOURCE_EXHAUSTED,
-                                                   "too many trace by this node; ask another one");
-                                 }
-                                 grpc::Status allowed;  // its token may be revoked, or expire
-                                 const auto sink = [&](const v1::TraceTailReply& reply) {
-                                     allowed = gate_.may_look(*context);
-                                     return allowed.ok() && !context->IsCancelled() &&
-                                            writer->Write(reply);
-                                 };
-                                 const grpc::Status ended = trace(nodes_, *request, sink);
-                                 --tails_;
-                                 return allowed.ok() ? ended : allowed;
-                             });
+                             request->only().ShortDebugString(), tail);
     }
     grpc::Status NodeFiguresList(grpc::ServerContext* context, const v1::NodeFiguresRequest*,
                                  v1::NodeFiguresReply* reply) override {
@@ -381,23 +374,24 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     grpc::Status change(const UserOrder& order) {
         if (!target_.change_user) {
-            return failed(grpc::StatusCode::FAILED_PRECONDITION,
-                          "this node does not ask users of the cluster: see auth.cluster_users");
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    "cluster users are disabled on this node; set auth.cluster_users: "
+                    "true and restart it"};
         }
-        return told("user " + order.name, target_.change_user(order));
+        return told("user", order.name, target_.change_user(order));
     }
     grpc::Status change_rules(const RulesOrder& order, v1::AclReply& reply) {
-        const std::string what = "access rules " + order.name;
         // A list that cannot be read is refused before the nodes are asked about it.
         if (order.text || order.dry_run) {
-            grpc::Status valid = told(what, target_.change_rules({order.name, order.text, true}));
+            grpc::Status valid =
+                told("ACL", order.name, target_.change_rules({order.name, order.text, true}));
             if (!valid.ok()) return valid;
         }
         count_ended_subscriptions(nodes_, order.name, order.text.value_or(""), reply);
         if (order.dry_run) return grpc::Status::OK;
-        grpc::Status status = told(what, target_.change_rules(order));
+        grpc::Status status = told("ACL", order.name, target_.change_rules(order));
         if (status.ok() && reply.subscriptions_ended() > 0) {
-            log_.warn("a change of access rules ended subscriptions",
+            log_.warn({"acl_change_ended_subscriptions", "ACL change ended subscriptions"},
                       {{"list", order.name},
                        {"subscriptions", reply.subscriptions_ended()},
                        {"clients", reply.clients_affected()},
@@ -405,12 +399,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
         }
         return status;
     }
-    static grpc::Status told(const std::string& what, const Result<MetaCode>& code) {
+    static grpc::Status told(const char* kind, const std::string& name,
+                             const Result<MetaCode>& code) {
         if (!code.ok()) return status_of(code.error());
         if (*code == MetaCode::Applied) return grpc::Status::OK;
-        return failed(*code == MetaCode::NotFound ? grpc::StatusCode::NOT_FOUND
-                                                  : grpc::StatusCode::FAILED_PRECONDITION,
-                      fmt::format("{}: {}", what, to_string(*code)));
+        if (*code == MetaCode::NotFound) return not_found(kind, name);
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("cannot change {} \"{}\": {}", kind, name, to_string(*code))};
     }
 
     grpc::Status carry_out(NodeOrder::Verb verb, const grpc::ServerContext& context,
@@ -424,15 +419,13 @@ class AdminServer::Impl final : public v1::Admin::Service {
     grpc::Status give(NodeOrder::Verb verb, const v1::NodeOrderRequest& request,
                       v1::NodeOrderReply& reply, AdminChange& change) {
         if (request.note().size() > kNoteBytesMax) {
-            return failed(grpc::StatusCode::INVALID_ARGUMENT,
-                          fmt::format("expected a note of at most {} bytes", kNoteBytesMax));
+            return {grpc::StatusCode::INVALID_ARGUMENT,
+                    fmt::format("the note is longer than {} bytes", kNoteBytesMax)};
         }
         const auto before = target_.summary();
         if (!before.ok()) return status_of(before.error());
         const NodeSummary* node = find_node(*before, request.node());
-        if (node == nullptr) {
-            return failed(grpc::StatusCode::NOT_FOUND, "no node is called " + request.node());
-        }
+        if (node == nullptr) return not_found("node", request.node());
         const NodeOrder order{verb, node->node, request.note(), request.force(), request.dry_run()};
         change = {told_state(node->state, node->note), told_state(state_after(verb), order.note)};
         const auto code = target_.order(order);
@@ -481,7 +474,7 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
         !impl->listener.emplace(kConnectionsMax).listen(*made, options.listen, builder)) {
         return Error{ErrorCode::Unavailable,
                      "admin.listen: cannot listen on " + options.listen +
-                         "; it is in use, or not an address of this machine"};
+                         "; the address is in use or does not belong to this machine"};
     }
     if (!options.socket.empty())
         builder.AddListeningPort("unix:" + options.socket, grpc::InsecureServerCredentials());

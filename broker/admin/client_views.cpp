@@ -10,15 +10,10 @@
 
 #include <fmt/format.h>
 
+#include "broker/admin/admin_answers.h"
+
 namespace quorate::broker {
 namespace {
-
-void add_missing(const NodeAnswer& answer,
-                 google::protobuf::RepeatedPtrField<v1::MissingNode>& out) {
-    v1::MissingNode& missing = *out.Add();
-    missing.set_node(answer.node.value());
-    missing.set_why(answer.bytes.error().message);
-}
 
 // The page of each node that has answered.
 std::vector<v1::ClientPage> pages(const std::vector<NodeAnswer>& answers,
@@ -27,7 +22,7 @@ std::vector<v1::ClientPage> pages(const std::vector<NodeAnswer>& answers,
     for (const NodeAnswer& answer : answers) {
         v1::ClientPage& page = out.emplace_back();
         if (!answer.bytes.ok()) {
-            add_missing(answer, missing);
+            fill(answer, *missing.Add());
         } else if (page.ParseFromString(*answer.bytes)) {
             for (v1::Client& client : *page.mutable_clients())
                 client.set_node(answer.node.value());
@@ -54,9 +49,10 @@ void complete(const v1::Client& session, v1::Client& out) {
 
 grpc::Status unknown(const std::string& client_id, const char* what,
                      const google::protobuf::RepeatedPtrField<v1::MissingNode>& missing) {
-    if (missing.empty()) return {grpc::StatusCode::NOT_FOUND, client_id + what};
+    const std::string text = fmt::format("client \"{}\" {}", client_id, what);
+    if (missing.empty()) return {grpc::StatusCode::NOT_FOUND, text};
     return {grpc::StatusCode::UNAVAILABLE,
-            fmt::format("{}{} as far as is known: node {} does not answer: {}", client_id, what,
+            fmt::format("{} on the nodes that responded, but node {} did not respond: {}", text,
                         missing[0].node(), missing[0].why())};
 }
 
@@ -79,7 +75,8 @@ grpc::Status ClientViews::list(const v1::ClientListRequest& request, NodeId node
                                const Sink& sink) const {
     Place place;
     if (!request.after().empty() && !read(request.after(), place)) {
-        return {grpc::StatusCode::INVALID_ARGUMENT, "after: expected what an answer said as next"};
+        return {grpc::StatusCode::INVALID_ARGUMENT,
+                "invalid --after: expected the `next` value of an earlier reply"};
     }
     std::vector<uint32_t> left;  // nodes still to be asked
     for (const NodeId each : nodes_.running()) {
@@ -102,7 +99,7 @@ grpc::Status ClientViews::list(const v1::ClientListRequest& request, NodeId node
         }
         const bool full = request.limit() != 0 && told >= request.limit();
         const bool says = last || full || reply.clients_size() > 0 || reply.missing_size() > 0;
-        if (says && !sink(reply)) return {grpc::StatusCode::CANCELLED, "nobody reads it"};
+        if (says && !sink(reply)) return cancelled();
         if (full) break;
     }
     return grpc::Status::OK;
@@ -181,7 +178,7 @@ grpc::Status ClientViews::show(const std::string& client_id, v1::ClientShowReply
         if (!told) *reply.add_missing() = each;
     }
     if (reply.has_client()) return grpc::Status::OK;
-    return unknown(client_id, " is not connected and has no session", reply.missing());
+    return unknown(client_id, "is not connected and has no session", reply.missing());
 }
 
 grpc::Status ClientViews::disconnect(const v1::ClientDisconnectRequest& request,
@@ -199,7 +196,7 @@ grpc::Status ClientViews::disconnect(const v1::ClientDisconnectRequest& request,
         if (page.clients_size() > 0) reply.set_node(page.clients(0).node());
     }
     if (reply.node() != 0) return grpc::Status::OK;
-    return unknown(client_id, " is not connected", missing);
+    return unknown(client_id, "is not connected", missing);
 }
 
 }  // namespace quorate::broker

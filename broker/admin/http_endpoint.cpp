@@ -107,14 +107,15 @@ HttpEndpoint::HttpEndpoint(HttpEndpointOptions options, MetricsShard& shard)
 std::string HttpEndpoint::answer(const Request& request) {
     Page page;
     if (request.method == Request::Method::Other) {
-        page = plain(405, "expected GET or HEAD");
+        page = plain(405, "method not allowed; use GET or HEAD");
     } else if (request.path == "/metrics" || request.path == "/metrics/groups") {
         std::string text =
             request.path == "/metrics" ? options_.metrics_text() : options_.groups_text();
         page = request.takes_open_metrics ? Page{200, kOpenMetricsType, open_metrics(text)}
                                           : Page{200, kMetricsType, std::move(text)};
     } else if (request.path == "/healthz") {
-        page = options_.alive() ? plain(200, "alive") : plain(503, "a front-end loop stands still");
+        page = options_.alive() ? plain(200, "alive")
+                                : plain(503, "a front-end event loop is stalled");
     } else if (request.path == "/readyz") {
         const Readiness readiness = options_.readiness();
         page = readiness.ready ? plain(200, "ready") : plain(503, readiness.reason);
@@ -123,7 +124,9 @@ std::string HttpEndpoint::answer(const Request& request) {
     } else if (request.path == "/status.json") {
         page = {200, kJsonType, options_.status_json()};
     } else {
-        page = plain(404, "expected /, /metrics, /healthz or /readyz");
+        page = plain(404,
+                     "not found; use /, /status.json, /metrics, /metrics/groups, "
+                     "/healthz or /readyz");
     }
     shard_.add<Metric::HttpRequests>(label_of(page.status));
     return response(page, request.method == Request::Method::Head, request.keep_alive);
@@ -183,8 +186,9 @@ void HttpConnection::take_request(size_t head_bytes, HttpOutput& out) {
 
 void HttpConnection::refuse(unsigned status, HttpOutput& out) {
     endpoint_.shard_.add<Metric::HttpRequests>(label_of(status));
-    const char* text =
-        status == 431 ? "expected a shorter head" : "expected a request without body";
+    const char* text = status == 431
+                           ? "the request header exceeds limits.http_header"
+                           : "the request is malformed, has a body or asks for an upgrade";
     out.bytes += response(plain(status, text), false, false);
     closed_ = true;
 }

@@ -88,7 +88,7 @@ prometheus::MetricFamily family_of(const Metrics& metrics, Metric metric, const 
 prometheus::MetricFamily build_family(const BuildInfo& build) {
     prometheus::MetricFamily family;
     family.name = "quorate_build_info";
-    family.help = "1, with the build as labels.";
+    family.help = "Always 1. The labels give the version, revision and compiler.";
     family.type = prometheus::MetricType::Gauge;
     prometheus::ClientMetric sample;
     sample.label = {

@@ -12,6 +12,7 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::chrono::milliseconds kContactEvery{250};
+constexpr const char* kNodeTimedOut = "the request timed out";
 
 // Outlives whoever waits: an answer may come when nobody does any more.
 struct Gathered {
@@ -21,6 +22,18 @@ struct Gathered {
     std::set<std::size_t> missing;    // indexes of answers
 };
 
+// gRPC reports a failed call in its own terms, such as "failed to connect to all addresses; last
+// error: UNKNOWN: ipv4:10.0.0.1:7400: Failed to connect to remote host: Connection refused".
+Result<std::string> without_grpc_text(Result<std::string> answer) {
+    if (answer.ok() || answer.error().code != ErrorCode::Unavailable) return answer;
+    const std::string& text = answer.error().message;
+    if (text.ends_with("Deadline Exceeded")) return Error{ErrorCode::Unavailable, kNodeTimedOut};
+    if (text.find("failed to connect to all addresses") == std::string::npos) return answer;
+    const std::size_t cause = text.rfind(": ");
+    return Error{ErrorCode::Unavailable,
+                 "cannot connect to the node" + (cause == text.npos ? "" : text.substr(cause))};
+}
+
 }  // namespace
 
 std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
@@ -28,12 +41,12 @@ std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
     const auto gathered = std::make_shared<Gathered>();
     for (const NodeId node : nodes) {
         gathered->missing.insert(gathered->answers.size());
-        gathered->answers.push_back({node, Error{ErrorCode::Unavailable, "no answer in time"}});
+        gathered->answers.push_back({node, Error{ErrorCode::Unavailable, kNodeTimedOut}});
     }
     const auto settle = [gathered](std::size_t at, Result<std::string> answer) {
         const std::lock_guard lock(gathered->mutex);
         if (gathered->missing.erase(at) == 0) return;
-        gathered->answers[at].bytes = std::move(answer);
+        gathered->answers[at].bytes = without_grpc_text(std::move(answer));
         if (gathered->missing.empty()) gathered->changed.notify_all();
     };
     const std::string bytes = question.SerializeAsString();

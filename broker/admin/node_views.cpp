@@ -21,13 +21,6 @@ constexpr std::chrono::milliseconds kTraceEvery{200};
 // A loop that sleeps takes notice of a trace with its next tick.
 constexpr std::chrono::milliseconds kTraceBegins{250};
 
-void add_missing(const NodeAnswer& answer,
-                 google::protobuf::RepeatedPtrField<v1::MissingNode>& out) {
-    v1::MissingNode& missing = *out.Add();
-    missing.set_node(answer.node.value());
-    missing.set_why(answer.bytes.error().message);
-}
-
 // Ends the trace everywhere, however its reader ends.
 class Tail {
   public:
@@ -51,7 +44,7 @@ class Tail {
                 const ErrorCode code = answer.bytes.error().code;
                 if (code == ErrorCode::InvalidArgument || code == ErrorCode::LimitExceeded)
                     return answer.bytes.error();
-                add_missing(answer, *reply.mutable_missing());
+                fill(answer, *reply.add_missing());
             } else if (part.ParseFromString(*answer.bytes)) {
                 for (v1::TraceLine& line : *part.mutable_lines())
                     line.set_node(answer.node.value());
@@ -81,7 +74,7 @@ grpc::Status trace(const NodeAsker& nodes, const v1::TraceTailRequest& request,
         v1::TraceTailReply reply;
         if (Status taken = tail.take(reply); !taken.ok()) return status_of(taken.error());
         std::this_thread::sleep_for(first ? kTraceBegins : kTraceEvery);
-        if (!sink(reply)) return {grpc::StatusCode::CANCELLED, "nobody reads it"};
+        if (!sink(reply)) return cancelled();
     }
     return grpc::Status::OK;
 }
@@ -92,7 +85,7 @@ void add_figures(const NodeAsker& nodes, v1::NodeFiguresReply& reply) {
     for (const NodeAnswer& answer : nodes.ask_all(question)) {
         v1::NodeFigures figures;
         if (!answer.bytes.ok()) {
-            add_missing(answer, *reply.mutable_missing());
+            fill(answer, *reply.add_missing());
         } else if (figures.ParseFromString(*answer.bytes)) {
             figures.set_node(answer.node.value());
             *reply.add_nodes() = figures;
@@ -114,7 +107,7 @@ grpc::Status debug(const NodeAsker& nodes, const std::function<bool(const v1::De
         }
         for (v1::DebugFile& file : *part.mutable_files()) {
             file.set_name(fmt::format("node-{}/{}", answer.node.value(), file.name()));
-            if (!sink(file)) return {grpc::StatusCode::CANCELLED, "nobody reads it"};
+            if (!sink(file)) return cancelled();
         }
     }
     return grpc::Status::OK;

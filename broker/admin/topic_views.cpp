@@ -6,6 +6,8 @@
 
 #include <quorate/v1/inspect.pb.h>
 
+#include "broker/admin/admin_answers.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -63,9 +65,7 @@ void explain_topic(const NodeAsker& nodes, const cluster::ClusterSummary& cluste
     for (const NodeAnswer& answer : nodes.ask_all(question)) {
         v1::TopicPart part;
         if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) {
-            v1::MissingNode& missing = *reply.add_missing();
-            missing.set_node(answer.node.value());
-            missing.set_why(answer.bytes.ok() ? "no sense" : answer.bytes.error().message);
+            fill(answer, *reply.add_missing());
             continue;
         }
         add_shard(cluster, part.shard(), reply);

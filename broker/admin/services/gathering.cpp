@@ -41,7 +41,7 @@ Gathering gather_parts(const NodeAsker& asker, const std::vector<NodeSummary>& n
             out.failure =
                 Error{ErrorCode::Unavailable, fmt::format("node {}: {}", each.node.value(), why)};
         } else if (each.running == Incarnation()) {
-            lacks(each.node, fmt::format("it does not run ({})", each.name));
+            lacks(each.node, fmt::format("{} is not running", each.name));
         } else {
             running.push_back(each.node);
         }
@@ -53,8 +53,9 @@ Gathering gather_parts(const NodeAsker& asker, const std::vector<NodeSummary>& n
             ++out.answered;
             continue;
         }
-        const Error error =
-            answer.bytes.ok() ? Error{ErrorCode::Corrupt, "no sense"} : answer.bytes.error();
+        const Error error = answer.bytes.ok()
+                                ? Error{ErrorCode::Corrupt, "the node sent an invalid response"}
+                                : answer.bytes.error();
         lacks(answer.node, error.message);
         if (!out.failure.ok()) continue;
         out.failure =

@@ -30,7 +30,7 @@ class HealthService final : public health::Health::Service {
         if (name == "startup") return answer(probes_.started());
         if (name == "liveness") return answer(probes_.alive());
         if (name == "readiness" || name.empty()) return answer(probes_.ready());
-        return {grpc::StatusCode::NOT_FOUND, "expected startup, liveness or readiness"};
+        return {grpc::StatusCode::NOT_FOUND, "unknown service; use startup, liveness or readiness"};
     }
 
   private:

@@ -29,11 +29,12 @@ Result<LeaderMoves> leader_moves(const cluster::ClusterSummary& cluster, const G
     const auto refused = [](const std::string& why) {
         return Error{ErrorCode::InvalidArgument, why};
     };
-    if (to.running == Incarnation()) return refused(to.name + " does not run");
+    if (to.running == Incarnation()) return refused(to.name + " is not running");
     if (to.state != cluster::NodeState::Active)
         return refused(to.name + " is " + to_string(to.state));
-    if (group.moving) return refused("the copies of " + group.name + " are moving");
-    if (!votes(group, to.node)) return refused(to.name + " has no vote in " + group.name);
+    if (group.moving)
+        return refused("the replicas of " + group.name + " are moving; try again later");
+    if (!votes(group, to.node)) return refused(to.name + " is not a voter of " + group.name);
     if (!cluster::shard_of_group(group.group) || prefers(group, to.node)) return LeaderMoves();
     const auto load = [&cluster](NodeId node) {
         return std::ranges::count_if(
@@ -45,7 +46,9 @@ Result<LeaderMoves> leader_moves(const cluster::ClusterSummary& cluster, const G
         if (other.moving || !prefers(other, to.node) || !votes(other, from)) continue;
         return LeaderMoves{{preferring(other, from), preferring(group, to.node)}, other.name};
     }
-    return refused(to.name + " would lead more than its share, and has no shard to give for it");
+    return refused(to.name +
+                   " would lead more than its share of the shards, and leads none "
+                   "that can move in exchange");
 }
 
 }  // namespace quorate::broker

@@ -36,10 +36,6 @@ constexpr std::chrono::seconds kTransferAgain{5};
 constexpr std::size_t kBansMax = 2000;
 constexpr std::size_t kBannedBytesMax = 1000;
 
-grpc::Status no_such(const char* what, const std::string& name) {
-    return {grpc::StatusCode::NOT_FOUND, fmt::format("no {} is called {}", what, name)};
-}
-
 const GroupSummary* find_group(const ClusterSummary& summary, const std::string& name) {
     const auto found = std::ranges::find(summary.groups, name, &GroupSummary::name);
     return found == summary.groups.end() ? nullptr : &*found;
@@ -65,8 +61,9 @@ void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {
         add(each.node(), each.why());
     for (const v1::NodeDetail& each : nodes.nodes()) {
         if (!each.ready()) add(each.node(), "not ready: " + each.not_ready());
-        if (each.disk_full()) add(each.node(), "its disk is nearly full");
-        if (each.replicas_stopped() > 0) add(each.node(), "replicas have stopped");
+        if (each.disk_full()) add(each.node(), "the disk is nearly full");
+        if (each.replicas_stopped() > 0)
+            add(each.node(), fmt::format("stopped replicas: {}", each.replicas_stopped()));
     }
 }
 
@@ -74,18 +71,18 @@ void add_problems(const ClusterSummary& summary, v1::HealthReply& out) {
     const auto add = [&](const char* what, const auto& affected) {
         const auto count = std::ranges::count_if(summary.groups, affected);
         if (count == 0) return;
-        out.add_problems(fmt::format("{} groups {}, {} among them", count, what,
+        out.add_problems(fmt::format("Raft groups {}: {}, including {}", what, count,
                                      std::ranges::find_if(summary.groups, affected)->name));
     };
-    add("have no known leader", [](const GroupSummary& each) { return each.leader == NodeId(); });
-    add("have no quorum", [](const GroupSummary& each) { return !each.has_quorum(); });
-    add("lack replicas", [](const GroupSummary& each) { return each.under_replicated(); });
+    add("without a known leader", [](const GroupSummary& each) { return each.leader == NodeId(); });
+    add("without a quorum", [](const GroupSummary& each) { return !each.has_quorum(); });
+    add("with too few replicas", [](const GroupSummary& each) { return each.under_replicated(); });
     if (const auto names = cluster::unreachable_nodes(summary); !names.empty())
         out.add_problems(fmt::format("unreachable: {}", fmt::join(names, ", ")));
     if (summary.stale) {
-        out.add_problems(
-            fmt::format("this view is stale: node {} has no contact with a leader of meta",
-                        summary.self.value()));
+        out.add_problems(fmt::format(
+            "this view is stale: node {} has no contact with the leader of the meta group",
+            summary.self.value()));
     }
 }
 
@@ -136,7 +133,7 @@ class NodeService final : public v1::Nodes::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request->node());
-        if (nodes.empty()) return no_such("node", request->node());
+        if (nodes.empty()) return not_found("node", request->node());
         gather(nodes, &v1::OwnQuestion::set_detail, *reply);
         std::map<uint32_t, v1::NodeDetail> own;
         for (const v1::NodeDetail& each : reply->nodes())
@@ -240,7 +237,7 @@ class NodeService final : public v1::Nodes::Service {
         const auto act = [&] {
             const ClusterBans bans = target_.bans();
             const auto found = bans.find(request->client_id());
-            if (found == bans.end()) return no_such("banned client", request->client_id());
+            if (found == bans.end()) return not_found("ban for client ID", request->client_id());
             *reply = ban_of(found->first, found->second);
             change = {told(*reply), "none"};
             return request->dry_run() ? grpc::Status::OK : change_ban(found->first, std::nullopt);
@@ -275,7 +272,7 @@ class NodeService final : public v1::Nodes::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return status_of(summary.error());
         const std::vector<NodeSummary> nodes = chosen(*summary, request.node());
-        if (nodes.empty()) return no_such("node", request.node());
+        if (nodes.empty()) return not_found("node", request.node());
         gather(nodes, about, reply);
         return grpc::Status::OK;
     }
@@ -297,7 +294,8 @@ class NodeService final : public v1::Nodes::Service {
 
     grpc::Status replicas(const ClusterSummary& summary, const std::string& name,
                           v1::ReplicaListReply& reply) const {
-        if (!name.empty() && find_group(summary, name) == nullptr) return no_such("group", name);
+        if (!name.empty() && find_group(summary, name) == nullptr)
+            return not_found("Raft group", name);
         v1::ReplicaListReply all;
         gather(chosen(summary, ""), &v1::OwnQuestion::set_replicas, all);
         *reply.mutable_missing() = all.missing();
@@ -324,9 +322,9 @@ class NodeService final : public v1::Nodes::Service {
             const auto summary = target_.summary();
             if (!summary.ok()) return status_of(summary.error());
             const GroupSummary* group = find_group(*summary, request.group());
-            if (group == nullptr) return no_such("group", request.group());
+            if (group == nullptr) return not_found("Raft group", request.group());
             const NodeSummary* to = find_node(*summary, request.node());
-            if (to == nullptr) return no_such("node", request.node());
+            if (to == nullptr) return not_found("node", request.node());
             if (reply.to() == 0) reply.set_from(group->leader.value());
             reply.set_to(to->node.value());
             const auto moves = leader_moves(*summary, *group, *to);
@@ -340,7 +338,9 @@ class NodeService final : public v1::Nodes::Service {
                 return status_of(begun.error());
         }
         return {grpc::StatusCode::DEADLINE_EXCEEDED,
-                "it does not lead yet: it may be behind, or busy"};
+                fmt::format("leader transfer timed out: node {} does not lead {} yet; its replica "
+                            "may be lagging or busy",
+                            request.node(), request.group())};
     }
     Status begin(const GroupSummary& group, NodeId to, const LeaderMoves& moves) const {
         for (const cluster::PlaceGroup& place : moves.places) {
@@ -362,7 +362,7 @@ class NodeService final : public v1::Nodes::Service {
         const std::string& id = request.client_id();
         if (id.empty() || id.size() > kBannedBytesMax || id.find('\n') != std::string::npos) {
             return {grpc::StatusCode::INVALID_ARGUMENT,
-                    fmt::format("expected a Client Identifier of one line and at most {} bytes",
+                    fmt::format("the client ID must have 1 to {} bytes and no line break",
                                 kBannedBytesMax)};
         }
         const milliseconds now = SystemClock().wall();
@@ -375,7 +375,8 @@ class NodeService final : public v1::Nodes::Service {
             const auto first = std::ranges::min_element(bans, {}, &ClusterBans::value_type::second);
             if (first->second > now) {
                 return {grpc::StatusCode::FAILED_PRECONDITION,
-                        fmt::format("{} clients are banned; auth.ban_file takes more", kBansMax)};
+                        fmt::format("the limit of {} bans is reached; use auth.ban_file for more",
+                                    kBansMax)};
             }
             // One that is over makes room.
             if (request.dry_run()) return grpc::Status::OK;
@@ -387,7 +388,8 @@ class NodeService final : public v1::Nodes::Service {
         const auto code = target_.change_ban(client_id, until);
         if (!code.ok()) return status_of(code.error());
         if (*code == MetaCode::Applied || *code == MetaCode::NotFound) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION, to_string(*code)};
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("cannot change the ban: {}", to_string(*code))};
     }
 
     const AdminTarget& target_;

@@ -36,8 +36,8 @@ class Leaders {
             const NodeId leader = leader_of(shard);
             const bool patient = waited_ < kLeaderWithin;
             if (!patient && failed_.contains(leader)) return failed_.at(leader);
-            Result<std::string> answer =
-                Error{ErrorCode::NotLeader, "nobody is known to lead the shard"};
+            Result<std::string> answer = Error{
+                ErrorCode::NotLeader, "the shard has no known leader; it may have lost its quorum"};
             if (leader != NodeId()) answer = ask(leader, question);
             if (answer.ok()) return answer;
             const ErrorCode code = answer.error().code;
@@ -68,7 +68,8 @@ class Leaders {
                 for (const v1::FirstPages::Page& page : got.pages())
                     out[ShardId(page.shard())] = page.answer();
             } else if (waited_ >= kLeaderWithin) {
-                failed_[answer.node] = Error{ErrorCode::Unavailable, "its leader does not answer"};
+                failed_[answer.node] =
+                    Error{ErrorCode::Unavailable, "the shard leader did not respond"};
             }
         }
         return out;
@@ -134,7 +135,8 @@ class ShardService final : public v1::Shards::Service {
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
         if (request->away_seconds_min() != 0) {
-            if (grpc::Status refused = may_list(*context, "selection by time away"); !refused.ok())
+            if (grpc::Status refused = may_list(*context, "filtering by offline time");
+                !refused.ok())
                 return refused;
         }
         return tell(*context, *request, *writer,
@@ -159,8 +161,9 @@ class ShardService final : public v1::Shards::Service {
         AdminChange change;
         const auto act = [&]() -> grpc::Status {
             if (request->away_seconds() == 0)
-                return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds: expected at least 1"};
-            grpc::Status status = all_know(cluster::Feature::FlowControl, "selection by time away");
+                return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds must be at least 1"};
+            grpc::Status status =
+                all_know(cluster::Feature::FlowControl, "filtering by offline time");
             if (!status.ok()) return status;
             v1::NodeQuestion question = of(client_shard(request->client_id()));
             v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
@@ -170,7 +173,7 @@ class ShardService final : public v1::Shards::Service {
             status = read(leaders.ask(question, true), *reply);
             if (!status.ok() || request->dry_run()) return status;
             asked.set_dry_run(false);
-            if (context->IsCancelled()) return {grpc::StatusCode::CANCELLED, "nobody waits for it"};
+            if (context->IsCancelled()) return cancelled();
             return read_removal(leaders.ask(question, false), *reply, change);
         };
         const std::string verb =
@@ -181,7 +184,7 @@ class ShardService final : public v1::Shards::Service {
 
     grpc::Status SharedQueueList(grpc::ServerContext* context, const v1::ListRequest* request,
                                  grpc::ServerWriter<v1::SharedQueueListReply>* writer) override {
-        if (grpc::Status refused = may_list(*context, "list of shared queues"); !refused.ok())
+        if (grpc::Status refused = may_list(*context, "listing shared queues"); !refused.ok())
             return refused;
         return tell(
             *context, *request, *writer,
@@ -263,7 +266,7 @@ class ShardService final : public v1::Shards::Service {
     static grpc::Status read(const Result<std::string>& answer, google::protobuf::Message& reply) {
         if (!answer.ok()) return status_of(answer.error());
         if (reply.ParseFromString(*answer)) return grpc::Status::OK;
-        return {grpc::StatusCode::INTERNAL, "the answer of a node cannot be read"};
+        return {grpc::StatusCode::INTERNAL, "a node sent an invalid response"};
     }
     grpc::Status look(const v1::NodeQuestion& question, google::protobuf::Message& reply) const {
         return read(Leaders(target_).ask(question, true), reply);
@@ -273,10 +276,10 @@ class ShardService final : public v1::Shards::Service {
         const auto summary = target_.summary();
         if (!summary.ok()) return {grpc::StatusCode::UNAVAILABLE, summary.error().message};
         if (allows(summary->feature_level, feature)) return grpc::Status::OK;
-        return {
-            grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format("the oldest node keeps the cluster at feature level {}, which has no {}",
-                        summary->feature_level, what)};
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("the cluster is at feature level {}, which does not support {}; "
+                            "upgrade all nodes and check cluster.feature_level",
+                            summary->feature_level, what)};
     }
     // For what a node from before flow control would ignore or refuse.
     grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
@@ -288,7 +291,8 @@ class ShardService final : public v1::Shards::Service {
                                      AdminChange& change) {
         if (!answer.ok() && answer.error().code == ErrorCode::Unavailable) {
             return {grpc::StatusCode::DEADLINE_EXCEEDED,
-                    "it may yet be done: " + answer.error().message};
+                    "the outcome is unknown, and the removal may still take effect: " +
+                        answer.error().message};
         }
         grpc::Status status = read(answer, reply);
         if (status.ok()) {
@@ -310,9 +314,9 @@ class ShardService final : public v1::Shards::Service {
             Leaders leaders(target_);
             grpc::Status status = read(leaders.ask(question, true), reply);
             if (status.ok() && question.shard().has_purge_queue())
-                status = all_know(cluster::Feature::PurgeQueue, "purge");
+                status = all_know(cluster::Feature::PurgeQueue, "purging a queue");
             if (!status.ok() || request.dry_run()) return status;
-            if (context.IsCancelled()) return {grpc::StatusCode::CANCELLED, "nobody waits for it"};
+            if (context.IsCancelled()) return cancelled();
             asked.set_dry_run(false);
             return read_removal(leaders.ask(question, false), reply, change);
         };
@@ -333,7 +337,8 @@ class ShardService final : public v1::Shards::Service {
             const auto place = from_hex(request.after().substr(request.after().find(':') + 1));
             if (part == list.parts.end() || !place) {
                 return {grpc::StatusCode::INVALID_ARGUMENT,
-                        "after: expected what an answer said as next, of a node that still runs"};
+                        "invalid --after: expected the `next` value of an earlier reply, "
+                        "from a node that is still running"};
             }
             request.set_after(*place);
         }
@@ -379,9 +384,7 @@ class ShardService final : public v1::Shards::Service {
                 if (!last) request.set_limit(request.limit() - entries);
             }
             const bool says = last || entries > 0 || !status.ok();
-            if (context.IsCancelled() || (says && !writer.Write(page))) {
-                return {grpc::StatusCode::CANCELLED, "nobody reads it"};
-            }
+            if (context.IsCancelled() || (says && !writer.Write(page))) return cancelled();
         }
         return grpc::Status::OK;
     }

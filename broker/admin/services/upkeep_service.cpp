@@ -20,10 +20,6 @@ constexpr std::size_t kTokensMax = 256;
 // Entries. A voter further behind would hold its group up until it has them.
 constexpr uint64_t kLagMax = 1000;
 
-grpc::Status not_found(const char* what, const std::string& name) {
-    return {grpc::StatusCode::NOT_FOUND, fmt::format("no {} is called {:.256}", what, name)};
-}
-
 template <typename Request>
 v1::NodeQuestion of(Request* (Question::*about)(), const Request& request) {
     v1::NodeQuestion question;
@@ -47,9 +43,9 @@ grpc::Status goes_on_without(NodeId node, const cluster::GroupSummary& group,
     std::erase_if(others, [newest](uint64_t committed) { return committed + kLagMax < newest; });
     if (others.size() > group.voters.size() / 2) return grpc::Status::OK;
     return {grpc::StatusCode::FAILED_PRECONDITION,
-            fmt::format(
-                "{} would lose its quorum: without node {}, {} of its {} voters answer and keep up",
-                group.name, node.value(), others.size(), group.voters.size())};
+            fmt::format("{} would lose its quorum: without node {}, only {} of its {} "
+                        "voters are reachable and up to date",
+                        group.name, node.value(), others.size(), group.voters.size())};
 }
 
 void describe(const IssuedToken& token, v1::Token& out) {
@@ -235,7 +231,7 @@ class UpkeepService final : public v1::Upkeep::Service {
         if (nodes.empty()) return not_found("node", node);
         const Gathering got = gather_parts(nodes_, nodes, question, reply);
         if (got.answered > 0 && (needs == Needs::Any || got.failure.ok())) return grpc::Status::OK;
-        if (got.failure.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node does not run"};
+        if (got.failure.ok()) return {grpc::StatusCode::UNAVAILABLE, "the node is not running"};
         return status_of(got.failure.error());
     }
 
@@ -259,11 +255,12 @@ class UpkeepService final : public v1::Upkeep::Service {
         const std::vector<IssuedToken> all = target_.tokens();
         if (std::ranges::count(all, record.name, &IssuedToken::name) > 0) {
             return {grpc::StatusCode::ALREADY_EXISTS,
-                    record.name + " has a token; revoke it first"};
+                    "token \"" + record.name + "\" already exists; revoke it first"};
         }
         if (all.size() >= kTokensMax) {
             return {grpc::StatusCode::FAILED_PRECONDITION,
-                    fmt::format("{} tokens are issued; revoke one first", kTokensMax)};
+                    fmt::format("the limit of {} issued tokens is reached; revoke one first",
+                                kTokensMax)};
         }
         describe(record, reply);
         if (request.dry_run()) return grpc::Status::OK;
@@ -274,7 +271,8 @@ class UpkeepService final : public v1::Upkeep::Service {
         const auto code = target_.change_token(token);
         if (!code.ok()) return status_of(code.error());
         if (*code == cluster::MetaCode::Applied) return grpc::Status::OK;
-        return {grpc::StatusCode::FAILED_PRECONDITION, to_string(*code)};
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("cannot change the token: {}", to_string(*code))};
     }
 
     const AdminTarget& target_;
