@@ -192,7 +192,8 @@ AuthDecision AuthChain::judge(const Credentials& shown) const {
     if (!shown.username && !shown.password) return {};
     const PasswordUser* const other =
         shown.username && shown.password ? stand_in(*shown.username, shown.listener) : nullptr;
-    if (other == nullptr) return refused(std::nullopt, "no method knows its credentials");
+    if (other == nullptr)
+        return refused(std::nullopt, "no authentication method accepts the credentials");
     // As slow as for a user that there is.
     return to_check(*shown.password, other->hash, nullptr);
 }
@@ -227,7 +228,9 @@ std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown)
     if (shown.peer == nullptr || !shown.peer->verified) return std::nullopt;
     const std::string_view name = name_of(*shown.peer, certificate_name_);
     if (!is_printable_name(name, kNameBytesMax)) {
-        return refused(AuthMethod::Certificate, "its certificate has no such name, or several");
+        return refused(
+            AuthMethod::Certificate,
+            "the client certificate does not have exactly one identity of the configured kind");
     }
     auto proof = std::make_unique<Proof>();
     proof->username = name;
@@ -266,7 +269,7 @@ std::optional<AuthDecision> AuthChain::ask_hook(const Credentials& shown) {
     AuthDecision decision;
     decision.kind = AuthDecision::Kind::Ask;
     decision.method = AuthMethod::Hook;
-    decision.why = "the service of auth.hook refuses it";
+    decision.why = "denied by the auth hook";
     return decision;
 }
 

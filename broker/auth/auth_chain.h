@@ -95,7 +95,9 @@ struct AuthDecision {
     };
     Kind kind = Kind::Unknown;
     std::optional<AuthMethod> method{};
-    const char* why = "it showed no credentials";  // should it be refused; for the log alone
+    const char* why =
+        "no credentials, and anonymous access is not allowed";  // should it be refused; for the log
+                                                                // alone
     std::unique_ptr<const Proof> proof{};
     std::optional<PasswordCheck> check{};
 };

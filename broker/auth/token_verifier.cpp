@@ -179,38 +179,39 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
     const json header =
         parts && parts->header.size() <= kHeaderBytesMax ? object_of(parts->header) : json(nullptr);
     const auto signature = parts ? decode_base64(parts->signature, Base64::Url) : std::nullopt;
-    if (!header.is_object() || !signature) return refuse("its token is malformed");
-    if (header.contains("crit")) return refuse("its token asks for what is not known");
+    if (!header.is_object() || !signature) return refuse("the JWT is malformed");
+    if (header.contains("crit")) return refuse("the JWT has an unsupported crit header");
     const TokenKey* const signer = keys_.verify(
         {text_of(header, "alg"), text_of(header, "kid"), parts->signed_text, *signature});
-    if (signer == nullptr) return refuse("no known key signed its token");
+    if (signer == nullptr) return refuse("the JWT is not signed by a known key");
     const json claims = object_of(parts->claims);
-    if (!claims.is_object()) return refuse("its token is malformed");
+    if (!claims.is_object()) return refuse("the JWT is malformed");
     const double wall = static_cast<double>(now.wall.count()) / 1000;
     const auto expires = seconds_of(claims, "exp");
-    if (!expires) return refuse("its token never expires");
-    if (*expires <= wall) return refuse("its token has expired");
+    if (!expires) return refuse("the JWT has no valid exp claim");
+    if (*expires <= wall) return refuse("the JWT has expired");
     if (claims.contains("nbf") &&
         seconds_of(claims, "nbf").value_or(HUGE_VAL) > wall + kAheadSecondsMax) {
-        return refuse("its token is not valid yet");
+        return refuse("the JWT is not valid yet (nbf)");
     }
     if (!options_.issuer.empty() && text_of(claims, "iss") != options_.issuer) {
-        return refuse("its token is of another issuer");
+        return refuse("the JWT has the wrong issuer (iss)");
     }
-    if (!for_audience(claims, options_.audience)) return refuse("its token is for somebody else");
+    if (!for_audience(claims, options_.audience))
+        return refuse("the JWT has the wrong audience (aud)");
     if (!options_.client_id_claim.empty() &&
         (client_id.empty() || text_of(claims, options_.client_id_claim) != client_id)) {
-        return refuse("its token is for another client id");
+        return refuse("the JWT is for another client ID");
     }
     auto proof = std::make_unique<Proof>();
     proof->username = text_of(claims, options_.username_claim);
     auto groups = groups_of(claims, options_.groups_claim);
     if (!is_printable_name(proof->username, kNameBytesMax) || !groups)
-        return refuse("its token names no user, or badly");
+        return refuse("the JWT has a missing or invalid user or groups claim");
     proof->groups = std::move(*groups);
     if (!options_.access_claim.empty()) {
         proof->access = access_of(claims, options_.access_claim);
-        if (proof->access == nullptr) return refuse("its token's access is malformed");
+        if (proof->access == nullptr) return refuse("the JWT has a malformed ACL claim");
     }
     proof->ends_at = now.loop + std::chrono::milliseconds(static_cast<int64_t>(
                                     1000 * std::min(*expires - wall, kLifeSecondsMax)));

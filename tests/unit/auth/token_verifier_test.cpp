@@ -79,13 +79,13 @@ TEST_CASE("A token counts from nbf, with a minute for clocks, until exp, which i
     CHECK(verdict(by, token(R"({"sub":"a","exp":1000001,"nbf":1000060})")) == "a");
     CHECK(verdict(by, token(R"({"sub":"a","exp":1e300})")) == "a");
     CHECK(verdict(by, token(R"({"sub":"a","exp":2000000,"nbf":1000061})")) ==
-          "refused: its token is not valid yet");
+          "refused: the JWT is not valid yet (nbf)");
     CHECK(verdict(by, token(R"({"sub":"a","exp":2000000,"nbf":"0"})")) ==
-          "refused: its token is not valid yet");
-    CHECK(verdict(by, token(R"({"sub":"a","exp":1000000})")) == "refused: its token has expired");
+          "refused: the JWT is not valid yet (nbf)");
+    CHECK(verdict(by, token(R"({"sub":"a","exp":1000000})")) == "refused: the JWT has expired");
     for (const char* never :
          {R"({"sub":"a"})", R"({"sub":"a","exp":"2000000"})", R"({"sub":"a","exp":null})"}) {
-        CHECK(verdict(by, token(never)) == "refused: its token never expires");
+        CHECK(verdict(by, token(never)) == "refused: the JWT has no valid exp claim");
     }
 }
 
@@ -96,11 +96,12 @@ TEST_CASE("A token is for this broker, by its issuer and audience", "[auth][jwt]
     };
     CHECK(with(R"(,"iss":"me","aud":"mqtt")") == "a");
     CHECK(with(R"(,"iss":"me","aud":["web","mqtt"])") == "a");
-    CHECK(with(R"(,"aud":"mqtt")") == "refused: its token is of another issuer");
-    CHECK(with(R"(,"iss":"me")") == "refused: its token is for somebody else");
-    CHECK(with(R"(,"iss":"me","aud":["web",5])") == "refused: its token is for somebody else");
+    CHECK(with(R"(,"aud":"mqtt")") == "refused: the JWT has the wrong issuer (iss)");
+    CHECK(with(R"(,"iss":"me")") == "refused: the JWT has the wrong audience (aud)");
+    CHECK(with(R"(,"iss":"me","aud":["web",5])") ==
+          "refused: the JWT has the wrong audience (aud)");
     CHECK(verdict(verifier({}), token(R"({"sub":"a","exp":2000000,"aud":"web"})")) ==
-          "refused: its token is for somebody else");
+          "refused: the JWT has the wrong audience (aud)");
 }
 
 TEST_CASE("A token may be bound to a client id", "[auth][jwt]") {
@@ -108,9 +109,9 @@ TEST_CASE("A token may be bound to a client id", "[auth][jwt]") {
     const std::string bound = token(R"({"sub":"a","exp":2000000,"device":"d1"})");
     CHECK(verdict(by, bound, "d1") == "a");
     for (const char* other : {"d2", "", "d"})
-        CHECK(verdict(by, bound, other) == "refused: its token is for another client id");
+        CHECK(verdict(by, bound, other) == "refused: the JWT is for another client ID");
     CHECK(verdict(by, token(R"({"sub":"a","exp":2000000})"), "") ==
-          "refused: its token is for another client id");
+          "refused: the JWT is for another client ID");
 }
 
 TEST_CASE("A token that names no user, or a list that is none, is refused", "[auth][jwt]") {
@@ -120,7 +121,8 @@ TEST_CASE("A token that names no user, or a list that is none, is refused", "[au
           R"({"sub":"a\nb","exp":2000000})", R"({"sub":"a","exp":2000000,"groups":"ops"})",
           R"({"sub":"a","exp":2000000,"groups":["ops",1]})"}) {
         INFO(claims);
-        CHECK(verdict(by, token(claims)) == "refused: its token names no user, or badly");
+        CHECK(verdict(by, token(claims)) ==
+              "refused: the JWT has a missing or invalid user or groups claim");
     }
 }
 
@@ -132,13 +134,13 @@ TEST_CASE("What is forged, cut or read in two ways is refused", "[auth][jwt]") {
     const std::string none = encode_base64(R"({"alg":"none"})", Base64::Url) + "." +
                              encode_base64(claims, Base64::Url) + ".";
     CHECK(TokenVerifier::is_token(none));
-    CHECK(verdict(by, none) == "refused: no known key signed its token");
+    CHECK(verdict(by, none) == "refused: the JWT is not signed by a known key");
     CHECK(verdict(by, SigningKey("P-256").token("ES256", claims)).starts_with("refused"));
     CHECK(verdict(by, issuer().token("ES256", R"({"alg":"ES256","crit":["x"],"x":1})", claims)) ==
-          "refused: its token asks for what is not known");
+          "refused: the JWT has an unsupported crit header");
     CHECK(verdict(by, token(R"({"sub":"a","sub":"b","exp":2000000})")) ==
-          "refused: its token is malformed");
-    CHECK(verdict(by, token("[]")) == "refused: its token is malformed");
+          "refused: the JWT is malformed");
+    CHECK(verdict(by, token("[]")) == "refused: the JWT is malformed");
     for (std::size_t size = 0; size < good.size(); ++size) {
         INFO(size);
         CHECK(verdict(by, good.substr(0, size)).starts_with("refused"));
