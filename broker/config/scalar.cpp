@@ -33,7 +33,7 @@ class Assignment {
         return refusal;
     }
     Refusal operator()(uint64_t* value) const {
-        const std::optional<uint64_t> n = parse_count(text_);
+        const std::optional<uint64_t> n = parse_integer(text_);
         if (!n || *n < row_.min || *n > row_.max) {
             return fmt::format("a whole number from {} to {}", row_.min, row_.max);
         }

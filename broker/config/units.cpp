@@ -57,6 +57,14 @@ std::optional<uint64_t> parse_count(std::string_view text) {
     return text.empty() ? number : std::nullopt;
 }
 
+std::optional<uint64_t> parse_integer(std::string_view text) {
+    if (!text.starts_with("0x")) return parse_count(text);
+    uint64_t value = 0;
+    const char* const end = text.data() + text.size();
+    const auto [stop, error] = std::from_chars(text.data() + 2, end, value, 16);
+    return error == std::errc() && stop == end ? std::optional(value) : std::nullopt;
+}
+
 std::optional<Milliseconds> parse_duration(std::string_view text) {
     if (text == "never") return kNever;
     if (text == "0") return Milliseconds(0);

@@ -23,6 +23,8 @@ namespace quorate::broker {
 [[nodiscard]] std::optional<SyncPolicy> parse_sync(std::string_view text);
 // Decimal digits only.
 [[nodiscard]] std::optional<uint64_t> parse_count(std::string_view text);
+// Also hexadecimal after 0x, as in YAML.
+[[nodiscard]] std::optional<uint64_t> parse_integer(std::string_view text);
 
 [[nodiscard]] std::string duration_text(Milliseconds value);
 [[nodiscard]] std::string size_text(ByteSize value);

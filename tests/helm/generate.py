@@ -59,6 +59,9 @@ def schema_of(kind, bounds, meaning):
     if kind == "count":
         ends = [int(each) for each in re.findall(r"\d+", bounds)]
         limits = dict(zip(("minimum", "maximum"), ends))
+        if "hexadecimal" in meaning:  # Helm rounds numbers above 2^53
+            return {"type": ["integer", "string"], "pattern": "^0x[0-9a-fA-F]{1,16}$", **limits,
+                    **common}
         return {"type": "integer", **limits, **common}
     if kind == "size":
         return {"type": ["string", "integer"], "minimum": 0,

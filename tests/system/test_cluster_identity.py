@@ -131,7 +131,7 @@ class LostDisks(ClusterCase):
             await_reason(node, "admission")
         for node in others:
             node.kill()
-            node.options = {**node.options, "cluster.abandon": int(lost, 16),
+            node.options = {**node.options, "cluster.abandon": f"0x{lost}",
                             "cluster.bootstrap_expect": 2}
             node.launch()
         self.nodes.await_ready(others)

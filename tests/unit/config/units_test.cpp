@@ -23,6 +23,14 @@ TEST_CASE("a duration without unit, with sign, space, fraction or overflow is re
     }
 }
 
+TEST_CASE("an integer is decimal, or hexadecimal after 0x", "[config]") {
+    CHECK(parse_integer("18") == 18U);
+    CHECK(parse_integer("0x0000000000000012") == 18U);
+    CHECK(parse_integer("0xFFFFffffFFFFffff") == UINT64_MAX);
+    for (const char* bad : {"0x", "ff", "0x-1", "0x1g", "0x10000000000000000"})
+        CHECK_FALSE(parse_integer(bad).has_value());
+}
+
 TEST_CASE("a size is in bytes or binary units", "[config]") {
     CHECK(parse_size("512")->value == 512);
     CHECK(parse_size("512B")->value == 512);
