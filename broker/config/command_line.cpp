@@ -9,10 +9,19 @@ namespace quorate::broker {
 namespace {
 
 constexpr int kBadConfiguration = 2;
+constexpr const char* kExamples = R"(Examples:
+  quorate                                       Run a standalone node with the defaults
+  quorate --set node.data_dir=/var/lib/quorate  Override one option
+  quorate --config quorate.yaml --check-config  Check a configuration without starting
+  quorate --config quorate.yaml --check-acl publish devices/d1/up user=ann
+  quorate --hash-password ann >> passwords      Add a user to a password file
+
+)";
 
 std::string options_text() {
     const Config defaults;
-    std::string out = "Options for --config and --set (see --print-config-reference):\n";
+    std::string out = kExamples;
+    out += "Options for --config and --set (see --print-config-reference):\n";
     for (const OptionRow& row : option_rows()) {
         out += fmt::format("  {} ({}) = {}\n", row.path, type_text(row), value_text(row, defaults));
     }
