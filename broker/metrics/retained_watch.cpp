@@ -23,7 +23,8 @@ std::optional<LimitEvent> RetainedWatch::look_again(const RetainedCounts& counts
 }
 
 std::optional<LimitEvent> RetainedWatch::limit_reached(const RetainedCounts& counts) const {
-    constexpr LogText kMessage = "retained limit reached: messages to new topics are refused";
+    constexpr LogMessage kMessage{"retained_limit_reached",
+                                  "retained limit reached: messages to new topics are refused"};
     const int64_t topics =
         counts.topics != nullptr ? counts.topics->load(std::memory_order_relaxed) : -1;
     if (topics >= 0 && static_cast<uint64_t>(topics) >= counts.topics_max) {

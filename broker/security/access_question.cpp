@@ -26,15 +26,14 @@ Result<Principal> principal_of(std::span<const std::string> listeners,
     if (!question.address.empty()) {
         const auto range = AddressRange::parse(question.address);
         const bool one = question.address.find('/') == std::string::npos;
-        if (!range || !one) return expected("an address, got \"" + question.address + "\"");
+        if (!range || !one) return expected("an IP address, got \"" + question.address + "\"");
         who.peer = range->first;
     }
     if (!listeners.empty()) who.listener = listeners.front();
     if (!question.listener.empty()) {
         const auto found = std::ranges::find(listeners, question.listener);
         if (found == listeners.end()) {
-            return expected("the url of a listener in the configuration, got \"" +
-                            question.listener + "\"");
+            return expected("the URL of a configured listener, got \"" + question.listener + "\"");
         }
         who.listener = *found;
     }
@@ -80,15 +79,16 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
                                     const AccessRules* rules, const AccessQuestion& question) {
     const std::string& topic = question.topic;
     const auto filter = mqtt::parse_filter(topic);
-    if (question.publish && !mqtt::valid_topic_name(topic)) return expected("a Topic Name");
-    if (!question.publish && !filter) return expected("a Topic Filter");
+    if (question.publish && !mqtt::valid_topic_name(topic))
+        return expected("a topic name without wildcards");
+    if (!question.publish && !filter) return expected("a valid topic filter");
     const Result<Principal> who = principal_of(listeners, question);
     if (!who.ok()) return who.error();
     if (question.publish && topic.starts_with("$SYS/")) {
-        return AccessAnswer{false, "denied: only the broker publishes below $SYS/"};
+        return AccessAnswer{false, "denied: only the broker may publish to $SYS/ topics"};
     }
     if (rules == nullptr) {
-        return AccessAnswer{true, "allowed: there are no access rules"};
+        return AccessAnswer{true, "allowed: no ACL rules are configured"};
     }
     const AccessVerdict verdict =
         question.publish
@@ -99,8 +99,9 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
         verdict.rule == nullptr
             ? std::string("no rule allows it")
             : fmt::format("{}:{}: {}", verdict.rule->file, verdict.rule->line, verdict.rule->text);
-    const char* const word = verdict.partly ? "allowed, but only what may be read is delivered"
-                                            : (verdict.allowed ? "allowed" : "denied");
+    const char* const word = verdict.partly
+                                 ? "allowed, but only messages on readable topics are delivered"
+                                 : (verdict.allowed ? "allowed" : "denied");
     return AccessAnswer{verdict.allowed, fmt::format("{}: {}", word, reason)};
 }
 

@@ -56,15 +56,29 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
     return rules.decide(who, topic, publish_kind(will.qos, will.retain || author.retain)).allowed;
 }
 
-// Why it is not published; null: it is.
-const char* fault(const WillRights::Known& known, const WillAuthor& author,
-                  const mqtt::MessageView& will) {
+// Why a will is not published.
+struct Denial {
+    const char* audit;  // part of the audit log's format
+    const char* text;
+};
+constexpr Denial kAuthorUnknown{"who left it is not known", "the will's author cannot be decoded"};
+constexpr Denial kAuthorBanned{"who left it is banned", "the client is banned"};
+constexpr Denial kAuthorDeleted{"who left it is no user any more", "the user was deleted"};
+constexpr Denial kPasswordChanged{"its password has changed", "the user's password has changed"};
+constexpr Denial kRevoked{"its certificate was revoked", "the client certificate was revoked"};
+constexpr Denial kPskRemoved{"its shared key was withdrawn", "the pre-shared key was removed"};
+constexpr Denial kJwtKeyRemoved{"the key of its token was withdrawn", "the JWT key was removed"};
+constexpr Denial kAclDenied{"denied by access rules", "denied by the ACL"};
+
+// Null: it is published.
+const Denial* fault(const WillRights::Known& known, const WillAuthor& author,
+                    const mqtt::MessageView& will) {
     const bool banned =
         known.bans != nullptr &&
         known.bans->holds(author.username, author.client_id, author.peer, SystemClock().wall());
-    if (banned) return "who left it is banned";
+    if (banned) return &kAuthorBanned;
     const auto revokes = [&](const auto& tls) { return tls->revokes_marked(author.certificate); };
-    if (std::ranges::any_of(known.tls, revokes)) return "its certificate was revoked";
+    if (std::ranges::any_of(known.tls, revokes)) return &kRevoked;
     // Without a delay its own node has watched over it until now, and that one's files may be
     // newer.
     const auto withdrawn = [&](const auto& has) {
@@ -83,22 +97,22 @@ const char* fault(const WillRights::Known& known, const WillAuthor& author,
         const PasswordUser* user = then.users != nullptr ? user_of(*then.users, author) : nullptr;
         return user != nullptr && user->hash.mark() == author.mark;
     };
-    if (author.key != 0 && withdrawn(shared_key)) return "its shared key was withdrawn";
+    if (author.key != 0 && withdrawn(shared_key)) return &kPskRemoved;
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
     std::span<const std::string> groups = author.groups;
     if (author.basis == Basis::TokenKey) {
-        if (!known.awaits_keys && withdrawn(token_key)) return "the key of its token was withdrawn";
+        if (!known.awaits_keys && withdrawn(token_key)) return &kJwtKeyRemoved;
     } else if (author.basis != Basis::Other) {
         const PasswordUser* const user = user_of(users, author);
-        if (user == nullptr) return "who left it is no user any more";
+        if (user == nullptr) return &kAuthorDeleted;
         const bool changed = author.basis == Basis::ClusterUser
                                  ? !password(known)
                                  : author.basis == Basis::FileUser && withdrawn(password);
-        if (changed) return "its password has changed";
+        if (changed) return &kPasswordChanged;
         groups = user->groups;
     }
-    return rules_allow(known, author, groups, will) ? nullptr : "denied by access rules";
+    return rules_allow(known, author, groups, will) ? nullptr : &kAclDenied;
 }
 
 }  // namespace
@@ -152,7 +166,7 @@ std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
     }
     if (known == nullptr) return std::nullopt;
     const auto author = read_author(will.author);
-    const char* const why = author ? fault(*known, *author, will) : "who left it is not known";
+    const Denial* const why = author ? fault(*known, *author, will) : &kAuthorUnknown;
     if (why == nullptr) return true;
     denied_.fetch_add(1, std::memory_order_relaxed);
     AuditEntry entry;
@@ -163,9 +177,9 @@ std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
         entry.from = author->peer.text();
     }
     entry.on = shortened(will.topic);
-    entry.result = why;
-    log_.info("a will that was due is not published",
-              {{"client", entry.client}, {"topic", will.topic}, {"why", why}});
+    entry.result = why->audit;
+    log_.info({"will_denied", "will message is no longer authorized; dropping it"},
+              {{"client", entry.client}, {"topic", will.topic}, {"why", why->text}});
     const uint64_t cause = hash64(entry.on, hash64(entry.client, hash64(entry.act)));
     if (known->audit != nullptr && known->audit->due(cause))
         known->audit->note(std::move(entry), AuditSide::Client);
