@@ -75,22 +75,17 @@ void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
 
 Inspector::Inspector(Parts parts) : parts_(std::move(parts)), loops_(parts_.loops, kWithin) {}
 
-void Inspector::note(const Config& config, const HeldOptions& held) {
-    const std::lock_guard lock(mutex_);
-    config_ = config;
-    held_ = held;
-}
-
 void Inspector::ask(std::string question, cluster::BrokerReply reply) {
     const bool taken =
         threads_.submit([this, question = std::move(question), reply] { reply(answer(question)); });
-    if (!taken) reply(Error{ErrorCode::Unavailable, "too many ask at the same time"});
+    if (!taken)
+        reply(Error{ErrorCode::Unavailable, "too many concurrent admin requests; try again"});
 }
 
 Result<std::string> Inspector::answer(const std::string& bytes) {
     v1::NodeQuestion question;
     if (!question.ParseFromString(bytes)) {
-        return Error{ErrorCode::InvalidArgument, "these bytes are no question"};
+        return Error{ErrorCode::InvalidArgument, "malformed admin request"};
     }
     switch (question.about_case()) {
         case v1::NodeQuestion::kClients:
@@ -112,7 +107,7 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
         case v1::NodeQuestion::kFirstPages:
             return first_pages(parts_.cluster, question.first_pages());
         case v1::NodeQuestion::kUpkeep:
-            return upkeep(question.upkeep());
+            return answer_of_upkeep(parts_, question.upkeep());
         case v1::NodeQuestion::kSubscriptions:
             return subscriptions_on_loops(parts_.loops, node_of(parts_.cluster.incarnation()),
                                           question.subscriptions(), kWithin);
@@ -123,7 +118,7 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }
-    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+    return unknown_question();
 }
 
 Result<std::string> Inspector::clients(const v1::ClientPageQuestion& question) {
@@ -185,7 +180,7 @@ std::string Inspector::figures() const {
     return out.SerializeAsString();
 }
 
-std::string Inspector::debug() {
+std::string Inspector::debug() const {
     v1::DebugPart out;
     const auto add = [&out](const char* name, std::string text) {
         v1::DebugFile& file = *out.add_files();
@@ -194,15 +189,15 @@ std::string Inspector::debug() {
     };
     add("version.txt", parts_.build);
     add("metrics.txt", parts_.metrics_page());
-    const std::lock_guard lock(mutex_);
-    add("config.yaml", config_text(config_));
+    const Config config = parts_.own.config().config;
+    add("config.yaml", config_text(config));
     // A file also has what came before this start.
     std::string log;
-    if (config_.log.file.empty()) {
+    if (config.log.file.empty()) {
         for (const std::string& line : parts_.own.logger->recent().lines)
             log += line + "\n";
     } else {
-        log = end_of_log(config_.log.file);
+        log = end_of_log(config.log.file);
     }
     add("log.txt", std::move(log));
     return out.SerializeAsString();

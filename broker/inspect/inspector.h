@@ -10,12 +10,10 @@
 
 #include <chrono>
 #include <functional>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "broker/auth/work_pool.h"
-#include "broker/config/config.h"
 #include "broker/frontend/front_end.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/inspect/own_facts.h"
@@ -24,10 +22,8 @@
 
 namespace quorate::v1 {
 class ClientPageQuestion;
-class NodeQuestion;
 class SessionQuestion;
 class TraceQuestion;
-class PickRequest;
 class UpkeepQuestion;
 }  // namespace quorate::v1
 
@@ -51,8 +47,6 @@ class Inspector {
     };
     explicit Inspector(Parts parts);
 
-    // The configuration in force, as it is told. Thread: any.
-    void note(const Config& config, const HeldOptions& held);
     void ask(std::string question, cluster::BrokerReply reply);
     void stop() { threads_.stop(); }
 
@@ -64,17 +58,15 @@ class Inspector {
     [[nodiscard]] Result<std::string> topic(const std::string& name);
     [[nodiscard]] Result<std::string> trace(const v1::TraceQuestion& question) const;
     [[nodiscard]] std::string figures() const;
-    [[nodiscard]] std::string debug();
-    // inspector_upkeep.cpp
-    [[nodiscard]] Result<std::string> upkeep(const v1::UpkeepQuestion& question);
-    [[nodiscard]] Result<std::string> options(const v1::PickRequest& request, uint32_t self);
+    [[nodiscard]] std::string debug() const;
 
     const Parts parts_;
     const LoopVisit loops_;
-    std::mutex mutex_;
-    Config config_;                            // guarded by mutex_
-    HeldOptions held_{config_};                // the same
     WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
 };
+
+// This node's part of the service quorate.v1.Upkeep: inspector_upkeep.cpp.
+[[nodiscard]] Result<std::string> answer_of_upkeep(const Inspector::Parts& parts,
+                                                   const v1::UpkeepQuestion& question);
 
 }  // namespace quorate::broker

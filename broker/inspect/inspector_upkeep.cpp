@@ -56,7 +56,7 @@ Result<std::string> audit(const OwnFacts& facts, const v1::TailRequest& request,
     constexpr std::string_view kNumber = "{\"n\":";
     const std::string& file = request.clients() ? facts.clients_audit_file : facts.audit_file;
     if (!std::ifstream(file))
-        return Error{ErrorCode::NotFound, "it has no audit log: see audit.enabled"};
+        return Error{ErrorCode::NotFound, "this node has no audit log; set audit.enabled"};
     std::istringstream in(end_of_log(file));
     std::vector<v1::Line> all;
     // A line without its end is still being written.
@@ -138,7 +138,7 @@ Result<std::string> samples(const std::string& page, const std::string& part, ui
         out.set_value(std::strtod(line.c_str() + blank, nullptr));
     }
     if (reply.samples().empty())
-        return Error{ErrorCode::NotFound, "no metric has in its name: " + part};
+        return Error{ErrorCode::NotFound, "no metric name contains " + part};
     return reply.SerializeAsString();
 }
 
@@ -190,8 +190,9 @@ Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuesti
     const bool timed =
         request.seconds() > 0 && std::chrono::seconds(request.seconds()) <= TraceHub::kKeptMax;
     if (request.name().empty() || request.name().size() > kTraceNameBytesMax || !(ends || timed)) {
-        return Error{ErrorCode::InvalidArgument,
-                     "expected a name of at most 64 bytes, and a time of at most a day"};
+        return Error{
+            ErrorCode::InvalidArgument,
+            "a trace needs a name of 1 to 64 bytes and a duration of 1 second to 24 hours"};
     }
     v1::TraceQuestion question;
     question.set_name(request.name());
@@ -208,27 +209,26 @@ Result<std::string> record(const Inspector::Parts& parts, const v1::UpkeepQuesti
     if (part.dropped() > 0) {
         v1::MissingNode& rest = *reply.add_missing();
         rest.set_node(self);
-        rest.set_why("its last " + std::to_string(part.dropped()) + " events had no room");
+        rest.set_why("the trace buffer was full; the last " + std::to_string(part.dropped()) +
+                     " events were dropped");
     }
     for (v1::TraceLine& line : *reply.mutable_lines())
         line.set_node(self);
     return reply.SerializeAsString();
 }
 
-}  // namespace
-
-Result<std::string> Inspector::options(const v1::PickRequest& request, uint32_t self) {
+Result<std::string> options(const ConfigSnapshot& running, const v1::PickRequest& request,
+                            uint32_t self) {
     const std::string& name = request.name();
     const Config defaults;
     v1::OptionListReply reply;
-    const std::lock_guard lock(mutex_);
     for (const OptionRow& row : option_rows()) {
         if (!name.empty() && row.path != name && !row.path.starts_with(name + ".")) continue;
         v1::Option& out = *reply.add_options();
         out.set_option(std::string(row.path));
         out.set_node(self);
-        out.set_value(readable(told_value(row, config_)));
-        out.set_held(held_.holds(row));
+        out.set_value(readable(told_value(row, running.config)));
+        out.set_held(running.held.holds(row));
         out.set_type(type_text(row));
         out.set_default_value(value_text(row, defaults));
         out.set_changes_with(changes_with(row));
@@ -238,37 +238,40 @@ Result<std::string> Inspector::options(const v1::PickRequest& request, uint32_t 
     constexpr std::size_t kShownBytesMax = 100;
     const std::string shown = readable(name.substr(0, kShownBytesMax));
     const std::string near(nearest_option(shown));
-    return Error{ErrorCode::NotFound, "no option is called " + shown +
-                                          (near.empty() ? "" : "; did you mean " + near + "?")};
+    return Error{ErrorCode::NotFound,
+                 "unknown option " + shown + (near.empty() ? "" : "; did you mean " + near + "?")};
 }
 
-Result<std::string> Inspector::upkeep(const v1::UpkeepQuestion& question) {
-    const Incarnation start = parts_.cluster.incarnation();
+}  // namespace
+
+Result<std::string> answer_of_upkeep(const Inspector::Parts& parts,
+                                     const v1::UpkeepQuestion& question) {
+    const Incarnation start = parts.cluster.incarnation();
     const uint32_t self = node_of(start).value();
     switch (question.about_case()) {
         case v1::UpkeepQuestion::kLog:
-            return tail_of(log_lines(*parts_.own.logger, start), question.log(), self);
+            return tail_of(log_lines(*parts.own.logger, start), question.log(), self);
         case v1::UpkeepQuestion::kAudit:
-            return audit(parts_.own, question.audit(), self);
+            return audit(parts.own, question.audit(), self);
         case v1::UpkeepQuestion::kOptions:
-            return options(question.options(), self);
+            return options(parts.own.config(), question.options(), self);
         case v1::UpkeepQuestion::kSetOptions:
-            return set_options(parts_.own, question.set_options(), self);
+            return set_options(parts.own, question.set_options(), self);
         case v1::UpkeepQuestion::kListener:
-            return switch_listeners(parts_.own, question.listener(), self);
+            return switch_listeners(parts.own, question.listener(), self);
         case v1::UpkeepQuestion::kSnapshot:
-            return snapshot(parts_, self);
+            return snapshot(parts, self);
         case v1::UpkeepQuestion::kMetrics:
-            return samples(parts_.metrics_page(), question.metrics().name(), self);
+            return samples(parts.metrics_page(), question.metrics().name(), self);
         case v1::UpkeepQuestion::kThreads:
             return threads(self);
         case v1::UpkeepQuestion::kStartTrace:
         case v1::UpkeepQuestion::kStopTrace:
-            return record(parts_, question, self);
+            return record(parts, question, self);
         case v1::UpkeepQuestion::ABOUT_NOT_SET:
             break;
     }
-    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+    return unknown_question();
 }
 
 }  // namespace quorate::broker

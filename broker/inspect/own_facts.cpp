@@ -103,6 +103,11 @@ std::string replicas(const cluster::Cluster& cluster, uint32_t self) {
 
 }  // namespace
 
+Error unknown_question() {
+    return {ErrorCode::InvalidArgument,
+            "this node runs an older version that does not support the request; upgrade it"};
+}
+
 std::string readable(std::string text) {
     if (mqtt::valid_utf8(text)) return text;
     std::ranges::replace_if(
@@ -146,7 +151,7 @@ Result<std::string> answer_of_node(const cluster::Cluster& cluster, const OwnFac
         case v1::OwnQuestion::ABOUT_NOT_SET:
             break;
     }
-    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+    return unknown_question();
 }
 
 }  // namespace quorate::broker

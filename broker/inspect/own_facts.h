@@ -32,6 +32,12 @@ struct ReloadOutcome {
     std::vector<std::string> problems;  // what stays as it was, for people
 };
 
+// The configuration in force.
+struct ConfigSnapshot {
+    Config config;
+    HeldOptions held;
+};
+
 // What only the broker knows; any thread may use it.
 struct OwnFacts {
     std::string version;
@@ -43,6 +49,7 @@ struct OwnFacts {
     std::function<bool()> disk_full;
     std::function<uint64_t()> clients;
     std::function<std::vector<CertificateFacts>()> certificates;
+    std::function<ConfigSnapshot()> config;
     std::function<Result<ReloadOutcome>(ReloadScope)> reload;  // waits some seconds at most
     std::function<Result<std::vector<OptionChange>>(const OptionOrder&)> set_options;  // the same
     // The access rules as they would be with this list, or without it if `text` is empty. Null:
@@ -56,6 +63,8 @@ struct OwnFacts {
     std::string clients_audit_file;
 };
 
+// For a question of a later version.
+[[nodiscard]] Error unknown_question();
 // An error may quote any bytes of a file, and no message can be read whose texts are not UTF-8.
 [[nodiscard]] std::string readable(std::string text);
 // All but its node.

@@ -10,6 +10,7 @@
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/loop_visit.h"
+#include "broker/inspect/own_facts.h"
 #include "broker/tracing/patterns.h"
 #include "cluster/runtime/node_look.h"
 #include "proto/mqtt/topic.h"
@@ -58,14 +59,16 @@ Result<Place> place_of(const std::string& text) {
     const char* const end = text.data() + text.size();
     const auto read = std::from_chars(text.data(), end, place.number);
     if (read.ec != std::errc() || (read.ptr != end && *read.ptr != ':')) {
-        return Error{ErrorCode::InvalidArgument, "after: expected what an answer said as next"};
+        return Error{
+            ErrorCode::InvalidArgument,
+            "invalid page cursor: \"after\" must be the \"next\" value of the previous page"};
     }
     if (read.ptr != end) place.filter.assign(read.ptr + 1, end);
     return place;
 }
 
 Error no_topic() {
-    return {ErrorCode::InvalidArgument, "expected a Topic Name, without wildcards"};
+    return {ErrorCode::InvalidArgument, "expected a topic name without wildcards"};
 }
 
 uint32_t node_number(const SessionView& session) {
@@ -202,7 +205,8 @@ Status read(const ShardRunner& shard, const v1::PeekRequest& request, v1::PeekRe
     Status status = shard.state().read_queue(session->id, MessageNumber(request.number()), 1,
                                              kReadBytes, shard.time(), take);
     if (!status.ok() || out.has_message()) return status;
-    return Error{ErrorCode::NotFound, "no such message waits for " + request.client_id()};
+    return Error{ErrorCode::NotFound,
+                 "no such message is queued for client " + request.client_id()};
 }
 
 // A page that may end, and begin, in the middle of a client.
@@ -263,7 +267,7 @@ Status read(const ShardRunner& shard, const v1::ListRequest& request,
 Status read(const ShardRunner& shard, const v1::ListRequest& request, v1::RetainedListReply& out) {
     const std::string filter = request.topic().empty() ? "#" : request.topic();
     if (!mqtt::valid_topic_filter(filter)) {
-        return Error{ErrorCode::InvalidArgument, "expected a Topic Filter"};
+        return Error{ErrorCode::InvalidArgument, "expected a valid topic filter"};
     }
     Room room(request);
     std::size_t bytes = 0;
@@ -353,7 +357,7 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
         case v1::ShardQuestion::ABOUT_NOT_SET:
             break;
     }
-    return Error{ErrorCode::InvalidArgument, "this node is older and does not know the question"};
+    return unknown_question();
 }
 
 }  // namespace
@@ -361,7 +365,8 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
 Result<std::string> answer_of_shard(const cluster::Cluster& cluster,
                                     const v1::ShardQuestion& question) {
     if (question.shard() >= cluster.layout().shards) {
-        return Error{ErrorCode::InvalidArgument, "there is no such shard"};
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("shard {} does not exist", question.shard())};
     }
     return answer_of(cluster.look().shard(ShardId(question.shard())), question);
 }

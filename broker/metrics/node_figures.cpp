@@ -79,14 +79,15 @@ void write_cluster(Families& out, const ClusterSummary& summary) {
     groups(
         "quorate_raft_groups_without_quorum",
         [](const cluster::GroupSummary& each) { return !each.has_quorum(); },
-        "Groups of which this node does not reach a majority of the voters.");
+        "Raft groups in which this node cannot reach a quorum of voters.");
     groups(
         "quorate_raft_under_replicated_groups",
         [](const cluster::GroupSummary& each) { return each.under_replicated(); },
-        "Groups of which this node reaches fewer voters than they should have.");
-    out.begin(
-        "quorate_cluster_view_stale",
-        "1 while this node has no lease of meta, so its view of the cluster may be outdated.");
+        "Raft groups in which this node reaches fewer voters than the replication factor "
+        "requires.");
+    out.begin("quorate_cluster_view_stale",
+              "1 if this node has no lease from the meta group, so its view of the cluster may be "
+              "outdated.");
     out.add({}, summary.stale ? 1 : 0);
 }
 
@@ -96,14 +97,16 @@ void write_peers(Families& out, const Peers& peers) {
         for (const auto& [node, peer] : peers)
             out.add({{"peer", peer.name}}, peer.*figure);
     };
-    each("quorate_link_up", &PeerFigures::up, "1 while all streams to and from a node are open.");
+    each("quorate_link_up", &PeerFigures::up, "1 if all streams to and from the peer are open.");
     each("quorate_clock_skew_seconds", &PeerFigures::skew,
-         "By how much a node's time of day is ahead of this one's at least; below 0: behind.");
-    each("quorate_peer_rtt_seconds", &PeerFigures::rtt, "The last round trip to a node.");
-    each("quorate_peer_send_queue_bytes", &PeerFigures::queued, "Bytes that wait for a node.");
+         "Minimum amount by which the peer's wall clock is ahead of this node's; negative if it is "
+         "behind.");
+    each("quorate_peer_rtt_seconds", &PeerFigures::rtt, "Latest round-trip time to the peer.");
+    each("quorate_peer_send_queue_bytes", &PeerFigures::queued,
+         "Bytes queued for sending to the peer.");
     each("quorate_peer_reconnects_total", &PeerFigures::attempts,
-         "Attempts to open a stream to a node.");
-    out.begin("quorate_peer_bytes_total", "Bytes of items from and to a node.");
+         "Attempts to open a stream to the peer.");
+    out.begin("quorate_peer_bytes_total", "Message bytes received from and sent to the peer.");
     for (const auto& [node, peer] : peers) {
         out.add({{"peer", peer.name}, {"dir", "in"}}, peer.bytes_in);
         out.add({{"peer", peer.name}, {"dir", "out"}}, peer.bytes_out);
@@ -120,7 +123,7 @@ void write_listeners(Families& out, const std::vector<std::unique_ptr<ListenerGr
     each("quorate_listener_accepted_total", &ListenerCounts::accepted,
          "Sockets that a listener accepted.");
     each("quorate_listener_full_total", &ListenerCounts::refused_full,
-         "Sockets that a listener refused for its max_connections.");
+         "Connections that a listener refused because it reached max_connections.");
 }
 
 ReplicaFigures figures_of(const cluster::Group& group) {
@@ -146,8 +149,8 @@ ReplicaFigures figures_of(const cluster::Group& group) {
 
 }  // namespace
 
-NodeFigures::NodeFigures(Metrics& metrics, std::string name, bool among_others)
-    : name_(std::move(name)), among_others_(among_others), shard_(metrics.make_shard()) {}
+NodeFigures::NodeFigures(Metrics& metrics, std::string name, std::string role)
+    : name_(std::move(name)), role_(std::move(role)), shard_(metrics.make_shard()) {}
 
 void NodeFigures::look(cluster::Cluster& cluster, std::chrono::nanoseconds now) {
     if (now - looked_ < kLookEvery) return;
@@ -209,11 +212,10 @@ std::string NodeFigures::scrape(const cluster::Cluster& cluster,
     if (!summary.ok()) return {};
     const Peers peers = peers_of(*summary, cluster.links());
     Families out;
-    out.begin("quorate_node_info", "1, with this node's name, number, and role: alone or member.");
-    out.add({{"name", name_},
-             {"id", std::to_string(summary->self.value())},
-             {"role", among_others_ ? "member" : "alone"}},
-            1);
+    out.begin(
+        "quorate_node_info",
+        "Always 1. The labels give the node's name, ID and role: alone (standalone) or member.");
+    out.add({{"name", name_}, {"id", std::to_string(summary->self.value())}, {"role", role_}}, 1);
     write_cluster(out, *summary);
     write_listeners(out, listeners);
     if (!peers.empty()) write_peers(out, peers);
@@ -250,7 +252,7 @@ std::string NodeFigures::groups_page(const cluster::Cluster& cluster) const {
         }
     }
     Families out;
-    out.begin("quorate_raft_role", "1 for what this node's replica of a group is.");
+    out.begin("quorate_raft_role", "1 for the current role of this node's replica of the group.");
     for (const auto& [group, replica] : here) {
         for (const char* role : {"leader", "follower", "learner", "stopped"})
             out.add({{"group", group}, {"role", role}}, replica.role == role ? 1 : 0);
@@ -260,14 +262,18 @@ std::string NodeFigures::groups_page(const cluster::Cluster& cluster) const {
         for (const auto& [group, replica] : here)
             out.add({{"group", group}}, static_cast<double>(replica.*figure));
     };
-    each("quorate_raft_term", &ReplicaFigures::term, "The term that a replica is in.");
-    each("quorate_raft_leader", &ReplicaFigures::leader, "The id of the node that leads; 0: none.");
-    each("quorate_raft_commit_index", &ReplicaFigures::committed, "The last committed entry.");
-    each("quorate_raft_applied_index", &ReplicaFigures::applied, "The last applied entry.");
-    each("quorate_raft_last_log_index", &ReplicaFigures::last, "The last entry of the log.");
-    each("quorate_raft_voters", &ReplicaFigures::voters, "Replicas of a group that vote.");
-    each("quorate_raft_learners", &ReplicaFigures::learners, "Replicas that do not vote.");
-    out.begin("quorate_raft_peer_match_lag", "Entries that a node lacks of a group led here.");
+    each("quorate_raft_term", &ReplicaFigures::term, "Current Raft term of the replica.");
+    each("quorate_raft_leader", &ReplicaFigures::leader,
+         "Node ID of the group's leader; 0 if there is none.");
+    each("quorate_raft_commit_index", &ReplicaFigures::committed,
+         "Index of the last committed entry.");
+    each("quorate_raft_applied_index", &ReplicaFigures::applied,
+         "Index of the last applied entry.");
+    each("quorate_raft_last_log_index", &ReplicaFigures::last, "Index of the last log entry.");
+    each("quorate_raft_voters", &ReplicaFigures::voters, "Voting replicas of the group.");
+    each("quorate_raft_learners", &ReplicaFigures::learners, "Non-voting replicas of the group.");
+    out.begin("quorate_raft_peer_match_lag",
+              "Log entries by which the peer lags, in groups that this node leads.");
     for (const auto& [group, replica] : here) {
         for (const auto& [node, lag] : replica.lags)
             out.add({{"group", group}, {"peer", name_of(*summary, node)}},

@@ -34,7 +34,7 @@ struct ReplicaFigures {
 
 class NodeFigures {
   public:
-    NodeFigures(Metrics& metrics, std::string name, bool among_others);
+    NodeFigures(Metrics& metrics, std::string name, std::string role);
 
     // Asks the workers for their replicas, without waiting. About once a second; more calls do
     // nothing. Thread: main.
@@ -60,7 +60,7 @@ class NodeFigures {
     void read_replicas(cluster::Cluster& cluster, WorkerId worker);
 
     const std::string name_;
-    const bool among_others_;
+    const std::string role_;
     std::chrono::nanoseconds looked_{0};  // of the main thread
     mutable std::mutex mutex_;            // guards what follows
     MetricsShard& shard_;

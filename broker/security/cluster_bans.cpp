@@ -9,14 +9,10 @@ constexpr std::string_view kPrefix = "#ban client ";  // part of the stored form
 
 }  // namespace
 
-bool is_ban(std::string_view name) {
-    return name.starts_with(kPrefix);
-}
-
 ClusterBans bans_among(const cluster::MetaUsers& users) {
     ClusterBans out;
     for (const auto& [name, text] : users) {
-        if (!is_ban(name)) continue;
+        if (!name.starts_with(kPrefix)) continue;
         auto until_ms = std::chrono::milliseconds::max().count();
         std::from_chars(text.data(), text.data() + text.size(), until_ms);
         out.emplace(name.substr(kPrefix.size()), until_ms);

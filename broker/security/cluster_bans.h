@@ -14,7 +14,6 @@
 
 namespace quorate::broker {
 
-[[nodiscard]] bool is_ban(std::string_view name);
 [[nodiscard]] ClusterBans bans_among(const cluster::MetaUsers& users);
 // What `meta` is told. No `until`: the ban is taken back.
 [[nodiscard]] UserOrder ban_order(const std::string& client_id,

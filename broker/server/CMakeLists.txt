@@ -1,7 +1,7 @@
 quorate_library(quorate_server
-    SOURCES broker.cpp broker_access.cpp broker_audit.cpp broker_auth.cpp broker_content.cpp
-            broker_control.cpp broker_metrics.cpp broker_orders.cpp broker_queues.cpp server.cpp
-            settings.cpp settings_auth.cpp settings_checks.cpp watchdog.cpp
+    SOURCES admin_target.cpp broker.cpp drainer.cpp listener_set.cpp loop_group.cpp
+            metrics_collector.cpp node_context.cpp node_health.cpp reconfigurer.cpp server.cpp
+            settings.cpp settings_checks.cpp watchdog.cpp
     DEPS quorate_inspect
     PRIVATE_DEPS fmt::fmt quorate_wire OpenSSL::SSL)
 

@@ -1,7 +1,6 @@
 #include "broker/server/broker.h"
 
 #include <algorithm>
-#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <utility>
@@ -11,18 +10,15 @@
 #include <fmt/format.h>
 
 #include "broker/admin/status_page.h"
-#include "broker/security/access_file.h"
-#include "broker/server/settings.h"
+#include "broker/server/admin_target.h"
 #include "cluster/link/transport.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
 namespace {
 
-constexpr std::chrono::seconds kServeLimit{60};
-constexpr std::chrono::seconds kOthersLimit{5};  // about an election with all that follows
-constexpr std::chrono::seconds kRejoinLimit{1};
 constexpr std::chrono::milliseconds kInterruptLook{50};
+constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
 int exit_code_of(const Error& error) {
     switch (error.code) {
@@ -43,209 +39,204 @@ int exit_code_of(const Error& error) {
     return 1;
 }
 
+std::optional<Broker::Failure> failure_of(int exit_code, const Status& status) {
+    if (status.ok()) return std::nullopt;
+    return Broker::Failure{exit_code, status.error().message};
+}
+
+HostPort to_bind(const HostPort& listen) {
+    return listen.host == "localhost" ? HostPort{"127.0.0.1", listen.port} : listen;
+}
+
 }  // namespace
 
 Broker::Broker(CarryOver carried, ConfigSources sources, Logger& logger, BuildInfo build,
                ServerSeams seams)
-    : config_(std::move(carried.config)),
-      among_others_(config_.cluster.clustered()),
+    : carried_(std::move(carried)),
       sources_(std::move(sources)),
-      logger_(logger),
-      log_(logger, "broker"),
-      storage_log_(logger, "storage"),
-      build_(std::move(build)),
       seams_(std::move(seams)),
-      own_metrics_(metrics_.make_shard()),
-      figures_(metrics_, node_name(config_), among_others_),
-      will_rights_(log_.as("mqtt")),
-      auth_seed_(carried.auth_seed),
-      listener_urls_(listener_urls(config_)),
-      held_(std::move(carried.held)),
-      rejoins_(carried.rejoins),
-      carried_(std::move(carried.state)) {
-    note_limits();
-}
+      node_(carried_.config, std::move(build), logger, carried_.rejoins) {}
 
 Broker::~Broker() {
     stop();
 }
 
 std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interrupted) {
-    started_ = clock_.now();
-    tickets_rotated_ = started_;
-    if (rejoins_ == 0) log_starting();
-    take_carried_state();
+    if (node_.rejoins == 0) log_starting();
+    const CarriedState* const carried = carried_.state ? &*carried_.state : nullptr;
+    for (std::size_t i = 0; carried != nullptr && i < carried->stale_files.size(); ++i)
+        node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile(i), carried->stale_files[i]);
     link::silence_grpc();  // also without links: for administration and content rules
-    if (among_others_) watched_certificates_.emplace_back("cluster", config_.cluster.tls.cert);
-    watched_certificates_.emplace_back("admin", config_.admin.tls.cert);
-    const uint16_t loops = loop_count(config_);
     // A node that waits for others says so; a start that needs nobody is over too soon to be asked.
-    if (among_others_) {
-        if (auto failure = open_http()) return failure;
-    }
+    const bool http_first = node_.deployment.waits_for_peers;
+    if (auto failure = failure_of(1, http_first ? open_http() : Status())) return failure;
     if (auto failure = open_cluster(interrupted)) return failure;
-    status_.sessions = &cluster_->sessions();
-    status_.users = cluster_->tally();
-    if (auto failure = open_audit()) return failure;
-    if (auto failure = open_spans()) return failure;
-    if (auto failure = open_access()) return failure;
-    if (auto failure = carried_ ? std::nullopt : open_content()) return failure;
-    if (auto failure = carried_ ? std::nullopt : open_queue_rules()) return failure;
-    if (auto failure = open_auth()) return failure;
-    const FrontEndOptions options = loop_options();
-    for (uint16_t i = 0; i < loops; ++i) {
-        loops_.push_back(std::make_unique<Loop>(LoopId(i), clock_, event_loop_options(config_)));
-    }
-    for (auto& made : loops_) {
-        EventLoop& loop = made->loop;
-        made->front_end = std::make_unique<FrontEnd>(loop, options, status_, metrics_.make_shard(),
-                                                     log_.as("mqtt"), system_seed());
-        made->front_end->set_port(cluster_->make_port(
-            loop.id(), *made->front_end, [this, &loop](std::optional<LoopId> sender) {
-                if (sender) {
-                    loop.mail(loops_[sender->value()]->loop);
-                } else {
-                    loop.mail();
-                }
-            }));
-        made->front_end->set_rules(rules_, rules_version_);
-        loop.set_hooks(made->front_end.get());
-        if (made != loops_.front()) loop.set_host(loops_.front()->loop);
-        spread_.add(*made->front_end);
-    }
-    follow_wish();  // a drained node serves nobody after a restart either
-    if (auto failure = open_listeners()) return failure;
-    note_will_rights();
-    if (!among_others_) {
-        if (auto failure = open_http()) return failure;
-    }
+    node_.status.sessions = &cluster_->sessions();
+    node_.status.users = cluster_->tally();
+    if (auto failure = failure_of(2, open_security(carried))) return failure;
+    if (auto failure = failure_of(2, open_spans())) return failure;
+    reconfigurer_.emplace(
+        node_,
+        Reconfigurer::Parts{*cluster_, loops_, listeners_, *credentials_, *acl_, messages_,
+                            will_rights_, audit_, spans_.get(), admin_, sources_, carried_.held});
+    loops_.open(*cluster_, reconfigurer_->loop_options(), *acl_);
+    drainer_.emplace(node_, *cluster_, loops_);
+    drainer_->follow_wish();  // a drained node serves nobody after a restart either
+    if (auto failure = failure_of(2, listeners_.load_certificates(carried))) return failure;
+    if (auto failure = failure_of(1, listeners_.open(loops_, carried))) return failure;
+    reconfigurer_->note_will_rights();
+    collector_.open(*cluster_, *credentials_);
+    if (auto failure = failure_of(1, http_first ? Status() : open_http())) return failure;
     open_inspector();
-    if (auto failure = open_admin()) return failure;
-    sys_topics_ = std::make_unique<SysTopics>(
-        metrics_, *cluster_, build_.version,
-        among_others_ ? "$SYS/brokers/" + node_name(config_) : "$SYS/broker");
-    for (auto& made : loops_) {
-        made->thread = std::thread([&loop = made->loop, number = made->loop.id().value()] {
-            const std::string name = fmt::format("loop-{}", number);
-            ::pthread_setname_np(::pthread_self(), name.c_str());
-            loop.run();
-        });
-    }
-    follow_rights();  // from now on the cluster waits for it
-    serving_.store(true);
-    opened_ = true;
+    if (auto failure = failure_of(1, open_admin())) return failure;
+    loops_.start();
+    reconfigurer_->follow_rights();  // from now on the cluster waits for it
+    health_.set_serving(cluster_.get());
     for (const std::string& url : listeners())
-        log_.info("listening", {{"url", url}});
-    log_.info("ready", {{"after_ms", milliseconds_since(started_)}});
+        node_.log.info({"listener_opened", "listening"}, {{"url", url}});
+    node_.log.info({"server_ready", "ready"}, {{"after_ms", uptime_ms()}});
     return std::nullopt;
 }
 
-void Broker::take_carried_state() {
-    own_metrics_.add<Metric::NodeRejoins>(rejoins_);
-    if (!carried_) return;
-    auth_ = carried_->auth;
-    token_keys_ = carried_->token_keys;
-    file_rules_ = carried_->file_rules;
-    content_ = carried_->content;
-    queue_rules_ = carried_->queue_rules;
-    for (std::size_t i = 0; i < carried_->stale_files.size(); ++i)
-        own_metrics_.set<Metric::SecurityFileStale>(SecurityFile(i), carried_->stale_files[i]);
-    file_rules_stale_ = metrics_.value<Metric::SecurityFileStale>(SecurityFile::Acl) != 0;
+void Broker::log_starting() const {
+    const auto options = std::ranges::count_if(sources_.environment, [](const std::string& each) {
+        return each.starts_with("QUORATE_") && each.find("__") < each.find('=');
+    });
+    node_.log.info({"server_starting", "starting"},
+                   {{"version", node_.build.version},
+                    {"revision", node_.build.revision},
+                    {"pid", ::getpid()},
+                    {"data_dir", node_.config.node.data_dir},
+                    {"config_file", sources_.file},
+                    {"config_environment", options},
+                    {"config_sets", sources_.sets.size()},
+                    {"memory_high_water", node_.memory_limit.load()},
+                    {"sync", node_.config.storage.sync.interval ? "interval" : "always"}});
+    uint64_t own = 0;
+    for (const MemoryBound& bound : memory_bounds(node_.config))
+        own += bound.bytes;
+    if (own > node_.memory_limit.load() / 10 * 7) {
+        node_.log.warn({"memory_limit_low",
+                        "the node's own buffers can exceed 70% of limits.memory_high_water and "
+                        "pause publishers; raise the limit or lower storage.write_buffer"},
+                       {{"own_bytes", own}, {"memory_high_water", node_.memory_limit.load()}});
+    }
+}
+
+int64_t Broker::uptime_ms() const {
+    return (node_.clock.now() - node_.started) / std::chrono::milliseconds(1);
+}
+
+void Broker::supervise() {
+    health_.supervise();
+    collector_.supervise();
+    listeners_.rotate_ticket_keys();
+    drainer_->follow_wish();
+    reconfigurer_->follow_rights();
+    reconfigurer_->follow_orders();
+    node_.logger.report_suppressed();
+}
+
+void Broker::drain(const std::function<bool()>& interrupted) {
+    drainer_->drain(interrupted, [this] {
+        // Others wait for it, see Cluster::obey().
+        if (rights_changed_.exchange(false)) reconfigurer_->follow_rights();
+    });
 }
 
 CarryOver Broker::carry_over() {
-    follow_orders();  // or the stop would wait for their callers to give up
+    if (reconfigurer_) reconfigurer_->follow_orders();  // or the stop would wait for their callers
     const uint16_t metrics_port = http_ != nullptr ? http_->port() : uint16_t{0};
+    const bool opened = health_.serving() != nullptr;
     stop();
-    CarryOver out(config_);
-    out.held = held_;
-    out.auth_seed = auth_seed_;
-    out.rejoins = rejoins_ + 1;
-    if (!opened_) {
-        for (std::size_t i = 0; carried_ && i < tls_.size(); ++i)
-            carried_->listeners[i].tls = std::move(tls_[i]);
-        out.state = std::move(carried_);
-        return out;
+    carried_.config = node_.config;
+    ++carried_.rejoins;
+    if (opened) {
+        carried_.state = CarriedState{credentials_->credentials(), acl_->file(), messages_, {},
+                                      listeners_.carry_over(),     metrics_port};
+        for (std::size_t i = 0; i < LabelInfo<SecurityFile>::values.size(); ++i)
+            carried_.state->stale_files.push_back(
+                node_.metrics.value(Metric::SecurityFileStale, i));
     }
-    CarriedState& state = out.state.emplace(CarriedState{
-        auth_, token_keys_, file_rules_, content_, queue_rules_, {}, {}, metrics_port});
-    for (std::size_t i = 0; i < LabelInfo<SecurityFile>::values.size(); ++i)
-        state.stale_files.push_back(metrics_.value(Metric::SecurityFileStale, i));
-    for (std::size_t i = 0; i < listener_groups_.size(); ++i) {
-        const ListenerGroup& group = *listener_groups_[i];
-        state.listeners.push_back({group.port(), group.enabled(), std::move(tls_[i])});
-    }
-    return out;
+    return std::move(carried_);
+}
+
+void Broker::wake_for_rights() {
+    rights_changed_.store(true);
+    ::kill(::getpid(), SIGUSR1);
 }
 
 // Others act as if this incarnation were gone, and refuse whatever it still does.
 void Broker::on_fenced(const link::Fencing& fencing) {
-    const bool asked = status_.draining.load();
+    const bool asked = node_.status.draining.load();
     if (fencing.superseded || asked) {
-        log_.error("this node is fenced and stops", {{"why", fencing.why}, {"asked", asked}});
-        logger_.flush();
+        node_.log.error({"node_fenced_exiting", "this node is fenced; exiting"},
+                        {{"why", fencing.why}, {"asked", asked}});
+        node_.logger.flush();
         std::_Exit(asked ? 0 : 1);
     }
-    log_.warn("this node is fenced: it closes its connections and rejoins the cluster",
-              {{"why", fencing.why}});
-    fenced_.store(true);
+    node_.log.warn(
+        {"node_fenced", "this node is fenced; closing its connections and rejoining the cluster"},
+        {{"why", fencing.why}});
+    node_.fenced.store(true);
     ::kill(::getpid(), SIGUSR1);
 }
 
 std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>& interrupted) {
-    cluster::ClusterOptions options = cluster_options(config_, loop_count(config_));
-    options.host.clock = &clock_;
-    options.host.metrics = &metrics_;
+    cluster::ClusterOptions options = cluster_options(node_.config, loop_count(node_.config));
+    options.host.clock = &node_.clock;
+    options.host.metrics = &node_.metrics;
     options.host.log = &storage_log_;
-    options.host.storage.on_compaction = std::bind_front(&NodeFigures::note_compaction, &figures_);
+    options.host.storage.on_compaction =
+        std::bind_front(&NodeFigures::note_compaction, &node_.figures);
     options.host.on_failure = [this](const Error& error) {
-        logger_.flush();
+        node_.logger.flush();
         QUORATE_FATAL(error.message.c_str());
     };
     std::atomic<bool> stopped = false;  // asked on another thread
     options.node.waiting = [&](const std::string& waits_for) {
-        note_waiting(waits_for);
+        health_.note_waiting(waits_for);
         if (!stopped && interrupted()) stopped = true;
         return !stopped;
     };
-    options.publish_timeout = config_.mqtt.publish_timeout;
+    options.publish_timeout = node_.config.mqtt.publish_timeout;
     options.may_publish_will = [this](const auto& will) { return will_rights_.judge(will); };
     options.rights_changed = [this] { wake_for_rights(); };
-    options.node.logger = &logger_;
+    options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
-    options.node.rejoins = rejoins_ > 0;
+    options.node.rejoins = node_.rejoins > 0;
     if (seams_.adjust_cluster) seams_.adjust_cluster(options);
-    auto opened = cluster::Cluster::open(std::move(options), log_.as("cluster"));
+    auto opened = cluster::Cluster::open(std::move(options), node_.log.as("cluster"));
     Status status = opened.ok() ? Status() : opened.error();
     if (opened.ok()) {
         cluster_ = std::move(opened).value();
         status = cluster_->start();
     }
-    if (stopped) return Failure{0, "stopped before it was ready"};
+    if (stopped) return Failure{0, kInterrupted};
     if (!status.ok()) return Failure{exit_code_of(status.error()), status.error().message};
+    acl_.emplace(node_.config, *cluster_, node_.own_metrics, node_.log);
     return wait_for_groups(interrupted);
 }
 
 std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool()>& interrupted) {
-    const auto others_limit = rejoins_ > 0 ? kRejoinLimit : kOthersLimit;
-    const auto deadline = clock_.now() + (among_others_ ? others_limit : kServeLimit);
+    const auto deadline = node_.clock.now() + node_.deployment.serve_limit;
     for (;;) {
-        if (fenced()) return Failure{1, "fenced before it was ready"};
-        if (interrupted()) return Failure{0, "stopped before it was ready"};
+        if (fenced()) return Failure{1, "this node was fenced during start-up"};
+        if (interrupted()) return Failure{0, kInterrupted};
         const bool serves = cluster_->wait_until_serving(kInterruptLook);
         // Without them everybody might do everything.
-        cluster_rules_ = cluster_->rules();
-        if (cluster_rules_ == nullptr) {
-            note_waiting("the access rules of the cluster");
+        acl_->take_cluster_rules();
+        if (acl_->cluster_rules() == nullptr) {
+            health_.note_waiting("waiting for the cluster's ACL rules");
             std::this_thread::sleep_for(kInterruptLook);
             continue;
         }
         if (serves) return std::nullopt;
-        note_waiting(cluster_->not_ready());
-        if (clock_.now() < deadline) continue;
+        health_.note_waiting(cluster_->not_ready());
+        if (node_.clock.now() < deadline) continue;
         // Others may be away for long: clients are told so one by one.
-        if (among_others_) return std::nullopt;
-        std::string text = "not every group serves:";
+        if (node_.deployment.waits_for_peers) return std::nullopt;
+        std::string text = "start-up failed because not all Raft groups are available:";
         for (const cluster::GroupReport& report : cluster_->reports()) {
             if (report.health == cluster::GroupHealth::Sound) continue;
             text += fmt::format(" group {}: {};", report.id.value(), report.failure);
@@ -254,139 +245,151 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
     }
 }
 
-void Broker::note_waiting(const std::string& waits_for) {
-    const std::lock_guard lock(waits_mutex_);
-    waits_for_ = waits_for;
-}
-
-std::optional<Broker::Failure> Broker::open_listeners() {
-    uint16_t index = 0;
-    for (const ListenerConfig& listener : config_.listeners) {
-        CarriedListener* before = carried_ ? &carried_->listeners[index] : nullptr;
-        ListenerOptions options = listener_options(config_, listener, index++);
-        options.unauthenticated = &status_.unauthenticated;
-        if (before != nullptr) {
-            options.address.port = before->port;
-            tls_.push_back(std::move(before->tls));
-            options.tls = tls_.back().get();
-        } else if (listener.url.secure()) {
-            auto context = TlsContext::create(tls_options(listener.tls));
-            if (!context.ok()) return Failure{2, context.error().message};
-            tls_.push_back(std::make_unique<TlsContextSlot>(std::move(context).value()));
-            options.tls = tls_.back().get();
-        } else {
-            tls_.push_back(nullptr);
-        }
-        auto group = ListenerGroup::open(std::move(options), loops_.size());
-        if (!group.ok()) return Failure{1, group.error().message};
-        listener_groups_.push_back(std::move(group).value());
-        if (before != nullptr) listener_groups_.back()->set_enabled(before->enabled);
-        AcceptRouter* router = listener.url.transport == Transport::Unix ? &spread_ : nullptr;
-        for (std::size_t i = 0; i < loops_.size(); ++i) {
-            auto made = std::make_unique<Listener>(loops_[i]->loop, *listener_groups_.back(), i,
-                                                   *loops_[i]->front_end, router);
-            made->on_limit(std::bind_front(&FrontEnd::log_limit, loops_[i]->front_end.get()));
-            if (Status status = made->start(); !status.ok()) {
-                return Failure{1, status.error().message};
-            }
-            loops_[i]->front_end->add_listener(std::move(made));
-        }
+Status Broker::open_security(const CarriedState* carried) {
+    if (node_.config.audit.enabled) {
+        if (Status opened = audit_.open(audit_options(node_.config), node_.log.as("audit"));
+            !opened.ok())
+            return opened;
+        audit_.note_act("start", node_name(node_.config), "version " + node_.build.version);
     }
-    return std::nullopt;
+    if (Status opened = acl_->open(carried != nullptr ? &carried->acl : nullptr); !opened.ok())
+        return opened;
+    if (carried != nullptr) {
+        messages_ = carried->messages;
+    } else if (Status opened = messages_.open(node_.config); !opened.ok()) {
+        return opened;
+    }
+    credentials_.emplace(CredentialStore::Parts{
+        node_.config, *cluster_, audit_, node_.own_metrics, node_.log, carried_.auth_seed,
+        password_workers(node_.config), [this] { wake_for_rights(); }});
+    return credentials_->open(carried != nullptr ? &carried->credentials : nullptr);
 }
 
-std::optional<Broker::Failure> Broker::open_http() {
-    metrics_text_ =
-        std::make_unique<MetricsText>(metrics_, logger_, build_, config_.node.data_dir,
-                                      [this](MetricsShard& shard) { refresh_metrics(shard); });
-    if (Status opened = open_health(); !opened.ok()) return Failure{1, opened.error().message};
-    if (config_.metrics.listen.empty()) return std::nullopt;
+Status Broker::open_spans() {
+    const TracingConfig& from = node_.config.tracing;
+    if (from.target.empty()) return {};
+    auto opened = SpanExporter::open(
+        {{from.target, from.ca, from.cert, from.key}, node_name(node_.config), node_.build.version},
+        node_.log.as("tracing"));
+    if (!opened.ok()) return Error{opened.error().code, "tracing: " + opened.error().message};
+    spans_ = std::move(opened).value();
+    return {};
+}
+
+Status Broker::open_http() {
+    if (const HostPort& listen = node_.config.metrics.grpc_health; !listen.empty()) {
+        health_server_ = std::make_unique<HealthServer>(health_.health_probes());
+        if (Status opened = health_server_->open(to_bind(listen).text()); !opened.ok())
+            return opened;
+    }
+    if (node_.config.metrics.listen.empty()) return {};
     ListenerOptions options;
     options.address.kind = TransportKind::Http;
-    options.address.host =
-        config_.metrics.listen.host == "localhost" ? "127.0.0.1" : config_.metrics.listen.host;
-    options.address.port = carried_ ? carried_->metrics_port : config_.metrics.listen.port;
-    options.connections_max = config_.metrics.max_connections;
+    options.address.host = to_bind(node_.config.metrics.listen).host;
+    options.address.port =
+        carried_.state ? carried_.state->metrics_port : node_.config.metrics.listen.port;
+    options.connections_max = node_.config.metrics.max_connections;
     // Of the reserve: or clients that take all the others have the node ended as not alive.
-    options.reserved_descriptors = config_.limits.fd_reserve / 2;
+    options.reserved_descriptors = node_.config.limits.fd_reserve / 2;
     HttpEndpointOptions endpoint;
-    endpoint.header_bytes_max = config_.limits.http_header.value;
-    endpoint.metrics_text = [this] { return metrics_page(); };
-    endpoint.groups_text = [this] {
-        return serving_.load() ? figures_.groups_page(*cluster_) : std::string();
-    };
-    endpoint.readiness = [this] { return readiness(); };
-    endpoint.alive = [this] { return alive(); };
+    endpoint.header_bytes_max = node_.config.limits.http_header.value;
+    endpoint.metrics_text = [this] { return collector_.metrics_page(); };
+    endpoint.groups_text = [this] { return collector_.groups_page(); };
+    endpoint.readiness = [this] { return health_.readiness(); };
+    endpoint.alive = [this] { return health_.alive(); };
     endpoint.status_html = status_html();
-    endpoint.status_json = [this, name = config_.node.name] { return what_is(name); };
-    auto opened = HttpServer::open(options, std::move(endpoint), metrics_.make_shard(), clock_);
-    if (!opened.ok()) return Failure{1, opened.error().message};
+    endpoint.status_json = [this, name = node_.config.node.name] { return health_.what_is(name); };
+    auto opened =
+        HttpServer::open(options, std::move(endpoint), node_.metrics.make_shard(), node_.clock);
+    if (!opened.ok()) return opened.error();
     http_ = std::move(opened).value();
-    return std::nullopt;
+    return {};
 }
 
-std::optional<Broker::Failure> Broker::open_admin() {
-    const AdminConfig& admin = config_.admin;
-    if (admin.listen.empty() && admin.socket.empty()) return std::nullopt;
-    AdminOptions options;
-    if (!admin.listen.empty()) {
-        const bool by_name = admin.listen.host == "localhost";
-        options.listen = (by_name ? HostPort{"127.0.0.1", admin.listen.port} : admin.listen).text();
+void Broker::open_inspector() {
+    OwnFacts own;
+    own.version = node_.build.version;
+    own.revision = node_.build.revision;
+    own.data_dir = node_.config.node.data_dir;
+    own.started = node_.started;
+    for (const auto& group : listeners_.groups())
+        own.listeners.push_back(group.get());
+    own.not_ready = [this] { return health_.readiness().reason; };
+    own.disk_full = [this] { return cluster_->host().disk_state() != storage::DiskState::Ample; };
+    own.clients = [this] { return loops_.clients(); };
+    own.certificates = [this] { return listeners_.certificates(); };
+    reconfigurer_->add_orders(own);
+    own.snapshot = [this] { return cluster_->host().flush_now(); };
+    own.logger = &node_.logger;
+    if (audit_.log() != nullptr) {
+        const AuditOptions audit = audit_options(node_.config);
+        own.audit_file = audit.files.file;
+        own.clients_audit_file = audit.client_files.file;
     }
+    inspector_ = std::make_unique<Inspector>(
+        Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
+                         node_.metrics, [this] { return collector_.metrics_page(); },
+                         fmt::format("quorate {} {} {}\n", node_.build.version,
+                                     node_.build.revision, node_.build.compiler),
+                         std::move(own)});
+    cluster_->answer_brokers(std::bind_front(&Inspector::ask, inspector_.get()));
+}
+
+Status Broker::open_admin() {
+    const AdminConfig& admin = node_.config.admin;
+    if (admin.listen.empty() && admin.socket.empty()) return {};
+    AdminOptions options;
+    if (!admin.listen.empty()) options.listen = to_bind(admin.listen).text();
     options.socket = admin.socket;
     options.tokens_file = admin.tokens_file;
     if (!admin.tls.cert.empty()) {
         options.tls = AdminTls{admin.tls.cert, admin.tls.key, admin.tls.ca,
                                admin.tls.verify_client == VerifyClient::Require};
     }
-    auto opened = AdminServer::open(options, admin_target(), log_.as("admin"));
+    AdminTarget target = admin_target(node_, *cluster_, *credentials_, *acl_, audit_);
+    target.health = health_.health_probes();
+    auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
     if (opened.ok()) {
         admin_ = std::move(opened).value();
-        return std::nullopt;
+        return {};
     }
     // Several nodes of one machine that say nothing of it have the same one.
     const bool by_default = admin.listen.text() == AdminConfig().listen.text();
-    if (!by_default || opened.error().code != ErrorCode::Unavailable) {
-        return Failure{1, opened.error().message};
-    }
-    log_.warn("this node cannot be administrated", {{"why", opened.error().message}});
-    return std::nullopt;
+    if (!by_default || opened.error().code != ErrorCode::Unavailable) return opened.error();
+    node_.log.warn(
+        {"admin_api_disabled",
+         "admin API is disabled because its default address is in use; set admin.listen"},
+        {{"why", opened.error().message}});
+    return {};
 }
 
 std::vector<std::string> Broker::listeners() const {
     std::vector<std::string> urls;
-    for (const auto& group : listener_groups_)
+    for (const auto& group : listeners_.groups())
         urls.push_back(group->text());
     if (http_ != nullptr) {
         urls.push_back(
-            fmt::format("http://{}:{}/metrics", config_.metrics.listen.host, http_->port()));
+            fmt::format("http://{}:{}/metrics", node_.config.metrics.listen.host, http_->port()));
     }
     return urls;
 }
 
 void Broker::stop() {
-    if (stopped_) return;
-    stopped_ = true;
-    serving_.store(false);
+    if (std::exchange(stopped_, true)) return;
+    health_.set_serving(nullptr);
     if (http_ != nullptr) http_->stop();
-    health_.reset();
+    health_server_.reset();
     if (admin_ != nullptr) admin_->stop();
     if (inspector_ != nullptr) inspector_->stop();
-    if (passwords_ != nullptr) passwords_->stop();
-    if (rehashes_ != nullptr) rehashes_->stop();
-    if (hook_ != nullptr) hook_->stop();
-    for (auto& made : loops_) {
-        if (!made->thread.joinable()) continue;
-        made->loop.stop();
-        made->thread.join();
-    }
+    if (credentials_) credentials_->stop();
+    loops_.stop();
     if (cluster_ != nullptr) cluster_->stop();
     if (spans_ != nullptr) spans_->stop();
-    note_act("stop", node_name(config_), fenced() ? "fenced" : "done");
-    if (audit_ != nullptr) audit_->stop();
-    if (!loops_.empty() && !fenced())
-        log_.info("stopped", {{"uptime_ms", milliseconds_since(started_)}});
-    loops_.clear();
+    audit_.note_act("stop", node_name(node_.config), fenced() ? "fenced" : "done");
+    if (audit_.log() != nullptr) audit_.log()->stop();
+    if (!loops_.front_ends().empty() && !fenced())
+        node_.log.info({"server_stopped", "stopped"}, {{"uptime_ms", uptime_ms()}});
+    loops_.close();
 }
 
 }  // namespace quorate::broker

@@ -9,27 +9,25 @@
 #include <optional>
 #include <vector>
 
-#include "broker/auth/key_url.h"
-#include "broker/config/config.h"
 #include "broker/config/held_options.h"
 #include "broker/net/listener.h"
-#include "broker/server/settings.h"
+#include "broker/security/acl_store.h"
+#include "broker/security/credential_store.h"
+#include "broker/security/message_rules.h"
 
 namespace quorate::broker {
 
 struct CarriedListener {
     uint16_t port = 0;  // the real one, where the configuration says 0
     bool enabled = true;
-    std::unique_ptr<TlsContextSlot> tls;
+    std::shared_ptr<TlsContextSlot> tls;
 };
 
 // Of a Broker that has served.
 struct CarriedState {
-    AuthFiles auth;
-    std::shared_ptr<const TokenKeys> token_keys;
-    std::shared_ptr<const AccessRules> file_rules;
-    std::shared_ptr<const ContentRules> content;
-    std::shared_ptr<const QueueRules> queue_rules;
+    CredentialState credentials;
+    AclFile acl;
+    MessageRules messages;
     std::vector<uint64_t> stale_files;  // by SecurityFile
     std::vector<CarriedListener> listeners;
     uint16_t metrics_port = 0;

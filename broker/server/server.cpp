@@ -3,7 +3,6 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <exception>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,7 +10,6 @@
 #include <variant>
 #include <vector>
 
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -80,16 +78,17 @@ bool stop_asked() {
 
 // The exit code; nothing when the node was fenced.
 std::optional<int> serve(Broker& broker, const sigset_t& set) {
-    while (!broker.left()) {
+    while (!broker.drainer().left()) {
         if (broker.fenced()) return std::nullopt;
         const timespec second{1, 0};
-        const timespec step{0, std::chrono::nanoseconds(Broker::kAwayStep).count()};
-        const int signal = ::sigtimedwait(&set, nullptr, broker.sends_away() ? &step : &second);
+        const timespec step{0, std::chrono::nanoseconds(Drainer::kAwayStep).count()};
+        const int signal =
+            ::sigtimedwait(&set, nullptr, broker.drainer().sends_away() ? &step : &second);
         if (signal == SIGTERM || signal == SIGINT) break;
         if (signal == SIGHUP) broker.reload();
         if (!broker.fenced()) broker.supervise();
     }
-    if (broker.left()) {
+    if (broker.drainer().left()) {
         fmt::print("quorate: this node was decommissioned and has left its cluster\n");
         std::fflush(stdout);
     }
@@ -147,7 +146,8 @@ int run(StartBroker& start, const ServerSeams& seams) {
             return *code;
         }
         const ExitDeadline deadline(
-            kTearDownLimit, "the node was fenced and cannot rejoin: a thread does not stop");
+            kTearDownLimit,
+            "this node was fenced and cannot rejoin because a thread failed to stop; exiting");
         carried = broker->carry_over();
         broker.reset();
     }
@@ -158,7 +158,7 @@ int restore(const Config& config, const std::string& file) {
     ::umask(077);
     const auto restored = cluster::restore_backup(cluster_options(config, 1), file);
     if (restored.ok()) {
-        fmt::print("{} holds what was in {}\n", config.node.data_dir, file);
+        fmt::print("restored backup {} to data directory {}\n", file, config.node.data_dir);
         return 0;
     }
     fmt::print(stderr, "quorate: {}\n", restored.error().message);

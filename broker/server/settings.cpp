@@ -1,4 +1,3 @@
-// Long, because it is the one place where options become what the layers below take.
 #include "broker/server/settings.h"
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 
 #include "broker/metrics/control_groups.h"
 #include "broker/metrics/memory_watch.h"
+#include "broker/security/settings_auth.h"
 #include "proto/base/assert.h"
 #include "proto/base/environment.h"
 
@@ -50,38 +50,6 @@ TransportKind transport_kind(Transport transport) {
             return TransportKind::Unix;
     }
     return TransportKind::Tcp;
-}
-
-AuthMethod auth_method(AuthMethodOption method) {
-    switch (method) {
-        case AuthMethodOption::Certificate:
-            return AuthMethod::Certificate;
-        case AuthMethodOption::Jwt:
-            return AuthMethod::Jwt;
-        case AuthMethodOption::ClusterUsers:
-            return AuthMethod::ClusterUsers;
-        case AuthMethodOption::PasswordFile:
-            return AuthMethod::PasswordFile;
-        case AuthMethodOption::Hook:
-            return AuthMethod::Hook;
-    }
-    return AuthMethod::PasswordFile;
-}
-
-CertificateName certificate_name(CertificateNameOption name) {
-    switch (name) {
-        case CertificateNameOption::None:
-            return CertificateName::None;
-        case CertificateNameOption::CommonName:
-            return CertificateName::CommonName;
-        case CertificateNameOption::Dns:
-            return CertificateName::Dns;
-        case CertificateNameOption::Uri:
-            return CertificateName::Uri;
-        case CertificateNameOption::Email:
-            return CertificateName::Email;
-    }
-    return CertificateName::None;
 }
 
 cluster::SharedStrategy strategy(SharedStrategy from) {
@@ -149,20 +117,6 @@ QueueFull memory_queue_policy(QueueFullOption option) {
     if (option == QueueFullOption::Reject) return QueueFull::Reject;
     if (option == QueueFullOption::Pace) return QueueFull::Pace;
     return option == QueueFullOption::DropOldest ? QueueFull::DropOldest : QueueFull::DropNewest;
-}
-
-cluster::QueuePolicy queue_policy(QueueFullOption option) {
-    switch (option) {
-        case QueueFullOption::DropOldest:
-            return cluster::QueuePolicy::DropOldest;
-        case QueueFullOption::DropNewest:
-            return cluster::QueuePolicy::DropNewest;
-        case QueueFullOption::Reject:
-            return cluster::QueuePolicy::Reject;
-        case QueueFullOption::Pace:
-            return cluster::QueuePolicy::Pace;
-    }
-    return cluster::QueuePolicy::DropOldest;
 }
 
 // A budget of the node for queues in memory; 0 stands for an eighth of the memory limit.
@@ -285,28 +239,6 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     return options;
 }
 
-cluster::QueueLimits default_queue_limits(const Config& config) {
-    return {config.mqtt.max_queued_messages, config.mqtt.max_queued_bytes.value,
-            queue_policy(config.mqtt.queue_full)};
-}
-
-AuthOptions auth_options(const Config& config, uint64_t seed) {
-    AuthOptions options;
-    for (const ListenerConfig& listener : config.listeners) {
-        std::vector<AuthMethod>& chain = options.chains.emplace_back();
-        for (const AuthMethodOption method : config.auth_methods(listener))
-            chain.push_back(auth_method(method));
-    }
-    options.certificate_name = certificate_name(config.auth.certificate_name);
-    options.password_file = config.auth.password_file;
-    const JwtConfig& jwt = config.auth.jwt;
-    options.tokens = {jwt.keys,           jwt.issuer,          jwt.audience,
-                      jwt.username_claim, jwt.client_id_claim, jwt.groups_claim,
-                      jwt.access_claim};
-    options.seed = seed;
-    return options;
-}
-
 uint32_t password_workers(const Config& config) {
     return config.auth.password_workers != 0 ? config.auth.password_workers
                                              : std::min(cores(), kWorkersMax);
@@ -340,7 +272,7 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     cluster::ShardOptions& shard = options.shard;
     shard.queue_messages_max = config.mqtt.max_queued_messages;
     shard.queue_bytes_max = config.mqtt.max_queued_bytes.value;
-    shard.queue_full = queue_policy(config.mqtt.queue_full);
+    shard.queue_full = default_queue_limits(config).policy;
     shard.flow_control = true;
     shard.pace_delay_max = config.mqtt.max_pace_delay;
     options.queue_disk_bytes = config.limits.queue_disk_bytes.value;
@@ -417,10 +349,6 @@ AuditOptions audit_options(const Config& config) {
     options.client_lines = from.client_rate.count;
     options.client_period = from.client_rate.per;
     return options;
-}
-
-HookOptions hook_options(const HookConfig& from) {
-    return {{from.target, from.ca, from.cert, from.key}, from.timeout, from.remember};
 }
 
 Milliseconds bounded(Milliseconds time) {

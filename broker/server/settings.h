@@ -6,15 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "broker/access/ban_list.h"
 #include "broker/audit/audit_log.h"
-#include "broker/auth/auth_chain.h"
 #include "broker/config/checks.h"
 #include "broker/config/config.h"
 #include "broker/frontend/front_end.h"
-#include "broker/hook/auth_hook.h"
 #include "broker/net/listener.h"
-#include "broker/queues/queue_rules.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
 
@@ -25,27 +21,6 @@ namespace quorate::broker {
 [[nodiscard]] std::string node_name(const Config& config);
 [[nodiscard]] FrontEndOptions front_end_options(const Config& config, uint16_t loops);
 [[nodiscard]] cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops);
-// See AuthOptions.
-struct AuthSecrets {
-    uint64_t seed = 0;
-    std::string scram_key{};
-};
-// Who may connect, as the files say that the configuration names.
-struct AuthFiles {
-    std::shared_ptr<const AuthChain> chain;  // null: no method is configured
-    std::shared_ptr<const BanList> bans;     // null: no list is configured
-};
-// Each file that cannot be used is a problem of its option; then nothing of the set is to be used.
-[[nodiscard]] AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
-                                        std::vector<ConfigProblem>& problems);
-// Null: mqtt.content_rules names no file.
-[[nodiscard]] Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& config);
-// What the mqtt.* options give a session that no queue rule selects.
-[[nodiscard]] cluster::QueueLimits default_queue_limits(const Config& config);
-// Null: mqtt.queue_rules names no file.
-[[nodiscard]] Result<std::shared_ptr<const QueueRules>> read_queue_rules(const Config& config);
-// `seed`: see there.
-[[nodiscard]] AuthOptions auth_options(const Config& config, uint64_t seed);
 [[nodiscard]] uint32_t password_workers(const Config& config);
 [[nodiscard]] storage::DiskMarks disk_marks(const Config& config);
 [[nodiscard]] EventLoopOptions event_loop_options(const Config& config);
@@ -54,7 +29,6 @@ struct AuthFiles {
 [[nodiscard]] TlsOptions tls_options(const TlsFiles& files);
 [[nodiscard]] LogOptions log_options(const LogConfig& log);
 [[nodiscard]] AuditOptions audit_options(const Config& config);
-[[nodiscard]] HookOptions hook_options(const HookConfig& from);
 // `never` as a time that sums and differences of times can bear: a hundred years.
 [[nodiscard]] Milliseconds bounded(Milliseconds time);
 // What the text of a configuration does not tell: whether the files it names can be opened and hold

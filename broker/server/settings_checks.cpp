@@ -10,6 +10,7 @@
 
 #include "broker/admin/admin_access.h"
 #include "broker/security/access_file.h"
+#include "broker/security/settings_auth.h"
 #include "broker/server/settings.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
@@ -47,6 +48,18 @@ void check_tls(const TlsFiles& files, const std::string& section,
     }
 }
 
+// Only that it names some node: a renamed node may still run under the name in its certificate.
+void check_link_certificate(const ClusterConfig& cluster, std::vector<ConfigProblem>& problems) {
+    const TlsFiles& files = cluster.tls;
+    const std::size_t before = problems.size();
+    check_tls(files, "cluster.tls", problems);
+    if (!cluster.clustered() || files.cert.empty() || problems.size() != before) return;
+    if (link::certificate_names({files.cert, files.key, files.ca}, "", NodeId(), "")) return;
+    problems.push_back(
+        {"cluster.tls.cert", files.cert + ": expected a subject alternative name of type URI for "
+                                          "this node, such as quorate:///name/NODE_NAME"});
+}
+
 // A file that is there and can be read or written (`mode` of access()), or that can be made.
 void check_file(const std::string& file, int mode, const std::string& option,
                 std::vector<ConfigProblem>& problems) {
@@ -68,8 +81,8 @@ void check_file(const std::string& file, int mode, const std::string& option,
     }
     if (failure == 0) return;
     problems.push_back(
-        {option, fmt::format("expected a file to {}, \"{}\": {}",
-                             mode == R_OK ? "read" : "append to", file, std::strerror(failure))});
+        {option, fmt::format("cannot {} \"{}\": {}", mode == R_OK ? "read" : "append to", file,
+                             std::strerror(failure))});
 }
 
 void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {
@@ -101,12 +114,13 @@ void check_memory(const Config& config, std::vector<ConfigProblem>& problems) {
     if (sum < limit) return;
     problems.push_back(
         {"limits.memory_high_water",
-         fmt::format(
-             "expected more than {} MiB, got {} MiB{}: the node itself may hold {}; lower "
-             "one of these, storage.write_buffer first, or give it more memory",
-             sum / kMib, limit / kMib,
-             config.limits.memory_high_water.value == 0 ? ", three quarters of the machine" : "",
-             parts),
+         fmt::format("expected more than {} MiB, got {} MiB{}: the node's own buffers can take {}; "
+                     "lower one of these, starting with storage.write_buffer, or raise the limit",
+                     sum / kMib, limit / kMib,
+                     config.limits.memory_high_water.value == 0
+                         ? " (the default: 75% of the available memory)"
+                         : "",
+                     parts),
          "storage.write_buffer"});
 }
 
@@ -122,11 +136,10 @@ std::vector<MemoryBound> memory_bounds(const Config& config) {
     return {{"6 x storage.write_buffer", 6 * config.storage.write_buffer.value},
             {"storage.block_cache", config.storage.block_cache.value},
             {"limits.max_unauthenticated_bytes", config.limits.max_unauthenticated_bytes.value},
-            {"mail that threads have not read (node.loops, node.workers)",
-             threads * cluster.unread_bytes_max},
-            {"buffers of the loops (node.loops)",
+            {"inter-thread queues (node.loops, node.workers)", threads * cluster.unread_bytes_max},
+            {"event loop buffers (node.loops)",
              loops * (loop.chunk_pool_bytes_max + 2 * loop.read_buffer_bytes)},
-            {"passwords that are checked (auth.password_workers)",
+            {"password hashing (auth.password_workers)",
              passwords * PasswordHash::kMemoryKibMax * 1024}};
 }
 
@@ -134,7 +147,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     std::vector<ConfigProblem> problems;
     for (std::size_t i = 0; i < config.listeners.size(); ++i)
         check_tls(config.listeners[i].tls, fmt::format("listeners[{}].tls", i), problems);
-    check_tls(config.cluster.tls, "cluster.tls", problems);
+    check_link_certificate(config.cluster, problems);
     check_tls(config.admin.tls, "admin.tls", problems);
     static_cast<void>(read_auth_files(config, {}, problems));
     if (const std::string& tokens = config.admin.tokens_file; !tokens.empty()) {
@@ -144,7 +157,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     check_file(config.log.file, W_OK, "log.file", problems);
     if (config.audit.enabled) check_file(config.audit.file, W_OK, "audit.file", problems);
     if (const auto rules = load_access_rules(config); !rules.ok()) {
-        problems.push_back({"auth.acl", "expected access rules; " + rules.error().message});
+        problems.push_back({"auth.acl", "invalid ACL file: " + rules.error().message});
     }
     if (const auto rules = read_content_rules(config); !rules.ok()) {
         problems.push_back({"mqtt.content_rules", rules.error().message});

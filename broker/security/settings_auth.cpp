@@ -1,16 +1,79 @@
-// Users, keys of tokens, bans, content rules and queue rules, read from their files.
+#include "broker/security/settings_auth.h"
+
 #include <string>
 #include <utility>
 
 #include "broker/auth/secret.h"
 #include "broker/content/content_text.h"
-#include "broker/server/settings.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr std::size_t kBanBytesMax = 16U << 20;
 constexpr std::size_t kContentBytesMax = 16U << 20;  // rules, a schema, a descriptor set
+
+AuthMethod auth_method(AuthMethodOption method) {
+    switch (method) {
+        case AuthMethodOption::Certificate:
+            return AuthMethod::Certificate;
+        case AuthMethodOption::Jwt:
+            return AuthMethod::Jwt;
+        case AuthMethodOption::ClusterUsers:
+            return AuthMethod::ClusterUsers;
+        case AuthMethodOption::PasswordFile:
+            return AuthMethod::PasswordFile;
+        case AuthMethodOption::Hook:
+            return AuthMethod::Hook;
+    }
+    return AuthMethod::PasswordFile;
+}
+
+CertificateName certificate_name(CertificateNameOption name) {
+    switch (name) {
+        case CertificateNameOption::None:
+            return CertificateName::None;
+        case CertificateNameOption::CommonName:
+            return CertificateName::CommonName;
+        case CertificateNameOption::Dns:
+            return CertificateName::Dns;
+        case CertificateNameOption::Uri:
+            return CertificateName::Uri;
+        case CertificateNameOption::Email:
+            return CertificateName::Email;
+    }
+    return CertificateName::None;
+}
+
+cluster::QueuePolicy queue_policy(QueueFullOption option) {
+    switch (option) {
+        case QueueFullOption::DropOldest:
+            return cluster::QueuePolicy::DropOldest;
+        case QueueFullOption::DropNewest:
+            return cluster::QueuePolicy::DropNewest;
+        case QueueFullOption::Reject:
+            return cluster::QueuePolicy::Reject;
+        case QueueFullOption::Pace:
+            return cluster::QueuePolicy::Pace;
+    }
+    return cluster::QueuePolicy::DropOldest;
+}
+
+AuthOptions auth_options(const Config& config, uint64_t seed) {
+    AuthOptions options;
+    for (const ListenerConfig& listener : config.listeners) {
+        std::vector<AuthMethod>& chain = options.chains.emplace_back();
+        for (const AuthMethodOption method : config.auth_methods(listener))
+            chain.push_back(auth_method(method));
+    }
+    options.certificate_name = certificate_name(config.auth.certificate_name);
+    options.password_file = config.auth.password_file;
+    const JwtConfig& jwt = config.auth.jwt;
+    options.tokens = {jwt.keys,           jwt.issuer,          jwt.audience,
+                      jwt.username_claim, jwt.client_id_claim, jwt.groups_claim,
+                      jwt.access_claim};
+    options.seed = seed;
+    return options;
+}
 
 std::string option_of(AuthMethod method) {
     switch (method) {
@@ -69,6 +132,11 @@ Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& con
     Result<ContentRules> rules = parse_content_rules({*text, file, read});
     if (!rules) return rules.error();
     return std::make_shared<const ContentRules>(std::move(rules).value());
+}
+
+cluster::QueueLimits default_queue_limits(const Config& config) {
+    return {config.mqtt.max_queued_messages, config.mqtt.max_queued_bytes.value,
+            queue_policy(config.mqtt.queue_full)};
 }
 
 Result<std::shared_ptr<const QueueRules>> read_queue_rules(const Config& config) {

@@ -1,0 +1,110 @@
+#include "broker/security/acl_store.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/access/rules_text.h"
+#include "broker/security/access_question.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kNameBytesMax = 64;
+
+// It stands in logs, in verdicts and on command lines.
+bool is_list_name(std::string_view name) {
+    constexpr std::string_view kOthers = "-_.";
+    const auto plain = [&](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               kOthers.find(c) != std::string_view::npos;
+    };
+    return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, plain);
+}
+
+}  // namespace
+
+Status AclStore::open(const AclFile* carried) {
+    if (carried != nullptr) {
+        file_ = *carried;
+    } else {
+        auto of_file = load_access_rules(config_);
+        if (!of_file.ok()) return of_file.error();
+        file_.rules = std::move(of_file).value();
+    }
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_);
+    if (!all.ok()) return Error{all.error().code, "invalid cluster ACL: " + all.error().message};
+    rules_ = std::move(all).value();
+    return {};
+}
+
+void AclStore::reload_file(Config& config) {
+    auto of_file = load_access_rules(config);
+    file_.stale = !of_file.ok();
+    if (of_file.ok()) {
+        file_.rules = std::move(of_file).value();
+        return;
+    }
+    config.auth.acl = config_.auth.acl;
+    log_.error({"acl_reload_failed", "ACL file reload failed; keeping the previous rules"},
+               {{"error", of_file.error().message}});
+}
+
+bool AclStore::take_cluster_rules() {
+    const auto fresh = cluster_.rules();
+    return fresh != nullptr && std::exchange(cluster_rules_, fresh) != fresh;
+}
+
+bool AclStore::renew_rules() {
+    auto all = join_access_rules(file_.rules, *cluster_rules_, listener_urls_);
+    metrics_.set<Metric::SecurityFileStale>(SecurityFile::Acl, all.ok() && !file_.stale ? 0 : 1);
+    if (!all.ok()) {
+        log_.error({"cluster_acl_invalid", "cluster ACL is invalid; keeping the previous rules"},
+                   {{"error", all.error().message}});
+        return false;
+    }
+    if (*all == nullptr && rules_ == nullptr) return true;
+    ++rules_version_;
+    const std::lock_guard lock(rules_mutex_);
+    rules_ = std::move(all).value();
+    return true;
+}
+
+Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const std::string& name,
+                                                                const std::string& text) const {
+    cluster::MetaRules lists = *cluster_rules_;
+    lists.erase(name);
+    if (!text.empty()) lists.emplace(name, text);
+    return join_access_rules(file_.rules, lists, listener_urls_);
+}
+
+Result<cluster::MetaCode> AclStore::change_rules(const RulesOrder& order) {
+    if (!order.text && order.dry_run) {
+        const auto rules = cluster_.rules();
+        return rules != nullptr && rules->contains(order.name) ? cluster::MetaCode::Applied
+                                                               : cluster::MetaCode::NotFound;
+    }
+    if (!order.text) return cluster_.change_rules(order.name, order.text);
+    if (!is_list_name(order.name)) {
+        return Error{ErrorCode::InvalidArgument,
+                     "invalid ACL name: use 1 to 64 letters, digits, \"-\", \"_\" or \".\""};
+    }
+    const auto read = parse_yaml_rules({*order.text, order.name, listener_urls_});
+    if (!read.ok()) return read.error();
+    if (order.dry_run) return cluster::MetaCode::Applied;
+    return cluster_.change_rules(order.name, order.text);
+}
+
+Result<RulesVerdict> AclStore::test_rules(const std::vector<std::string>& words) const {
+    const auto question = read_access_question(words);
+    if (!question.ok()) return question.error();
+    std::shared_ptr<const AccessRules> rules;
+    {
+        const std::lock_guard lock(rules_mutex_);
+        rules = rules_;
+    }
+    const auto answer = explain_access(listener_urls_, rules.get(), *question);
+    if (!answer.ok()) return answer.error();
+    return RulesVerdict{answer->allowed, answer->text};
+}
+
+}  // namespace quorate::broker

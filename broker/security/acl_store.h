@@ -1,0 +1,69 @@
+// The ACL rules in force: the file's, read at the start and on SIGHUP, and the cluster's, which
+// count as soon as `meta` has them here.
+//
+// Thread: the main thread, but for change_rules() and test_rules(), which any may call.
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "broker/admin/admin_server.h"
+#include "broker/security/access_file.h"
+
+namespace quorate::broker {
+
+struct AclFile {
+    std::shared_ptr<const AccessRules> rules;  // null: auth.acl names no file
+    bool stale = false;                        // the file was not usable when last read
+};
+
+class AclStore {
+  public:
+    // `config`: the one in force.
+    AclStore(const Config& config, cluster::Cluster& cluster, MetricsShard& metrics, const Log& log)
+        : config_(config),
+          cluster_(cluster),
+          metrics_(metrics),
+          log_(log),
+          listener_urls_(listener_urls(config)) {}
+
+    // `carried`: used in place of the file; may be null. Requires: cluster_rules() is not null.
+    [[nodiscard]] Status open(const AclFile* carried);
+    // Reads the file, for renew_rules(). If it cannot be used, `config` says what is in use.
+    void reload_file(Config& config);
+    // Takes the lists that `meta` has now, for renew_rules(); false: none, or they are taken
+    // already.
+    bool take_cluster_rules();
+    // Joins those of the file and of the cluster as they were read last. False: the old ones stay.
+    [[nodiscard]] bool renew_rules();
+
+    [[nodiscard]] const AclFile& file() const { return file_; }
+    // Null until `meta` has reached this start of the node.
+    [[nodiscard]] const cluster::MetaRules* cluster_rules() const { return cluster_rules_.get(); }
+    // Of both; null: none.
+    [[nodiscard]] const std::shared_ptr<const AccessRules>& rules() const { return rules_; }
+    [[nodiscard]] uint64_t version() const { return rules_version_; }
+    // See OwnFacts::rules_with.
+    [[nodiscard]] Result<std::shared_ptr<const AccessRules>> rules_with(
+        const std::string& name, const std::string& text) const;
+
+    // Asked by administrators.
+    [[nodiscard]] Result<cluster::MetaCode> change_rules(const RulesOrder& order);
+    [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
+
+  private:
+    const Config& config_;
+    cluster::Cluster& cluster_;
+    MetricsShard& metrics_;
+    const Log log_;
+    const std::vector<std::string> listener_urls_;  // as access rules name them
+    AclFile file_;
+    std::shared_ptr<const cluster::MetaRules> cluster_rules_;  // what Cluster::rules() gave last
+    mutable std::mutex rules_mutex_;
+    std::shared_ptr<const AccessRules> rules_;  // written under rules_mutex_
+    uint64_t rules_version_ = 1;
+};
+
+}  // namespace quorate::broker

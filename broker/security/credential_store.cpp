@@ -1,0 +1,229 @@
+#include "broker/security/credential_store.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/security/cluster_bans.h"
+#include "broker/security/cluster_tokens.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
+
+}  // namespace
+
+Status CredentialStore::open(const CredentialState* carried) {
+    const Config& config = parts_.config;
+    std::vector<ConfigProblem> problems;
+    auth_ = carried != nullptr
+                ? *carried
+                : CredentialState{read_auth_files(config, auth_secrets(), problems), nullptr};
+    if (!problems.empty()) {
+        return Error{ErrorCode::InvalidArgument,
+                     problems.front().option + ": " + problems.front().expected};
+    }
+    if (const HookConfig& from = config.auth.hook; !from.target.empty()) {
+        auto opened = AuthHook::open(
+            {{from.target, from.ca, from.cert, from.key}, from.timeout, from.remember},
+            parts_.log.as("hook"));
+        if (!opened.ok()) return Error{opened.error().code, "auth.hook: " + opened.error().message};
+        hook_ = std::move(opened).value();
+    }
+    start_passwords(config);
+    join_bans();
+    watch_token_keys(config);
+    if (key_url_ != nullptr && carried == nullptr) key_url_->await_first();
+    refresh();
+    return {};
+}
+
+bool CredentialStore::refresh() {
+    const bool users = use_cluster_users();
+    const bool bans = use_cluster_bans();
+    return use_token_keys() || users || bans;
+}
+
+void CredentialStore::stop() {
+    if (passwords_ != nullptr) passwords_->stop();
+    if (rehashes_ != nullptr) rehashes_->stop();
+    if (hook_ != nullptr) hook_->stop();
+}
+
+std::function<void(const std::string&, SecretText)> CredentialStore::rehasher() const {
+    if (rehashes_ == nullptr) return {};
+    return [this](const std::string& user, SecretText shown) {
+        // Refused, it is tried at his next login.
+        (void)rehashes_->submit(
+            [this, user, password = std::move(shown)] { rehash(user, password.view()); });
+    };
+}
+
+// What the data directory is called is known to all nodes of the cluster, and to nobody else.
+AuthSecrets CredentialStore::auth_secrets() const {
+    return {parts_.seed, parts_.cluster.host().engine().cluster_id()};
+}
+
+void CredentialStore::watch_token_keys(const Config& config) {
+    const std::string& keys = config.auth.jwt.keys;
+    const bool wanted = KeyUrl::is_url(keys);
+    if (wanted && key_url_ == nullptr) key_url_ = std::make_unique<KeyUrl>(parts_.fetched);
+    if (key_url_ != nullptr) key_url_->watch(wanted ? keys : std::string());
+}
+
+bool CredentialStore::use_token_keys() {
+    if (!KeyUrl::is_url(parts_.config.auth.jwt.keys) || auth_.files.chain == nullptr) return false;
+    const std::string failure = key_url_->failure();
+    parts_.metrics.set<Metric::SecurityFileStale>(SecurityFile::TokenKeys, failure.empty() ? 0 : 1);
+    if (std::exchange(key_url_failure_, failure) != failure && !failure.empty()) {
+        parts_.log.error({"jwks_fetch_failed", "JWKS fetch failed; keeping the previous keys"},
+                         {{"error", failure}});
+    }
+    const auto keys = key_url_->keys();
+    if (keys == nullptr || keys == auth_.token_keys) return false;
+    auth_.token_keys = keys;
+    auth_.files.chain = auth_.files.chain->with_token_keys(*keys);
+    return true;
+}
+
+// Null until this node's copy of `meta` has reached this start of the node. From then on the users
+// never go back to an earlier state, also not while the copy is renewed.
+std::shared_ptr<const cluster::MetaUsers> CredentialStore::whole_cluster_users() const {
+    return parts_.cluster.rules() != nullptr ? parts_.cluster.users() : nullptr;
+}
+
+// False: they are those of before. `meta` has what was read here once, so it can be read again.
+bool CredentialStore::use_cluster_users() {
+    if (!parts_.config.auth.cluster_users || auth_.files.chain == nullptr) return false;
+    const auto users = whole_cluster_users();
+    if (users == nullptr || users == cluster_users_) return false;
+    std::string lines;
+    for (const auto& [name, text] : *users) {
+        if (is_user(name)) lines += name + ":" + text + "\n";
+    }
+    std::shared_ptr<const PasswordFile> table;
+    if (!lines.empty()) {
+        auto parsed = PasswordFile::parse(lines, "cluster users", parts_.seed);
+        if (!parsed) {
+            parts_.log.error({"cluster_users_invalid",
+                              "cluster user list is invalid; keeping the previous users"},
+                             {{"error", parsed.error().message}});
+            return false;
+        }
+        table = std::make_shared<const PasswordFile>(std::move(parsed).value());
+    }
+    cluster_users_ = users;
+    auth_.files.chain = auth_.files.chain->with_cluster_users(std::move(table));
+    return true;
+}
+
+bool CredentialStore::use_cluster_bans() {
+    const auto users = whole_cluster_users();
+    if (users == nullptr) return false;
+    ClusterBans fresh = bans_among(*users);
+    if (fresh == cluster_bans_) return false;
+    cluster_bans_ = std::move(fresh);
+    join_bans();
+    return true;
+}
+
+void CredentialStore::join_bans() {
+    bans_ = auth_.files.bans;
+    if (cluster_bans_.empty()) return;
+    BanList all = bans_ != nullptr ? *bans_ : BanList();
+    for (const auto& [client_id, until] : cluster_bans_)
+        all.add_client(client_id, until);
+    bans_ = std::make_shared<const BanList>(std::move(all));
+}
+
+Result<cluster::MetaCode> CredentialStore::change_user(const UserOrder& order) {
+    if (!is_user(order.name))
+        return Error{ErrorCode::InvalidArgument, "a user name must not start with \"#\""};
+    if (order.text) {
+        const auto read = PasswordFile::parse(order.name + ":" + *order.text, "user", parts_.seed);
+        if (!read) return read.error();
+        if (read->size() != 1 || read->find(order.name) == nullptr) {
+            return Error{ErrorCode::InvalidArgument,
+                         "expected exactly one user; the name must not contain a colon, nor the "
+                         "entry a line break"};
+        }
+    }
+    if (order.dry_run) {
+        return order.text || parts_.cluster.users()->contains(order.name)
+                   ? cluster::MetaCode::Applied
+                   : cluster::MetaCode::NotFound;
+    }
+    return parts_.cluster.change_user(order.name, order.text);
+}
+
+void CredentialStore::rehash(const std::string& user, std::string_view password) const {
+    // PBKDF2 takes a password with NULs behind it for the same, and Argon2 does not.
+    if (password.ends_with('\0')) return;
+    const auto users = parts_.cluster.users();
+    const auto found = users->find(user);
+    if (found == users->end()) return;
+    const std::string& was = found->second;
+    const std::size_t groups = std::min(was.find(':'), was.size());
+    const auto hash = PasswordHash::parse(was.substr(0, groups));
+    if (!hash || !hash->outdated() || !hash->matches(password)) return;
+    const std::string text = hash->renewed(password) + was.substr(groups);
+    const auto code = parts_.cluster.replace_user({user, text, hash64(was)});
+    if (!code.ok() || *code != cluster::MetaCode::Applied) return;
+    parts_.log.info({"password_rehashed", "outdated password hash was upgraded"}, {{"user", user}});
+    parts_.audit.note_act("rehash", user, "done");
+}
+
+void CredentialStore::start_passwords(const Config& config) {
+    if (rehashes_ == nullptr && config.auth.cluster_users) {
+        rehashes_ = std::make_unique<WorkPool>(1, kWaitingMax);
+    }
+    if (passwords_ != nullptr || !config.auth.passwords()) return;
+    // Every client that may be without a session may wait for its password check.
+    passwords_ =
+        std::make_unique<WorkPool>(parts_.password_workers, config.limits.max_unauthenticated);
+}
+
+bool CredentialStore::reload_auth(Config& config) {
+    std::vector<ConfigProblem> problems;
+    AuthFiles fresh = read_auth_files(config, auth_secrets(), problems);
+    const auto note = [&](SecurityFile file, const char* option) {
+        const bool stale = std::ranges::any_of(
+            problems, [&](const ConfigProblem& problem) { return problem.option == option; });
+        parts_.metrics.set<Metric::SecurityFileStale>(file, stale ? 1 : 0);
+    };
+    note(SecurityFile::Passwords, "auth.password_file");
+    // Of a URL that is fetched, use_token_keys() says it.
+    if (!KeyUrl::is_safe(config.auth.jwt.keys)) note(SecurityFile::TokenKeys, "auth.jwt.keys");
+    note(SecurityFile::Bans, "auth.ban_file");
+    for (const ConfigProblem& problem : problems) {
+        parts_.log.error(
+            {"auth_reload_failed", "authentication reload failed; keeping the previous settings"},
+            {{"option", problem.option}, {"error", problem.expected}});
+    }
+    if (!problems.empty()) {
+        AuthConfig before = parts_.config.auth;
+        before.acl = config.auth.acl;  // AclStore has seen to these
+        before.deny_action = config.auth.deny_action;
+        config.auth = std::move(before);
+        for (std::size_t i = 0; i < config.listeners.size(); ++i)
+            config.listeners[i].auth = parts_.config.listeners[i].auth;
+        return false;
+    }
+    // Until the URL has answered, the keys of before count, for the issuer of before.
+    if (KeyUrl::is_url(config.auth.jwt.keys) &&
+        config.auth.jwt.issuer == parts_.config.auth.jwt.issuer && auth_.files.chain != nullptr &&
+        fresh.chain != nullptr)
+        fresh.chain = fresh.chain->with_token_keys(auth_.files.chain->token_keys());
+    if (config.auth.jwt.issuer != parts_.config.auth.jwt.issuer) auth_.token_keys = nullptr;
+    auth_.files = std::move(fresh);
+    join_bans();
+    if (hook_ != nullptr) hook_->forget();
+    cluster_users_ = nullptr;  // to be put into the new chain
+    start_passwords(config);
+    use_cluster_users();
+    watch_token_keys(config);
+    return true;
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,87 @@
+// What decides who may connect: the files of authentication, read at the start and on SIGHUP, the
+// cluster's users and bans, the JWKS, and the threads and the hook that check credentials.
+//
+// Thread: the main thread, unless a method says otherwise.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "broker/auth/key_url.h"
+#include "broker/auth/secret.h"
+#include "broker/auth/work_pool.h"
+#include "broker/hook/auth_hook.h"
+#include "broker/security/audit_trail.h"
+#include "broker/security/settings_auth.h"
+
+namespace quorate::broker {
+
+struct CredentialState {
+    AuthFiles files;                              // its chain has the cluster's users and the JWKS
+    std::shared_ptr<const TokenKeys> token_keys;  // of the URL, in use
+};
+
+class CredentialStore {
+  public:
+    struct Parts {
+        const Config& config;  // the one in force
+        cluster::Cluster& cluster;
+        const AuditTrail& audit;
+        MetricsShard& metrics;
+        Log log;
+        uint64_t seed;  // see AuthOptions
+        uint32_t password_workers;
+        std::function<void()> fetched;  // the JWKS was tried: call refresh(). On another thread
+    };
+    explicit CredentialStore(Parts parts) : parts_(std::move(parts)) {}
+
+    // `carried`: used in place of the files; may be null.
+    [[nodiscard]] Status open(const CredentialState* carried);
+    // False when some file could not be read: then `config` says what is in use.
+    [[nodiscard]] bool reload_auth(Config& config);
+    // Takes the latest users and bans of the cluster and the latest JWKS; false: none has changed.
+    bool refresh();
+    void stop();
+
+    [[nodiscard]] const CredentialState& credentials() const { return auth_; }
+    // Of the file and the cluster; null: none.
+    [[nodiscard]] const std::shared_ptr<const BanList>& bans() const { return bans_; }
+    // Null: no password was ever to be checked.
+    [[nodiscard]] WorkPool* passwords() const { return passwords_.get(); }
+    // Null: no chain asks it. Thread: any.
+    [[nodiscard]] AuthHook* hook() const { return hook_.get(); }
+    // For FrontEndOptions::rehash.
+    [[nodiscard]] std::function<void(const std::string&, SecretText)> rehasher() const;
+    // Asked by an administrator. Thread: one of the administration service.
+    [[nodiscard]] Result<cluster::MetaCode> change_user(const UserOrder& order);
+
+  private:
+    [[nodiscard]] AuthSecrets auth_secrets() const;
+    [[nodiscard]] std::shared_ptr<const cluster::MetaUsers> whole_cluster_users() const;
+    // Those that `meta` has now; false: they are in use already.
+    bool use_cluster_users();
+    bool use_cluster_bans();
+    void join_bans();
+    // Keys of tokens behind a URL: fetched from now on, by another thread.
+    void watch_token_keys(const Config& config);
+    // Those that came last; false: they are in use already, or there is no such URL.
+    bool use_token_keys();
+    // Threads that check passwords, once there are some to check.
+    void start_passwords(const Config& config);
+    // Gives a user of the cluster a hash of today. Thread: that of rehashes_.
+    void rehash(const std::string& user, std::string_view password) const;
+
+    const Parts parts_;
+    CredentialState auth_;
+    ClusterBans cluster_bans_;
+    std::shared_ptr<const BanList> bans_;
+    std::shared_ptr<const cluster::MetaUsers> cluster_users_;  // what Cluster::users() gave last
+    std::unique_ptr<AuthHook> hook_;
+    std::unique_ptr<KeyUrl> key_url_;  // null: keys of tokens were never behind a URL
+    std::string key_url_failure_;      // as it was last told
+    std::unique_ptr<WorkPool> passwords_;
+    std::unique_ptr<WorkPool> rehashes_;  // apart, since it waits for `meta`; may be null
+};
+
+}  // namespace quorate::broker

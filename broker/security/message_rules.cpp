@@ -1,0 +1,45 @@
+#include "broker/security/message_rules.h"
+
+#include <utility>
+
+namespace quorate::broker {
+
+Status MessageRules::open(const Config& config) {
+    const auto of_content = read_content_rules(config);
+    if (!of_content.ok())
+        return Error{ErrorCode::InvalidArgument,
+                     "mqtt.content_rules: " + of_content.error().message};
+    const auto of_queues = read_queue_rules(config);
+    if (!of_queues.ok())
+        return Error{ErrorCode::InvalidArgument, "mqtt.queue_rules: " + of_queues.error().message};
+    *this = {*of_content, *of_queues};
+    return {};
+}
+
+bool MessageRules::reload_content(Config& config, const Config& before, const Log& log) {
+    auto read = read_content_rules(config);
+    if (read.ok()) {
+        content = std::move(read).value();
+        return true;
+    }
+    config.mqtt.content_rules = before.mqtt.content_rules;
+    log.error(
+        {"content_rules_reload_failed", "content rules reload failed; keeping the previous rules"},
+        {{"error", read.error().message}});
+    return false;
+}
+
+bool MessageRules::reload_queue_rules(Config& config, const Config& before, const Log& log) {
+    auto read = read_queue_rules(config);
+    if (read.ok()) {
+        queues = std::move(read).value();
+        return true;
+    }
+    config.mqtt.queue_rules = before.mqtt.queue_rules;
+    log.error(
+        {"queue_rules_reload_failed", "queue rules reload failed; keeping the previous rules"},
+        {{"error", read.error().message}});
+    return false;
+}
+
+}  // namespace quorate::broker

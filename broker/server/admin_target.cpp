@@ -1,0 +1,68 @@
+#include "broker/server/admin_target.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/security/cluster_bans.h"
+#include "broker/security/cluster_tokens.h"
+
+namespace quorate::broker {
+namespace {
+
+std::string why_unreachable(const cluster::Cluster& of, NodeId node) {
+    const auto summary = of.summary();
+    if (!summary.ok()) return "";
+    const auto found = std::ranges::find(summary->nodes, node, &cluster::NodeSummary::node);
+    if (found == summary->nodes.end() || found->running != Incarnation()) return "";
+    return found->name + " is unreachable";
+}
+
+}  // namespace
+
+AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, CredentialStore& credentials,
+                         AclStore& acl, const AuditTrail& audit) {
+    AdminTarget target;
+    target.layout = cluster.layout();
+    target.summary = [&] { return cluster.asked_summary(); };
+    target.order = [&](const cluster::NodeOrder& order) { return cluster.order(order); };
+    target.place = [&](const cluster::PlaceGroup& group) { return cluster.place(group); };
+    target.users = [&] {
+        cluster::MetaUsers users = *cluster.users();
+        std::erase_if(users, [](const auto& each) { return !is_user(each.first); });
+        return users;
+    };
+    target.bans = [&] { return bans_among(*cluster.users()); };
+    target.change_ban = [&](const std::string& client_id, auto until) {
+        const UserOrder order = ban_order(client_id, until);
+        return cluster.change_user(order.name, order.text);
+    };
+    target.tokens = [&] { return tokens_among(*cluster.users()); };
+    target.change_token = [&](const IssuedToken& token) {
+        const UserOrder order = token_order(token);
+        return cluster.change_user(order.name, order.text);
+    };
+    target.metrics = &node.metrics;
+    if (node.config.auth.cluster_users) {
+        target.change_user = [&](const UserOrder& order) { return credentials.change_user(order); };
+    }
+    target.rules = [&] {
+        const auto rules = cluster.rules();
+        return rules == nullptr ? cluster::MetaRules() : *rules;
+    };
+    target.change_rules = [&](const RulesOrder& order) { return acl.change_rules(order); };
+    target.test_rules = [&](const std::vector<std::string>& words) {
+        return acl.test_rules(words);
+    };
+    target.backup = [&](const AdminTarget::Sink& sink) {
+        return cluster.backup(node.build.version, sink);
+    };
+    target.nodes = {[&] { return cluster.running(); },
+                    [&](NodeId id, std::string question, cluster::BrokerReply reply) {
+                        cluster.ask_broker(id, std::move(question), std::move(reply));
+                    },
+                    [&](NodeId id) { return why_unreachable(cluster, id); }};
+    if (audit.log() != nullptr) target.audit = [&](const AdminAct& act) { audit.note_admin(act); };
+    return target;
+}
+
+}  // namespace quorate::broker

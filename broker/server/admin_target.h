@@ -1,0 +1,15 @@
+// Connects the administration service to the cluster and to the security state of this node.
+#pragma once
+
+#include "broker/security/acl_store.h"
+#include "broker/security/credential_store.h"
+#include "broker/server/node_context.h"
+
+namespace quorate::broker {
+
+// All but its `health`. The arguments outlive the service.
+[[nodiscard]] AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster,
+                                       CredentialStore& credentials, AclStore& acl,
+                                       const AuditTrail& audit);
+
+}  // namespace quorate::broker

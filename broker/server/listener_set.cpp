@@ -1,0 +1,97 @@
+#include "broker/server/listener_set.h"
+
+#include <utility>
+
+namespace quorate::broker {
+namespace {
+
+// Longer than a ticket lives, shorter than RFC 9325 §4.3 asks for.
+constexpr std::chrono::hours kTicketKeyLife{24};
+
+}  // namespace
+
+Status ListenerSet::load_certificates(const CarriedState* carried) {
+    for (const ListenerConfig& listener : node_.config.listeners) {
+        if (carried != nullptr) {
+            tls_.push_back(carried->listeners[tls_.size()].tls);
+        } else if (listener.url.secure()) {
+            auto context = TlsContext::create(tls_options(listener.tls));
+            if (!context.ok()) return context.error();
+            tls_.push_back(std::make_shared<TlsContextSlot>(std::move(context).value()));
+        } else {
+            tls_.emplace_back();
+        }
+    }
+    return {};
+}
+
+Status ListenerSet::open(LoopGroup& loops, const CarriedState* carried) {
+    for (const ListenerConfig& listener : node_.config.listeners) {
+        const auto index = static_cast<uint16_t>(groups_.size());
+        ListenerOptions options = listener_options(node_.config, listener, index);
+        options.unauthenticated = &node_.status.unauthenticated;
+        options.tls = tls_[index].get();
+        if (carried != nullptr) options.address.port = carried->listeners[index].port;
+        auto opened = ListenerGroup::open(std::move(options), loops.front_ends().size());
+        if (!opened.ok()) return opened.error();
+        ListenerGroup& group = *groups_.emplace_back(std::move(opened).value());
+        if (carried != nullptr) group.set_enabled(carried->listeners[index].enabled);
+        const bool spread = listener.url.transport == Transport::Unix;
+        if (Status status = loops.listen(group, spread); !status.ok()) return status;
+    }
+    return {};
+}
+
+std::vector<CarriedListener> ListenerSet::carry_over() const {
+    std::vector<CarriedListener> out(groups_.size());
+    for (std::size_t i = 0; i < groups_.size(); ++i)
+        out[i] = {groups_[i]->port(), groups_[i]->enabled(), tls_[i]};
+    return out;
+}
+
+bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
+    bool good = true;
+    for (std::size_t i = 0; i < tls_.size(); ++i) {
+        if (tls_[i] == nullptr) continue;
+        ListenerConfig& listener = config.listeners[i];
+        if (Status status = tls_[i]->reload(tls_options(listener.tls)); !status.ok()) {
+            good = false;
+            outcome.problems.push_back(status.error().message);
+            listener.tls = node_.config.listeners[i].tls;
+            node_.log.error({"certificate_reload_failed",
+                             "TLS certificate reload failed; keeping the previous certificates"},
+                            {{"listener", listener.url.text()}, {"error", status.error().message}});
+        }
+    }
+    node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::Certificates, good ? 0 : 1);
+    return good;
+}
+
+void ListenerSet::rotate_ticket_keys() {
+    const auto now = node_.clock.now();
+    if (now - tickets_rotated_ < kTicketKeyLife) return;
+    tickets_rotated_ = now;
+    for (const auto& slot : tls_) {
+        if (slot != nullptr) slot->get()->rotate_ticket_keys();
+    }
+}
+
+std::vector<std::shared_ptr<const TlsContext>> ListenerSet::tls_contexts() const {
+    std::vector<std::shared_ptr<const TlsContext>> out(tls_.size());
+    for (std::size_t i = 0; i < tls_.size(); ++i) {
+        if (tls_[i] != nullptr) out[i] = tls_[i]->get();
+    }
+    return out;
+}
+
+std::vector<CertificateFacts> ListenerSet::certificates() const {
+    std::vector<CertificateFacts> out;
+    add_certificate("cluster", node_.deployment.link_certificate, out);
+    add_certificate("admin", admin_certificate_, out);
+    for (std::size_t i = 0; i < tls_.size(); ++i) {
+        if (tls_[i] != nullptr) add_certificates(groups_[i]->text(), *tls_[i]->get(), out);
+    }
+    return out;
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,43 @@
+// The MQTT listeners of the node and their certificates, in the order of the configuration.
+//
+// Thread: the main thread; once they are open any thread may call what is const.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "broker/inspect/own_facts.h"
+#include "broker/server/carry_over.h"
+#include "broker/server/loop_group.h"
+
+namespace quorate::broker {
+
+class ListenerSet {
+  public:
+    explicit ListenerSet(NodeContext& node) : node_(node) {}
+
+    // `carried`, here and in open(): of the incarnation before; may be null.
+    [[nodiscard]] Status load_certificates(const CarriedState* carried);
+    [[nodiscard]] Status open(LoopGroup& loops, const CarriedState* carried);
+    [[nodiscard]] std::vector<CarriedListener> carry_over() const;
+    // False when some could not be read: then `config` says what is in use.
+    bool reload_certificates(Config& config, ReloadOutcome& outcome);
+    void rotate_ticket_keys();
+
+    [[nodiscard]] const std::vector<std::unique_ptr<ListenerGroup>>& groups() const {
+        return groups_;
+    }
+    // By listener, as new clients find it; null: no TLS.
+    [[nodiscard]] std::vector<std::shared_ptr<const TlsContext>> tls_contexts() const;
+    // Those that the node shows now, also on its links and to administrators.
+    [[nodiscard]] std::vector<CertificateFacts> certificates() const;
+
+  private:
+    NodeContext& node_;
+    const std::string admin_certificate_ = node_.config.admin.tls.cert;  // gRPC reloads it itself
+    std::vector<std::shared_ptr<TlsContextSlot>> tls_;
+    std::vector<std::unique_ptr<ListenerGroup>> groups_;
+    std::chrono::nanoseconds tickets_rotated_ = node_.started;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,105 @@
+#include "broker/server/loop_group.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace quorate::broker {
+namespace {
+
+// For a loop to do what it was posted: longer than any turn, shorter than loops may stand still.
+constexpr std::chrono::seconds kRulesLimit{5};
+constexpr std::chrono::milliseconds kRulesPoll{5};
+
+}  // namespace
+
+void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
+                     const AclStore& acl) {
+    const uint16_t loops = loop_count(node_.config);
+    for (uint16_t i = 0; i < loops; ++i) {
+        loops_.push_back(
+            std::make_unique<Loop>(LoopId(i), node_.clock, event_loop_options(node_.config)));
+    }
+    for (auto& made : loops_) {
+        EventLoop& loop = made->loop;
+        made->front_end =
+            std::make_unique<FrontEnd>(loop, options, node_.status, node_.metrics.make_shard(),
+                                       node_.log.as("mqtt"), system_seed());
+        made->front_end->set_port(cluster.make_port(
+            loop.id(), *made->front_end, [this, &loop](std::optional<LoopId> sender) {
+                if (sender) {
+                    loop.mail(loops_[sender->value()]->loop);
+                } else {
+                    loop.mail();
+                }
+            }));
+        made->front_end->set_rules(acl.rules(), acl.version());
+        loop.set_hooks(made->front_end.get());
+        if (made != loops_.front()) loop.set_host(loops_.front()->loop);
+        spread_.add(*made->front_end);
+        front_ends_.push_back(made->front_end.get());
+    }
+}
+
+Status LoopGroup::listen(ListenerGroup& group, bool spread) {
+    for (std::size_t i = 0; i < loops_.size(); ++i) {
+        auto made = std::make_unique<Listener>(loops_[i]->loop, group, i, *front_ends_[i],
+                                               spread ? &spread_ : nullptr);
+        made->on_limit(std::bind_front(&FrontEnd::log_limit, front_ends_[i]));
+        if (Status status = made->start(); !status.ok()) return status;
+        front_ends_[i]->add_listener(std::move(made));
+    }
+    return {};
+}
+
+void LoopGroup::start() {
+    for (auto& made : loops_) {
+        made->thread = std::thread([&loop = made->loop, number = made->loop.id().value()] {
+            const std::string name = fmt::format("loop-{}", number);
+            ::pthread_setname_np(::pthread_self(), name.c_str());
+            loop.run();
+        });
+    }
+}
+
+void LoopGroup::stop() {
+    for (auto& made : loops_) {
+        if (!made->thread.joinable()) continue;
+        made->loop.stop();
+        made->thread.join();
+    }
+}
+
+void LoopGroup::close() {
+    front_ends_.clear();
+    loops_.clear();
+}
+
+bool LoopGroup::loops_are_through() const {
+    const auto left = std::make_shared<std::atomic<std::size_t>>(loops_.size());
+    post([left](FrontEnd&) { left->fetch_sub(1); });
+    const auto deadline = node_.clock.now() + kRulesLimit;
+    while (left->load() > 0) {
+        if (node_.clock.now() >= deadline) return false;
+        std::this_thread::sleep_for(kRulesPoll);
+    }
+    return true;
+}
+
+std::size_t LoopGroup::clients() const {
+    std::size_t left = 0;
+    for (const auto& made : loops_)
+        left += made->front_end->clients();
+    return left;
+}
+
+std::optional<std::chrono::nanoseconds> LoopGroup::overdue_turn() const {
+    const auto now = node_.clock.now();
+    for (const auto& made : loops_) {
+        const auto turn = made->loop.last_turn();
+        if (now - turn >= node_.loop_stall.load()) return turn;
+    }
+    return std::nullopt;
+}
+
+}  // namespace quorate::broker

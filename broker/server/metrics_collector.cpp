@@ -1,0 +1,153 @@
+#include "broker/server/metrics_collector.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/frontend/front_end_metrics.h"
+#include "cluster/link/transport.h"
+
+namespace quorate::broker {
+namespace {
+
+void report_expiry(MetricsShard& shard, const std::vector<CertificateFacts>& shown) {
+    if (shown.empty()) return;
+    // "For ever" is the year 9999 (RFC 5280 §4.1.2.5), which nanoseconds do not reach.
+    constexpr auto kLast =
+        std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds::max());
+    const auto first = std::ranges::min_element(shown, {}, &CertificateFacts::not_after);
+    const std::chrono::nanoseconds end =
+        std::clamp(first->not_after, std::chrono::seconds(1), kLast);
+    shard.set<Metric::CertificateExpiry>(static_cast<uint64_t>(end.count()));
+}
+
+}  // namespace
+
+void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& credentials) {
+    cluster_ = &cluster;
+    credentials_ = &credentials;
+    sys_topics_.emplace(node_.metrics, cluster, node_.build.version, node_.deployment.sys_prefix);
+}
+
+void MetricsCollector::supervise() {
+    node_.figures.look(*cluster_, node_.clock.now());
+    if (const WorkPool* passwords = credentials_->passwords())
+        node_.own_metrics.set<Metric::QueueDepth>(StageLabel::Pool, passwords->waiting());
+    publish_sys_topics();
+}
+
+std::string MetricsCollector::metrics_page() {
+    const cluster::Cluster* const cluster = parts_.health.serving();
+    const std::string named =
+        cluster != nullptr ? node_.figures.scrape(*cluster, parts_.listeners.groups()) : "";
+    return text_.page() + named;
+}
+
+std::string MetricsCollector::groups_page() const {
+    const cluster::Cluster* const cluster = parts_.health.serving();
+    return cluster != nullptr ? node_.figures.groups_page(*cluster) : "";
+}
+
+void MetricsCollector::refresh_drain(MetricsShard& shard) const {
+    using enum DrainLabel;
+    const cluster::NodeWish wish = cluster_->wish();
+    DrainLabel state = wish == cluster::NodeWish::Drain ? Draining : Leaving;
+    if (wish == cluster::NodeWish::Serve) state = Serving;
+    if (node_.status.draining.load()) state = Stopping;
+    for (const DrainLabel each : {Serving, Draining, Leaving, Stopping})
+        shard.set<Metric::DrainState>(each, each == state ? 1 : 0);
+    const uint64_t led = node_.metrics.value<Metric::RaftGroups>(RaftRoleLabel::Leader);
+    shard.set<Metric::DrainLeaders>(state == Serving ? 0 : led);
+    shard.set<Metric::DrainSessions>(state == Serving ? 0 : parts_.loops.clients());
+}
+
+void MetricsCollector::refresh_metrics(MetricsShard& shard) {
+    if (parts_.health.serving() == nullptr) return;  // its parts are still being made
+    const cluster::ClusterCounts counts = cluster_->counts();
+    const uint64_t offline = counts.shards.sessions - counts.shards.attached;
+    shard.set<Metric::Sessions>(SessionStateLabel::Connected, counts.shards.attached);
+    shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
+    shard.set<Metric::Subscriptions>(counts.shards.subscriptions + counts.filters);
+    shard.set<Metric::SharedGroups>(counts.shards.groups);
+    shard.set<Metric::WillsPending>(counts.shards.wills_pending);
+    shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
+    shard.set<Metric::QueuedBytes>(counts.shards.queued_bytes);
+    shard.set<Metric::OldestQueued>(counts.shards.oldest_queued_s * std::nano::den);
+    shard.set<Metric::OldestOffline>(counts.shards.oldest_offline_s * std::nano::den);
+    shard.set<Metric::PacingQueues>(counts.shards.pacing_queues);
+    shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Disk, counts.queue_disk_used);
+    shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Disk, counts.queue_disk_limit);
+    shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Index, counts.queue_index_used);
+    shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Index, counts.queue_index_limit);
+    shard.set<Metric::QueueBudgetUsed>(
+        BudgetLabel::Memory,
+        node_.status.queue_memory.queued.load() + node_.status.queue_memory.bursts.load());
+    shard.set<Metric::RetainedMessages>(counts.shards.retained);
+    shard.set<Metric::RetainedBytes>(counts.shards.retained_bytes);
+    shard.set<Metric::Routes>(RouteKindLabel::Exact, counts.shards.routes);
+    shard.set<Metric::Routes>(RouteKindLabel::Wildcard,
+                              counts.filters - std::min(counts.filters, counts.shards.routes));
+    const auto& listeners = parts_.listeners.groups();
+    reported_listeners_.resize(listeners.size());
+    for (std::size_t i = 0; i < listeners.size(); ++i) {
+        report_listener_counts(shard, listeners[i]->counts(), reported_listeners_[i]);
+    }
+    report_shard_counters(shard, counts.counters, reported_.counters);
+    const uint64_t denied = parts_.wills.denied();
+    shard.add<Metric::Acl>(AclResult::WillDenied,
+                           denied - std::exchange(reported_wills_denied_, denied));
+    shard.set<Metric::UnreadBytes>(counts.unread_bytes);
+    shard.set<Metric::MemoryUsed>(MemoryLabel::Mail, counts.unread_bytes);
+    shard.set<Metric::MemoryUsed>(MemoryLabel::Output, node_.metrics.total(Metric::OutputBuffered));
+    shard.set<Metric::MemoryUsed>(MemoryLabel::Links, node_.metrics.total(Metric::LinkQueueBytes) +
+                                                          node_.metrics.total(Metric::LinkUnread));
+    refresh_drain(shard);
+    const cluster::ClusterCounts last = std::exchange(reported_, counts);
+    const auto drop = [&](auto why, uint64_t n) { shard.add<Metric::PublishDropped>(why, n); };
+    drop(DropReason::ThreadBusy, counts.unread_dropped - last.unread_dropped);
+    drop(DropReason::LeaderChange, counts.leader_change_dropped - last.leader_change_dropped);
+    drop(DropReason::Refused, counts.publishes_cut_off - last.publishes_cut_off);
+    shard.add<Metric::Throttled>(LimitLabel::Retained, counts.not_retained - last.not_retained);
+    shard.add<Metric::Throttled>(LimitLabel::Disk, counts.disk_refusals - last.disk_refusals);
+    shard.add<Metric::LinkFull>(TrafficClass::Publishes, counts.link_dropped - last.link_dropped);
+    shard.add<Metric::TlsHandshakeFailures>(TlsFailure::Protocol, link::take_failed_handshakes());
+    shard.add<Metric::LinkStrange>(counts.link_strange - last.link_strange);
+    report_expiry(shard, parts_.listeners.certificates());
+    shard.set<Metric::OverloadLevel>(node_.status.overload.load());
+    shard.set<Metric::Ready>(parts_.health.readiness().ready ? 1 : 0);
+    shard.set<Metric::MemoryLimit>(node_.memory_limit.load());
+    uint64_t connections = 0;
+    for (const auto& group : listeners)
+        connections += group->connections_max();
+    shard.set<Metric::ConnectionLimit>(connections);
+    shard.set<Metric::QueueDepth>(StageLabel::Loop, counts.loop_parcels);
+    if (const AuditLog* audit = parts_.audit.log()) report_audit_counts(shard, audit->counts());
+    if (const AuthHook* hook = credentials_->hook())
+        shard.set<Metric::AuthHookFailing>(hook->failing() ? 1 : 0);
+}
+
+void MetricsCollector::publish_sys_topics() {
+    if (node_.config.mqtt.sys_interval == kNever || !node_.config.mqtt.retain) return;
+    const auto now = node_.clock.now();
+    if (now - sys_published_ < node_.config.mqtt.sys_interval && sys_published_.count() != 0)
+        return;
+    sys_published_ = now;
+    // What went to owners that were not there is published again, whether or not it has changed.
+    const bool ready = parts_.health.readiness().ready;
+    const bool again = !std::exchange(was_ready_, ready) && ready;
+    const auto uptime =
+        std::chrono::duration_cast<std::chrono::seconds>(now - node_.started).count();
+    FrontEnd& front_end = *parts_.loops.front_ends().front();
+    front_end.post([this, &front_end, uptime, again] {
+        if (again) sys_topics_->forget();
+        sys_topics_->publish(static_cast<uint64_t>(uptime),
+                             [&](std::string_view topic, std::string_view payload) {
+                                 mqtt::MessageView message;
+                                 message.topic = topic;
+                                 message.payload = payload;
+                                 message.retain = true;
+                                 front_end.publishes().publish_own(message);
+                             });
+    });
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,58 @@
+// Gathers what the parts of the node have counted, for /metrics and the $SYS topics.
+//
+// Thread: the main thread; the pages any, also before open().
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/metrics/sys_topics.h"
+#include "broker/security/credential_store.h"
+#include "broker/security/will_rights.h"
+#include "broker/server/listener_set.h"
+#include "broker/server/node_health.h"
+
+namespace quorate::broker {
+
+class MetricsCollector {
+  public:
+    struct Parts {
+        const NodeHealth& health;
+        const LoopGroup& loops;
+        const ListenerSet& listeners;
+        const AuditTrail& audit;
+        const WillRights& wills;
+    };
+    MetricsCollector(NodeContext& node, const Parts& parts) : node_(node), parts_(parts) {}
+
+    // Before the node serves.
+    void open(cluster::Cluster& cluster, const CredentialStore& credentials);
+    // About once a second.
+    void supervise();
+    // The text of /metrics, and of /metrics/groups.
+    [[nodiscard]] std::string metrics_page();
+    [[nodiscard]] std::string groups_page() const;
+
+  private:
+    void refresh_metrics(MetricsShard& shard);
+    void refresh_drain(MetricsShard& shard) const;
+    void publish_sys_topics();
+
+    NodeContext& node_;
+    const Parts parts_;
+    cluster::Cluster* cluster_ = nullptr;
+    const CredentialStore* credentials_ = nullptr;
+    MetricsText text_{node_.metrics, node_.logger, node_.build, node_.config.node.data_dir,
+                      [this](MetricsShard& shard) { refresh_metrics(shard); }};
+    // As of the last scrape; guarded by the lock of text_.
+    cluster::ClusterCounts reported_;
+    std::vector<ListenerCounts> reported_listeners_;
+    uint64_t reported_wills_denied_ = 0;
+
+    std::optional<SysTopics> sys_topics_;
+    std::chrono::nanoseconds sys_published_{0};
+    bool was_ready_ = false;  // when the $SYS topics were last published
+};
+
+}  // namespace quorate::broker

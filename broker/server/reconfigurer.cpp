@@ -1,0 +1,238 @@
+#include "broker/server/reconfigurer.h"
+
+#include <csignal>
+#include <future>
+#include <utility>
+
+#include <unistd.h>
+
+#include "broker/config/reload.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::chrono::seconds kOrderWithin{4};  // less than other nodes wait for an answer
+constexpr std::size_t kOrdersMax = 8;            // that wait for the main thread
+constexpr LogMessage kOptionChanged{"option_changed", "option changed"};
+
+}  // namespace
+
+template <typename T>
+Result<T> Reconfigurer::on_main(std::function<Result<T>()> work) {
+    auto task = std::make_unique<std::packaged_task<Result<T>()>>(std::move(work));
+    std::future<Result<T>> done = task->get_future();
+    {
+        const std::lock_guard lock(mutex_);
+        if (orders_.size() == kOrdersMax || node_.status.draining.load() || node_.fenced.load()) {
+            return Error{ErrorCode::Unavailable,
+                         "the node is busy with other changes or is shutting down; try again"};
+        }
+        orders_.emplace_back([task = std::move(task)] { (*task)(); });
+    }
+    ::kill(::getpid(), SIGUSR1);
+    if (done.wait_for(kOrderWithin) == std::future_status::ready) return done.get();
+    return Error{ErrorCode::Unavailable,
+                 "the change has not completed yet; check the node's log for its result"};
+}
+
+void Reconfigurer::add_orders(OwnFacts& facts) {
+    facts.reload = [this](ReloadScope scope) {
+        return on_main<ReloadOutcome>([this, scope] {
+            return scope == ReloadScope::Everything ? reload() : reload_certificates_alone();
+        });
+    };
+    facts.set_options = [this](const OptionOrder& order) {
+        return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
+    };
+    facts.rules_with = [this](const std::string& name, const std::string& text) {
+        return on_main<std::shared_ptr<const AccessRules>>(
+            [this, name, text] { return parts_.acl.rules_with(name, text); });
+    };
+    facts.config = [this] {
+        const std::lock_guard lock(mutex_);
+        return snapshot_;
+    };
+}
+
+void Reconfigurer::follow_orders() {
+    std::vector<Task> asked;
+    {
+        const std::lock_guard lock(mutex_);
+        asked.swap(orders_);
+    }
+    for (Task& each : asked)
+        each();
+}
+
+Result<std::vector<OptionChange>> Reconfigurer::set_options(const OptionOrder& order) {
+    auto changes = parts_.held.carry_out(order, node_.config);
+    if (!changes.ok() || order.dry_run) return changes;
+    for (const OptionChange& each : *changes) {
+        node_.log.info(kOptionChanged, {{"option", each.option}, {"at", "quoratectl"}});
+        parts_.audit.note_act("set", each.option + "=" + each.after, "done");
+    }
+    apply_limits();
+    if (parts_.loops.loops_are_through()) return changes;
+    return Error{ErrorCode::Unavailable,
+                 "the option is set, but a stalled event loop has not applied it yet"};
+}
+
+ReloadOutcome Reconfigurer::reload_certificates_alone() {
+    ReloadOutcome outcome;
+    const bool good = parts_.listeners.reload_certificates(node_.config, outcome);
+    apply_limits();  // who is revoked now has to go
+    node_.own_metrics.add<Metric::ConfigReload>(good ? ResultLabel::Ok : ResultLabel::Failed);
+    parts_.audit.note_act("reload", "certificates", good ? "done" : "done in part; see the log");
+    return outcome;
+}
+
+ReloadOutcome Reconfigurer::reload() {
+    // The file first: a rotated log is opened anew whatever the configuration says.
+    node_.logger.reopen();
+    ConfigPlaces places;
+    auto loaded = load_config(parts_.sources, &places);
+    if (loaded.ok()) loaded = parts_.held.over(*loaded, node_.config);
+    if (!loaded.ok()) {
+        node_.own_metrics.add<Metric::ConfigReload>(ResultLabel::Failed);
+        node_.log.error({"config_reload_failed",
+                         "configuration reload failed; keeping the previous configuration"},
+                        {{"error", loaded.error().message}});
+        parts_.audit.note_act("reload", "", "refused: the configuration cannot be used");
+        return {{}, {loaded.error().message}};
+    }
+    Reload merged = merge_reload(node_.config, *loaded, places);
+    ReloadOutcome outcome = reload_files(merged.config);
+    for (const ReloadChange& change : merged.refused) {
+        outcome.problems.push_back(change.option + " cannot be changed without a restart");
+        node_.log.warn({"option_needs_restart",
+                        "option cannot be changed without a restart; keeping the previous value"},
+                       {{"option", change.option}, {"at", change.place}});
+    }
+    for (const ReloadChange& change : merged.applied)
+        node_.log.info(kOptionChanged, {{"option", change.option}, {"at", change.place}});
+    const Config before = std::exchange(node_.config, std::move(merged.config));
+    apply_limits();
+    const bool complete = outcome.problems.empty();
+    node_.own_metrics.add<Metric::ConfigReload>(complete ? ResultLabel::Ok : ResultLabel::Failed);
+    std::string changed;
+    for (const ReloadChange& change : merged.applied) {
+        changed += (changed.empty() ? "" : ", ") + change.option;
+        outcome.changed.push_back(change.option);
+    }
+    parts_.audit.note_options(before, node_.config);
+    parts_.audit.note_act("reload", changed, complete ? "done" : "done in part; see the log");
+    node_.log.info({"config_reloaded", "configuration reloaded"},
+                   {{"complete", complete},
+                    {"changed", merged.applied.size()},
+                    {"refused", merged.refused.size()}});
+    return outcome;
+}
+
+ReloadOutcome Reconfigurer::reload_files(Config& config) {
+    ReloadOutcome outcome;
+    const auto note = [&outcome](bool good, const std::string& what) {
+        if (!good) outcome.problems.push_back("failed to reload " + what + "; see the node's log");
+    };
+    parts_.listeners.reload_certificates(config, outcome);
+    parts_.acl.reload_file(config);
+    note(use_rules() && !parts_.acl.file().stale, "the ACL rules");
+    note(parts_.credentials.reload_auth(config), "the users, JWT keys or bans");
+    note(reload_admin(), "the admin tokens");
+    const bool content = parts_.messages.reload_content(config, node_.config, node_.log);
+    node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::Content, content ? 0 : 1);
+    note(content, "the content rules");
+    note(parts_.messages.reload_queue_rules(config, node_.config, node_.log), "the queue rules");
+    return outcome;
+}
+
+bool Reconfigurer::reload_admin() {
+    if (parts_.admin == nullptr || node_.config.admin.tokens_file.empty()) return true;
+    const Status read = parts_.admin->read_tokens(node_.config.admin.tokens_file);
+    node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::AdminTokens, read.ok() ? 0 : 1);
+    if (read.ok()) return true;
+    node_.log.error(
+        {"admin_tokens_reload_failed", "admin token reload failed; keeping the previous tokens"},
+        {{"error", read.error().message}});
+    return false;
+}
+
+// Whoever reads that the configuration is reloaded may rely on the new rules (G9).
+bool Reconfigurer::use_rules() {
+    const uint64_t before = parts_.acl.version();
+    if (!parts_.acl.renew_rules()) return false;
+    if (parts_.acl.version() == before) return true;
+    parts_.loops.post([rules = parts_.acl.rules(), version = parts_.acl.version()](FrontEnd& loop) {
+        loop.set_rules(rules, version);
+    });
+    note_will_rights();
+    if (parts_.loops.loops_are_through()) return true;
+    node_.log.error(
+        {"acl_apply_delayed", "a stalled event loop has not applied the new ACL rules yet"});
+    return false;
+}
+
+// What changes while this goes on is seen by the next call: it has woken the main thread again.
+void Reconfigurer::follow_rights() {
+    const auto users = parts_.cluster.users();
+    const auto rules = parts_.cluster.rules();
+    if (parts_.credentials.refresh()) apply_limits();
+    if (parts_.acl.take_cluster_rules() && use_rules()) {
+        node_.log.info({"cluster_acl_changed", "cluster ACL rules changed"},
+                       {{"lists", parts_.acl.cluster_rules()->size()}});
+    }
+    if (rules == nullptr || (users == obeyed_users_ && rules == obeyed_rules_)) return;
+    if (!parts_.loops.loops_are_through()) return;
+    obeyed_users_ = users;
+    obeyed_rules_ = rules;
+    parts_.cluster.obey(users, rules);
+}
+
+void Reconfigurer::note_will_rights() {
+    const CredentialState& auth = parts_.credentials.credentials();
+    WillRights::Known known{parts_.acl.rules(), parts_.credentials.bans(), auth.files.chain,
+                            parts_.audit.log(), parts_.listeners.tls_contexts()};
+    std::erase(known.tls, nullptr);
+    known.among_others = node_.deployment.has_peers;
+    known.awaits_keys = KeyUrl::is_url(node_.config.auth.jwt.keys) && auth.token_keys == nullptr;
+    parts_.wills.set(std::move(known));
+}
+
+FrontEndOptions Reconfigurer::loop_options() const {
+    FrontEndOptions options = front_end_options(node_.config, loop_count(node_.config));
+    options.stamps = true;
+    options.auth = parts_.credentials.credentials().files.chain;
+    options.bans = parts_.credentials.bans();
+    for (const ScramHash hash : kScramHashes) {
+        if (options.auth != nullptr && options.auth->offers(hash))
+            options.limits.auth_methods.emplace_back(scram_method(hash));
+    }
+    options.passwords = parts_.credentials.passwords();
+    options.rehash = parts_.credentials.rehasher();
+    options.audit = parts_.audit.log();
+    options.hook = parts_.credentials.hook();
+    options.content = parts_.messages.content;
+    options.queue_rules = parts_.messages.queues;
+    options.retained = {&parts_.cluster.retained(), node_.config.mqtt.retained_max,
+                        node_.status.users, node_.config.mqtt.retained_max_per_user};
+    options.traces.exporter = parts_.spans;
+    options.listener_urls = listener_urls(node_.config);
+    options.tls = parts_.listeners.tls_contexts();
+    return options;
+}
+
+void Reconfigurer::apply_limits() {
+    node_.note_limits();
+    {
+        const std::lock_guard lock(mutex_);
+        snapshot_ = {node_.config, parts_.held};
+    }
+    parts_.cluster.host().set_disk_marks(disk_marks(node_.config));
+    node_.logger.set_level(log_options(node_.config.log).level);
+    const auto& listeners = parts_.listeners.groups();
+    for (std::size_t i = 0; i < listeners.size(); ++i)
+        listeners[i]->set_connections_max(node_.config.listeners[i].max_connections);
+    parts_.loops.post([options = loop_options()](FrontEnd& loop) { loop.reconfigure(options); });
+    note_will_rights();
+}
+
+}  // namespace quorate::broker
