@@ -182,13 +182,6 @@ class Outbound {
     void pass_to_loops(uint64_t loops, const Series& series);
     // Where the group leads; nothing: here. Node 0: nowhere.
     [[nodiscard]] std::optional<NodeId> elsewhere(GroupId group) const;
-    // See Leaders; without other nodes nothing ever changes.
-    [[nodiscard]] uint64_t leader_changes() const {
-        return others_ == nullptr ? 0 : others_->leaders.changes();
-    }
-    [[nodiscard]] Leaders::Place leader_place(GroupId group) const {
-        return others_ == nullptr ? Leaders::Place{} : others_->leaders.at(group);
-    }
     // All workers see the parcels of the next flush in the same order relative to those of other
     // threads' flushes that asked for this.
     void post_atomically() { atomic_ = true; }

@@ -1,3 +1,3 @@
 quorate_library(quorate_port
-    SOURCES node_loop_port.cpp node_loop_streams.cpp
+    SOURCES local_port.cpp node_loop_port.cpp port_base.cpp
     DEPS quorate_exchange)

@@ -1,206 +1,285 @@
 #include "cluster/port/node_loop_port.h"
 
 #include <algorithm>
-#include <bit>
+#include <iterator>
 #include <map>
 #include <utility>
 
-#include "cluster/exchange/live_ticket.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
 
 NodeLoopPort::NodeLoopPort(const Context& context, LoopSink& sink)
-    : context_(context),
-      sink_(sink),
-      outbound_(context.exchange, context.exchange.port_of(context.loop), context.others),
-      reader_(context.directory.reader(outbound_.self().value())),
+    : PortBase(context, sink),
+      others_(*context.others),
+      streams_(context.layout.shards),
       in_streams_({context.credit.publishes_max, context.credit.bytes_max}),
-      at_workers_({context.credit.publishes_max, context.credit.bytes_max}),
-      at_loops_(context.exchange.loops(),
-                Credit({context.credit.loop_publishes_max, context.credit.loop_bytes_max})) {
-    lanes_.resize(context.layout.shards);
-    if (context.others != nullptr) {
-        places_.resize(context.layout.shards);
-        streams_.resize(context.layout.shards);
-        pauses_.emplace(context.others->leaders);
-        shared_.emplace(context.layout.shards,
-                        static_cast<SharedFilter::Outcome>(SharedAck::Kind::Settled));
-    }
+      pauses_(others_.leaders),
+      shared_(context.layout.shards, static_cast<SharedFilter::Outcome>(SharedAck::Kind::Settled)),
+      places_(context.layout.shards) {}
+
+void NodeLoopPort::misused() {
+    QUORATE_FATAL("in a cluster every publish goes to its owner");
 }
 
-WorkerId NodeLoopPort::worker_of(ShardId shard) const {
-    return WorkerId(static_cast<uint16_t>(group_of(shard).value() % context_.workers));
-}
-
-LaneClient& NodeLoopPort::lane(ShardId shard) {
-    auto& client = lanes_[shard.value()];
-    if (client == nullptr) {
-        const Lane lane{context_.incarnation, outbound_.self().value(), LaneClass::Control};
-        client = std::make_unique<LaneClient>(group_of(shard), lane);
-    }
-    return *client;
-}
-
-bool NodeLoopPort::command(ShardId shard, uint64_t token, const CommandBody& body) {
-    return lane(shard).submit(token, std::nullopt, body,
-                              outbound_.leader(group_of(shard)).commands);
-}
-
-void NodeLoopPort::give_up(std::vector<uint64_t> tokens) {
-    std::ranges::sort(tokens);
-    for (const auto& lane : lanes_) {
-        if (lane != nullptr) lane->give_up(tokens);
-    }
-}
-
-bool NodeLoopPort::take_credit(std::size_t bytes) {
-    if (!at_workers_.take(bytes)) {
-        refused_ = true;
-        return false;
-    }
-    outstanding_.push_back(bytes);
-    return true;
-}
-
-// Answers come roughly in the order of the publishes; which one is paid back first does not matter.
-void NodeLoopPort::return_credit() {
-    if (outstanding_.empty()) return;
-    at_workers_.answered({1, outstanding_.front()});
-    outstanding_.pop_front();
+NodeLoopPort::Stream& NodeLoopPort::stream(ShardId shard) {
+    auto& found = streams_[shard.value()];
+    if (found == nullptr) found = std::make_unique<Stream>();
+    return *found;
 }
 
 bool NodeLoopPort::publish_to_owner(Ticket ticket, const mqtt::MessageView& message,
-                                    bool skip_loops) {
-    if (owner_distributes()) return into_stream(ticket, message);
-    if (!take_credit(message.payload.size() + message.topic.size())) return false;
-    const GroupId group = group_of(shard_of_topic(message.topic, context_.layout));
-    outbound_.leader(group).owned.add(ticket, skip_loops ? WorkerParcel::kSkipLoops : 0, message);
+                                    bool /*skip_loops*/) {
+    const ShardId shard = shard_of_topic(message.topic, context_.layout);
+    if (pauses_.contains(shard)) return false;
+    Stream& stream = this->stream(shard);
+    if (!stream.items.open()) begin(shard, stream);
+    if (message.qos == mqtt::QoS::AtMostOnce && !message.retain) {
+        // Dropped, and counted, when the owner's thread is far behind or nobody is known to own.
+        if (!outbound_.admit(group_of(shard), message.payload.size())) return true;
+        const bool may_join = others_.peers.all_have(Feature::Series);
+        if (streams_wait_) {
+            context_.exchange.count_drop();
+        } else if (!stream.items.add_qos0(message, may_join)) {
+            context_.exchange.count_lost();
+        }
+        stage(shard, stream);
+        return true;
+    }
+    std::string large;
+    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
+    flat.clear();
+    mqtt::encode_message(flat, message);
+    if (stream.items.full() || !in_streams_.take(flat.size())) {
+        refused_ = true;
+        return false;
+    }
+    PublishStream::Publish publish;
+    publish.connection = message.publisher;
+    publish.ticket = ticket;
+    publish.silent = ticket == 0;
+    publish.deadline = others_.clock.now() + context_.publish_timeout;
+    publish.message = SharedBytes(as_bytes(flat));
+    const bool added = stream.items.add(std::move(publish)).has_value();
+    ASSERT(added, "a stream that is not full takes an item");
+    used_.insert(shard);
+    stage(shard, stream);
     return true;
 }
 
-bool NodeLoopPort::publish_in_order(WorkerId via, Ticket ticket, const mqtt::MessageView& message,
-                                    bool skip_loops) {
-    if (!take_credit(message.payload.size() + message.topic.size())) return false;
-    const uint8_t skip = skip_loops ? WorkerParcel::kSkipLoops : 0;
-    outbound_.worker(via).owned.add(ticket, WorkerParcel::kInOrder | skip, message);
-    // The publisher's previous message may be in this turn's parcel for another worker.
-    if (!skip_loops) outbound_.post_atomically();
-    return true;
+void NodeLoopPort::stage(ShardId shard, Stream& stream) {
+    if (std::exchange(stream.staged, true)) return;
+    staged_.push_back(shard);
 }
 
-void NodeLoopPort::query_outbox(const OutboxQuery& query) {
-    outbound_.leader(group_of(query.shard)).outbox_queries.push_back(query);
-}
-
-void NodeLoopPort::publish_to_shard(ShardId shard, const mqtt::MessageView& message) {
+void NodeLoopPort::begin(ShardId shard, Stream& stream) {
     const GroupId group = group_of(shard);
-    if (!outbound_.admit(group, message.payload.size())) return;
-    outbound_.leader(group).live.add(live_ticket({shard, {}}), 0, message);
+    const bool known = others_.leaders.at(group).node != NodeId();
+    if (!known || others_.clock.now() < stream.begin_at) return;
+    count_lost(stream.items.take());
+    stream.items.begin(others_.leaders.term(group));
+    stage(shard, stream);
 }
 
-bool NodeLoopPort::publish_to_group(const GroupRoute& group, Ticket ticket,
-                                    const mqtt::MessageView& message) {
-    if (ticket != 0 && !take_credit(message.payload.size() + message.topic.size())) return false;
-    const GroupId leads = group_of(group.shard);
-    if (ticket == 0 && !outbound_.admit(leads, message.payload.size())) return true;
-    outbound_.leader(leads).group_batch.add(group, ticket, message);
+void NodeLoopPort::on_stream_answer(const StreamAnswer& answer) {
+    if (answer.shard.value() >= streams_.size()) return;
+    const auto& found = streams_[answer.shard.value()];
+    if (found == nullptr) return;
+    if (!answer.refused) {
+        found->items.answered(answer.attempt, answer.number, answer.code, answer.receivers,
+                              answer.hold_ms);
+    } else if (found->items.refused(answer.attempt)) {
+        found->begin_at = others_.clock.now() + kAgain;
+    }
+}
+
+void NodeLoopPort::look_after_streams() {
+    const auto now = others_.clock.now();
+    const bool expire = now >= next_expire_;
+    if (expire) next_expire_ = now + kExpireEvery;
+    TakenBatch settled;
+    CreditAmount unanswered;
+    for (auto at = used_.begin(); at != used_.end();) {
+        Stream& stream = *streams_[at->value()];
+        if (expire) stream.items.expire(now);
+        for (const PublishStream::Settled& each : stream.items.take_settled()) {
+            const auto code =
+                each.timed_out ? mqtt::ReasonCode::ImplementationSpecificError : each.code;
+            if (each.ticket != 0)
+                settled.taken.push_back({each.ticket, each.receivers, code, each.hold_ms});
+        }
+        if (!stream.items.open()) begin(*at, stream);
+        unanswered.items += stream.items.unanswered();
+        unanswered.bytes += stream.items.bytes();
+        at = stream.items.unanswered() == 0 ? used_.erase(at) : std::next(at);
+    }
+    in_streams_.set_used(unanswered);
+    if (!settled.taken.empty()) sink_.on_taken(settled);
+}
+
+// What was staged before the wait may have timed out since, or its client has gone on at another
+// node: sent now, it would follow newer messages.
+void NodeLoopPort::begin_waiting_streams() {
+    for (const ShardId shard : staged_) {
+        Stream& stream = *streams_[shard.value()];
+        for (const StreamItem& item : stream.items.take().items) {
+            if (item.number == 0) context_.exchange.count_drop(messages_in(item.message.text()));
+        }
+        stream.items.broken();
+        begin(shard, stream);
+    }
+}
+
+void NodeLoopPort::send_streams() {
+    for (const ShardId shard : std::exchange(staged_, {})) {
+        Stream& stream = *streams_[shard.value()];
+        stream.staged = false;
+        PublishStream::Output out = stream.items.take();
+        if (!out.begin && out.items.empty()) continue;
+        if (others_.leaders.at(group_of(shard)).node == NodeId()) count_lost(out);
+        StreamParcel parcel{shard, context_.loop, out.begin, {}};
+        std::size_t bytes = 0;
+        for (StreamItem& item : out.items) {
+            // In parts, since an item of a link is bounded: all that is unanswered may be here.
+            if (bytes >= RemoteOutbound::kParcelBytes) {
+                outbound_.leader(group_of(shard)).streams.push_back(std::move(parcel));
+                parcel = {shard, context_.loop, std::nullopt, {}};
+                bytes = 0;
+            }
+            bytes += item.message.size();
+            parcel.items.push_back(std::move(item));
+        }
+        outbound_.leader(group_of(shard)).streams.push_back(std::move(parcel));
+    }
+}
+
+void NodeLoopPort::count_lost(const PublishStream::Output& unsent) {
+    for (const StreamItem& item : unsent.items) {
+        if (item.number == 0) context_.exchange.count_lost(messages_in(item.message.text()));
+    }
+}
+
+bool NodeLoopPort::request_receipt(std::string_view topic, uint64_t token) {
+    if (!has(Feature::PublishOrder)) return false;
+    const ShardId shard = shard_of_topic(topic, context_.layout);
+    // Without an owner the message was dropped, and nothing has to wait for it.
+    if (others_.leaders.at(group_of(shard)).node == NodeId()) return false;
+    receipts_.push_back({shard, token, std::string(topic)});
     return true;
 }
 
-void NodeLoopPort::publish_to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message) {
-    if (ticket != 0) {
-        at_loops_[loop.value()].use(message.payload.size() + message.topic.size());
-    } else if (!outbound_.admit(loop, message.payload.size())) {
+bool NodeLoopPort::transferring(std::string_view topic) const {
+    return pauses_.contains(shard_of_topic(topic, context_.layout));
+}
+
+void NodeLoopPort::on_notice(const PortRef& from, const TransferNotice& notice) {
+    if (notice.step == TransferNotice::Step::Resume) {
+        if (pauses_.resume(notice)) sink_.on_credit();
         return;
     }
-    outbound_.loop(loop).publishes.add(ticket, 0, message);
+    if (notice.step == TransferNotice::Step::PausePublishes)
+        pauses_.pause(notice, places_[notice.shard.value()], others_.clock.now());
+    transfer_acks_.push_back({from.node, {notice.shard, notice.round, context_.exchange.loops()}});
 }
 
-bool NodeLoopPort::loops_ready(uint64_t loops) {
-    for (; loops != 0; loops &= loops - 1) {
-        if (!at_loops_[static_cast<std::size_t>(std::countr_zero(loops))].covers(1)) {
-            refused_ = true;
-            return false;
-        }
+void NodeLoopPort::send_markers() {
+    for (Receipt& request : receipts_)
+        outbound_.leader(group_of(request.shard)).receipts.push_back(std::move(request));
+    receipts_.clear();
+    for (const auto& [node, ack] : transfer_acks_)
+        outbound_.shard_on(node, ack.shard).transfer_acks.push_back(ack);
+    transfer_acks_.clear();
+}
+
+void NodeLoopPort::hold(LoopParcel& parcel) {
+    const uint64_t bytes = parcel.message_bytes();
+    LoopParcel kept;
+    kept.from = parcel.from;
+    Exchange& exchange = context_.exchange;
+    if (exchange.unread(outbound_.self()) <= exchange.unread_bytes_max()) {
+        kept.deliveries = std::move(parcel.deliveries);
+    } else {
+        // Of QoS 0, which nobody asks about, there is enough.
+        keep_answered(parcel.publishes);
+        parcel.deliveries.for_each([&](const DeliveryView& delivery) {
+            if (delivery.number.value() != 0) return kept.deliveries.add(delivery);
+            exchange.count_drop();
+        });
     }
-    return true;
+    kept.publishes = std::move(parcel.publishes);
+    kept.retained = std::move(parcel.retained);
+    kept.shared = std::move(parcel.shared);
+    const bool any = !kept.retained.empty() || kept.publishes.count > 0 ||
+                     kept.deliveries.count > 0 || !kept.shared.empty();
+    exchange.done(outbound_.self(), bytes - kept.message_bytes());
+    if (any) held_.push_back({std::make_unique<LoopParcel>(std::move(kept))});
 }
 
-void NodeLoopPort::return_loop_credit(LoopId loop, std::size_t answers) {
-    Credit& there = at_loops_[loop.value()];
-    const CreditAmount used = there.used();
-    if (used.items > 0) there.answered({answers, used.bytes / used.items * answers});
+void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
+    SharedDelivery mine = delivery;
+    if (delivery.number == 0) {
+        mine.qos = mqtt::QoS::AtMostOnce;
+        mine.ticket = 0;
+        if (!shared_.hear(delivery.shard, delivery.term)) return count_stale_qos0();
+        return sink_.on_shared(mine);
+    }
+    SharedName name{delivery.shard, delivery.term, delivery.number, delivery.done, delivery.source};
+    const SharedFilter::Verdict verdict = shared_.arrived(name, delivery.ticket);
+    // To be answered here: for another member.
+    SharedAck ack{delivery.shard, delivery.ticket, SharedAck::Kind::Unsent, {}, delivery.term};
+    switch (verdict.kind) {
+        case SharedFilter::Kind::New:
+            mine.ticket = verdict.ticket;
+            sink_.on_shared(mine);
+            return;
+        case SharedFilter::Kind::Settled:
+            // That there was room again has been told already: so it is not waited for.
+            if (verdict.outcome != static_cast<SharedFilter::Outcome>(SharedAck::Kind::NoRoom))
+                ack.kind = static_cast<SharedAck::Kind>(verdict.outcome);
+            break;
+        case SharedFilter::Kind::Full:
+            break;
+        case SharedFilter::Kind::Waiting:
+        case SharedFilter::Kind::Stale:
+            return;
+    }
+    outbound_.leader(group_of(ack.shard)).shared_acks.push_back(ack);
 }
 
-bool NodeLoopPort::relaxed() const {
-    return in_streams_.relaxed() && at_workers_.relaxed() &&
-           std::ranges::all_of(at_loops_, &Credit::relaxed);
+void NodeLoopPort::publisher_gone(uint64_t publisher) {
+    for (const ShardId shard : used_)
+        streams_[shard.value()]->items.connection_gone(publisher);
 }
 
-void NodeLoopPort::taken(PortRef port, const TakenBatch::Taken& taken) {
-    outbound_.taken(port).push_back(taken);
-}
-
-void NodeLoopPort::want(const Want& want) {
-    outbound_.leader(group_of(want.shard)).wants.push_back(want);
+bool NodeLoopPort::awaits_gone(uint64_t publisher) const {
+    return std::ranges::any_of(used_, [&](ShardId shard) {
+        return streams_[shard.value()]->items.awaits_gone(publisher);
+    });
 }
 
 void NodeLoopPort::shared_ack(const SharedAck& ack) {
     SharedAck told = ack;
-    if (shared_ && ack.kind != SharedAck::Kind::Room) {
+    if (ack.kind != SharedAck::Kind::Room) {
         const auto outcome = static_cast<SharedFilter::Outcome>(ack.kind);
-        const auto asker = shared_->settled(ack.ticket, outcome);
+        const auto asker = shared_.settled(ack.ticket, outcome);
         if (!asker) return;
         told.ticket = asker->ticket;
         told.term = asker->term;
     }
-    outbound_.leader(group_of(ack.shard)).shared_acks.push_back(told);
-}
-
-void NodeLoopPort::retained(const RetainedQuery& query) {
-    const ShardId first = query.durable ? query.durable->shard : query.at.shard;
-    auto& queries = outbound_.leader(group_of(first)).retained;
-    queries.push_back(query);
-    queries.back().from = local_port(outbound_.self());
-}
-
-std::optional<ShardId> NodeLoopPort::next_retained(ShardId from) {
-    for (std::size_t shard = from.value(); shard < context_.retained_in.size(); ++shard) {
-        if (context_.retained_in[shard].load() > 0) return ShardId(static_cast<uint32_t>(shard));
-    }
-    return std::nullopt;
-}
-
-void NodeLoopPort::loop_route(std::string_view filter, bool add, uint64_t token) {
-    DirectoryOp op;
-    op.kind = add ? DirectoryOp::Kind::AddLoop : DirectoryOp::Kind::RemoveLoop;
-    op.filter = filter;
-    op.loop = context_.loop;
-    route_ops_.push_back(std::move(op));
-    // Among other nodes one for each op.
-    if (owner_distributes() || token != 0) route_tokens_.push_back(token);
-}
-
-bool NodeLoopPort::match(std::string_view topic, Destinations& out) {
-    return reader_.pin().match(topic, out);
-}
-
-uint64_t NodeLoopPort::table_version() {
-    reader_.pin();
-    return reader_.version();
+    PortBase::shared_ack(told);
 }
 
 // Before the turn's own commands are staged: those follow what they were numbered after.
 void NodeLoopPort::follow_leaders() {
-    const uint64_t changes = outbound_.leader_changes();
+    const uint64_t changes = others_.leaders.changes();
     if (changes == leader_changes_) return;
     leader_changes_ = changes;
     for (std::size_t shard = 0; shard < lanes_.size(); ++shard) {
         const ShardId id(static_cast<uint32_t>(shard));
         const GroupId group = group_of(id);
-        const Leaders::Place place = outbound_.leader_place(group);
+        const Leaders::Place place = others_.leaders.at(group);
         if (place == places_[shard] || place.node == NodeId()) continue;
         places_[shard] = place;
         if (lanes_[shard] != nullptr && lanes_[shard]->moved(place)) {
@@ -216,67 +295,8 @@ void NodeLoopPort::follow_leaders() {
     }
 }
 
-void NodeLoopPort::keep_answered(PublishBatch& batch) {
-    PublishBatch kept;
-    kept.from = batch.from;
-    batch.for_each([&](Ticket ticket, uint8_t flags, const auto& message) {
-        if (ticket != 0) return kept.add(ticket, flags, message);
-        context_.exchange.count_drop();
-    });
-    batch = std::move(kept);
-}
-
-bool NodeLoopPort::give_messages(Waiting& waiting, std::chrono::nanoseconds now) {
-    LoopParcel& parcel = *waiting.parcel;
-    if (now - waiting.since > context_.qos0_wait) {
-        waiting.since = std::chrono::nanoseconds::max();  // once
-        const uint64_t bytes = parcel.message_bytes();
-        keep_answered(parcel.publishes);
-        context_.exchange.done(outbound_.self(), bytes - parcel.message_bytes());
-    }
-    for (const RetainedPage& page : std::exchange(parcel.retained, {}))
-        sink_.on_retained(page);
-    if (parcel.publishes.count > 0 && !sink_.on_publishes(parcel.publishes)) return false;
-    if (parcel.deliveries.count > 0) sink_.on_deliveries(parcel.deliveries);
-    for (const SharedDelivery& delivery : parcel.shared)
-        on_shared(delivery);
-    context_.exchange.done(outbound_.self(), parcel.message_bytes());
-    return true;
-}
-
-void NodeLoopPort::give_answers(const LoopParcel& parcel) {
-    if (!parcel.taken.taken.empty()) {
-        const std::size_t answers = parcel.taken.taken.size();
-        const PortRef from = parcel.from;
-        if (from.local() && context_.exchange.is_loop(from.port)) {
-            return_loop_credit(context_.exchange.loop_at(from.port), answers);
-        } else {
-            for (std::size_t i = 0; i < answers; ++i)
-                return_credit();
-        }
-        sink_.on_taken(parcel.taken);
-    }
-    for (const StreamAnswer& answer : parcel.stream_answers)
-        on_stream_answer(answer);
-    for (const GroupAnswer& answer : parcel.answers)
-        on_answer(answer);
-    // After the answers: a connection that was attached in the same turn is known by then.
-    for (const LetGoRequest& request : parcel.let_go)
-        sink_.on_let_go(request);
-    for (const BacklogNotice& notice : parcel.backlogs)
-        sink_.on_backlog(notice);
-    for (const uint64_t token : parcel.shown)
-        sink_.on_shown(token);
-    for (const Receipt& receipt : parcel.receipts)
-        sink_.on_receipt(receipt.token);
-    for (const OutboxReport& report : parcel.outbox_reports)
-        sink_.on_outbox(report);
-    for (const TransferNotice& notice : parcel.transfer_notices)
-        on_notice(parcel.from, notice);
-}
-
 void NodeLoopPort::give_up_held() {
-    const auto now = context_.others->clock.now();
+    const auto now = others_.clock.now();
     if (!idle_since_) idle_since_ = now;
     const bool any = std::ranges::any_of(
         held_, [](const Waiting& held) { return held.parcel->publishes.count > 0; });
@@ -296,12 +316,7 @@ void NodeLoopPort::give_up_held() {
 void NodeLoopPort::receive() {
     // In this order: whoever has sent what arrived is known to lead, and what an earlier leader was
     // asked for is asked for again before anything older than that comes.
-    context_.exchange.mailbox(context_.loop).take(mail_);
-    const auto now =
-        context_.others != nullptr ? context_.others->clock.now() : SystemClock().now();
-    for (std::unique_ptr<LoopParcel>& parcel : mail_)
-        arrived_.push_back({std::move(parcel), now});
-    mail_.clear();
+    const auto now = take_mail(others_.clock);
     follow_leaders();
     const bool act = may_act();
     bool time = true;
@@ -320,51 +335,26 @@ void NodeLoopPort::receive() {
         } else if (!give_messages(arrived_.front(), now)) {
             break;
         }
+        if (!parcel.taken.taken.empty()) sink_.on_taken(parcel.taken);
+        for (const StreamAnswer& answer : parcel.stream_answers)
+            on_stream_answer(answer);
         give_answers(parcel);
+        for (const TransferNotice& notice : parcel.transfer_notices)
+            on_notice(parcel.from, notice);
     }
     if (!act) give_up_held();
-    if (owner_distributes()) look_after_streams();
+    look_after_streams();
     const auto place_of = [this](ShardId shard) { return places_[shard.value()]; };
-    if (pauses_ && pauses_->expire(now, place_of)) sink_.on_credit();
-    if (refused_ && relaxed()) {
+    if (pauses_.expire(now, place_of)) sink_.on_credit();
+    if (refused_ && in_streams_.relaxed()) {
         refused_ = false;
         sink_.on_credit();
     }
 }
 
-void NodeLoopPort::on_answer(const GroupAnswer& routed) {
-    const auto shard = shard_of_group(routed.group);
-    if (!shard || shard->value() >= lanes_.size()) return;
-    LaneClient& client = lane(*shard);
-    if (routed.answer.code == AnswerCode::Gap) {
-        client.gap(routed.answer.number, outbound_.commands(routed.group));
-        return;
-    }
-    // Nothing was applied, and nothing of this start will be: told "committed", a PUBREL would
-    // leave for what the next connection is sent again.
-    if (routed.answer.code == AnswerCode::Fenced) return;
-    const bool was_full = client.full();
-    if (const auto token = client.answered(routed.answer.number)) {
-        sink_.on_answer(*token, routed.answer);
-    }
-    if (client.behind()) client.go_on(outbound_.commands(routed.group));
-    if (was_full && !client.full()) sink_.on_credit();
-}
-
 void NodeLoopPort::send_routes() {
     if (route_ops_.empty()) return;
     Exchange& exchange = context_.exchange;
-    if (!owner_distributes()) {
-        auto parcel = std::make_unique<LoopParcel>();
-        parcel->from = local_port(outbound_.self());
-        parcel->shown = std::exchange(route_tokens_, {});
-        context_.directory.change(
-            std::exchange(route_ops_, {}),
-            [&exchange, loop = context_.loop, held = std::move(parcel)]() mutable {
-                if (!held->shown.empty()) exchange.post(loop, std::move(held));
-            });
-        return;
-    }
     // First this node's own threads, then the node's routes.
     std::map<uint16_t, std::unique_ptr<WorkerParcel>> parcels;
     for (std::size_t i = 0; i < route_ops_.size(); ++i) {

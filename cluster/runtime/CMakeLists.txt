@@ -1,4 +1,4 @@
 quorate_library(quorate_runtime
-    SOURCES cluster.cpp cluster_nodes.cpp cluster_nodes_orders.cpp node_look.cpp
+    SOURCES cluster.cpp cluster_nodes.cpp node_look.cpp standalone_node.cpp
     DEPS quorate_port quorate_worker quorate_backup quorate_node
     PRIVATE_DEPS fmt::fmt)

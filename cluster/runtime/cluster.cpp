@@ -5,44 +5,32 @@
 #include <atomic>
 #include <functional>
 #include <future>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "cluster/backup/backup_maker.h"
 #include "cluster/backup/restore.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
-#include "cluster/meta/replica_id.h"
-#include "cluster/node/alone.h"
-#include "cluster/node/names.h"
+#include "cluster/port/local_port.h"
 #include "cluster/port/node_loop_port.h"
 #include "cluster/routes/directory.h"
 #include "cluster/runtime/cluster_nodes.h"
 #include "cluster/runtime/node_look.h"
-#include "cluster/worker/flow/budget_enforcer.h"
+#include "cluster/runtime/standalone_node.h"
+#include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "cluster/worker/leader/shard_runner.h"
-#include "cluster/worker/leader/user_tally.h"
-#include "cluster/worker/leader/wildcards_runner.h"
 #include "cluster/worker/worker_router.h"
-#include "proto/base/assert.h"
 
 namespace quorate::cluster {
 namespace {
 
 // How often workers report their counts.
 constexpr std::chrono::milliseconds kReportEvery{1000};
-constexpr std::chrono::seconds kIncarnationLimit{30};
-constexpr std::chrono::seconds kStartLimit{60};
-constexpr std::chrono::seconds kChangeLimit{15};  // beyond an election and a whole lease
 constexpr std::chrono::seconds kReplaceLimit{2};
-constexpr std::chrono::milliseconds kStartPoll{2};
-constexpr ReplicaId kOnlyReplica = replica_id(NodeId(1), kFoundingReplica);
 
 }  // namespace
 
@@ -51,38 +39,28 @@ class Cluster::Impl {
     Impl(ClusterOptions given, const Log& to) : options(std::move(given)), log(to) {}
 
     Status open();
-    // Which node of which cluster this is.
-    Status enter();
     void make_threads();
     Status make_groups();
     [[nodiscard]] StateMachine* machine(GroupId group);
     void group_here(GroupId id, Group* group);
-    Result<Incarnation> begin();
     [[nodiscard]] std::string not_ready() const;
     void hook_turns();
     void on_each_worker(const std::function<void(WorkerId)>& work);
-    Status show_tables();
-    std::string unsound_groups();
     Status start();
     void stop();
     void report(WorkerId worker);
     void log_unread_drops();
-    [[nodiscard]] MetaView meta_view() const;
-    [[nodiscard]] Result<MetaCode> change(const MetaCommandBody& command,
-                                          std::chrono::seconds limit = kChangeLimit);
 
     ClusterOptions options;
     Log log;
     std::unique_ptr<QueueBudgets> budgets;
-    std::unique_ptr<ClusterNodes> nodes;  // null: alone
+    std::unique_ptr<Membership> nodes;
     std::unique_ptr<GroupHost> host;
     std::unique_ptr<Exchange> exchange;
     std::unique_ptr<Directory> directory;
     std::vector<std::unique_ptr<WorkerRouter>> routers;
     std::vector<std::unique_ptr<BudgetEnforcer>> enforcers;  // by worker
-    std::unique_ptr<MetaRunner> meta;
-    std::unique_ptr<MetaAsker> asker;
-    std::unique_ptr<WildcardsRunner> wildcards;
+    std::unique_ptr<WildcardsRunnerBase> wildcards;
     std::vector<std::unique_ptr<ShardRunner>> shards;
     std::unique_ptr<StateCuts> cuts;
     std::unique_ptr<NodeLook> look;
@@ -102,35 +80,30 @@ class Cluster::Impl {
 
 Status Cluster::Impl::open() {
     if (options.node.clustered) {
-        nodes = std::make_unique<ClusterNodes>(options, log);
-        options.host.messages = &nodes->messages();
+        auto clustered = std::make_unique<ClusterNodes>(options, log);
+        options.host.messages = &clustered->messages();
+        nodes = std::move(clustered);
+    } else {
+        nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
     auto opened = GroupHost::open(options.host);
     if (!opened.ok()) return opened.error();
     host = std::move(opened).value();
-    Status named = nodes ? enter()
-                         : name_alone(*host, options.host.storage.data_dir,
-                                      DiskName{options.seed, options.layout});
-    if (!named.ok()) return named;
+    const auto layout = nodes->enter(
+        *host, [this](GroupId group) { return machine(group); },
+        [this](GroupId id, Group* group) { group_here(id, group); });
+    if (!layout.ok()) return layout.error();
+    options.layout = *layout;
     make_threads();
     if (Status status = make_groups(); !status.ok()) return status;
     hook_turns();
     cuts = std::make_unique<StateCuts>(*host, [this](WorkerId worker, bool held) {
         for (const auto& shard : shards) {
-            if (shard->router().id() == worker) shard->hold(held);
+            if (shard->services().id() == worker) shard->hold(held);
         }
     });
-    if (nodes) nodes->answer_backups(*cuts);
+    nodes->answer_backups(*cuts);
     look = std::make_unique<NodeLook>(*host, shards, options.layout);
-    return {};
-}
-
-Status Cluster::Impl::enter() {
-    const auto identity = nodes->enter(
-        *host, [this](GroupId group) { return machine(group); },
-        [this](GroupId id, Group* group) { group_here(id, group); });
-    if (!identity.ok()) return identity.error();
-    options.layout = identity->layout;
     return {};
 }
 
@@ -158,8 +131,7 @@ void Cluster::Impl::make_threads() {
             *exchange, *directory, options.layout, WorkerId(w), workers, &retained, retained_in,
             options.retained_max, users.get(),
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
-            nodes ? &nodes->others() : nullptr,
-            options.may_publish_will ? &options.may_publish_will : nullptr, &log,
+            nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
             options.host.metrics, options.node.feature_level, budgets.get()}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
@@ -171,8 +143,7 @@ Status Cluster::Impl::make_groups() {
     const auto router_of = [&](GroupId group) -> WorkerRouter& {
         return *routers[exchange->worker_of(group).value()];
     };
-    wildcards = std::make_unique<WildcardsRunner>(router_of(kWildcardsGroup), log.as("wildcards"));
-    if (nodes) wildcards->set_lease(&nodes->wildcards_lease());
+    wildcards = nodes->make_wildcards(router_of(kWildcardsGroup), log.as("wildcards"));
     router_of(kWildcardsGroup).add_runner(kWildcardsGroup, *wildcards);
     SharedLeaderOptions shared;
     shared.strategy = options.shared_strategy;
@@ -186,30 +157,10 @@ Status Cluster::Impl::make_groups() {
         router.add_runner(group_of(ShardId(s)), *shards.back());
         enforcers[router.id().value()]->add_shard(*shards.back());
     }
-    if (nodes) return nodes->add_groups();
-    meta = std::make_unique<MetaRunner>(log.as("meta"));
-    // What the only node obeys is made.
-    meta->answer_when_made([this](LogIndex index) { meta->made(index); }, options.rights_changed);
-    asker = std::make_unique<MetaAsker>(*host, *meta);
-    const auto add = [this](GroupId group) {
-        GroupOptions group_options;
-        group_options.id = group;
-        group_options.self = kOnlyReplica;
-        group_options.configuration = {{kOnlyReplica}};
-        group_options.seed = options.seed;
-        return host->add_group(group_options, *machine(group), exchange->worker_of(group));
-    };
-    for (const GroupId group : {kMetaGroup, kWildcardsGroup}) {
-        if (Status status = add(group); !status.ok()) return status;
-    }
-    for (uint32_t s = 0; s < options.layout.shards; ++s) {
-        if (Status status = add(group_of(ShardId(s))); !status.ok()) return status;
-    }
-    return {};
+    return nodes->add_groups();
 }
 
 StateMachine* Cluster::Impl::machine(GroupId group) {
-    if (group == kMetaGroup) return meta.get();
     if (group == kWildcardsGroup) return wildcards.get();
     const auto shard = shard_of_group(group);
     return shard && shard->value() < shards.size() ? shards[shard->value()].get() : nullptr;
@@ -236,39 +187,15 @@ void Cluster::Impl::hook_turns() {
 Status Cluster::Impl::start() {
     if (Status status = host->start(); !status.ok()) return status;
     running = true;
-    const auto allotted = begin();
+    const auto allotted = nodes->join(*exchange, *directory);
     if (!allotted.ok()) return allotted.error();
     incarnation = *allotted;
-    on_each_worker([this](WorkerId w) {
-        WorkerRouter& router = *routers[w.value()];
-        router.set_incarnation(incarnation);
-        if (nodes) return;
-        router.for_each_runner(
-            [this](GroupRunnerBase& runner) { runner.set_group(host->group(runner.group_id())); });
-    });
-    if (!nodes) {
-        if (Status status = show_tables(); !status.ok()) return status;
-    }
+    on_each_worker([this](WorkerId w) { routers[w.value()]->set_incarnation(incarnation); });
     on_each_worker([this](WorkerId w) {
         routers[w.value()]->start_serving();
         report(w);
     });
     return {};
-}
-
-// Groups exist from now on; their runners learn of them on their own threads.
-Result<Incarnation> Cluster::Impl::begin() {
-    if (nodes) return nodes->join(*exchange);
-    // The only replica of each group is here: without it nothing could ever serve.
-    if (const std::string unsound = unsound_groups(); !unsound.empty()) {
-        return Error{ErrorCode::Corrupt,
-                     "the data directory is damaged, and no other node has a copy: " + unsound +
-                         "restore it from a backup, or start with an empty directory"};
-    }
-    const DiskName name{options.seed, options.layout};
-    return start_alone(*host, *meta, *asker,
-                       decode_disk_name(host->engine().cluster_id()).value_or(name),
-                       options.node.name, options.node.feature_level, kIncarnationLimit);
 }
 
 void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {
@@ -283,48 +210,6 @@ void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {
     }
     for (auto& each : done)
         each.get();
-}
-
-// Before anything is owed or accepted, every route that is committed must be in the table: a
-// message matched against less would be done without having reached its subscribers.
-Status Cluster::Impl::show_tables() {
-    const auto deadline = std::chrono::steady_clock::now() + kStartLimit;
-    std::atomic<uint32_t> unled{1};
-    while (unled.load() > 0) {
-        if (std::chrono::steady_clock::now() > deadline) {
-            return Error{ErrorCode::Unavailable, "a group has no leader: " + unsound_groups()};
-        }
-        unled = 0;
-        on_each_worker([&](WorkerId w) {
-            routers[w.value()]->for_each_runner([&](GroupRunnerBase& runner) {
-                if (!runner.led()) ++unled;
-            });
-        });
-        if (unled.load() > 0) std::this_thread::sleep_for(kStartPoll);
-    }
-    std::promise<void> shown;
-    std::atomic<uint32_t> waiting{1};
-    const auto arrived = [&shown, &waiting] {
-        if (--waiting == 0) shown.set_value();
-    };
-    on_each_worker([&](WorkerId w) {
-        routers[w.value()]->for_each_runner([&](GroupRunnerBase& runner) {
-            ++waiting;
-            directory->change(runner.table_ops(), arrived);
-        });
-    });
-    arrived();
-    shown.get_future().get();
-    return {};
-}
-
-std::string Cluster::Impl::unsound_groups() {
-    std::string text;
-    for (const GroupReport& report : host->reports()) {
-        if (report.health == GroupHealth::Sound) continue;
-        text += fmt::format("group {}: {}; ", report.id.value(), report.failure);
-    }
-    return text;
 }
 
 // These messages are dropped before they are matched, so no client can be named.
@@ -344,16 +229,15 @@ void Cluster::Impl::report(WorkerId worker) {
     made.cut_off = routers[worker.value()]->owner().cut_off();
     made.not_retained = routers[worker.value()]->owner().not_retained();
     made.disk_refusals = routers[worker.value()]->disk_refusals();
-    if (const WorkerNodes* of = routers[worker.value()]->nodes()) made.cut_off += of->refused();
+    made.cut_off += routers[worker.value()]->strategy().refused();
     const auto count_group = [&](GroupRunnerBase& runner) {
         ++made.groups;
         if (runner.leading()) ++made.leading;
-        // Among other nodes somebody else may lead; see not_ready().
-        made.healthy = made.healthy && (nodes != nullptr || runner.serving());
+        made.healthy = made.healthy && nodes->healthy(runner);
     };
     routers[worker.value()]->for_each_runner(count_group);
     for (auto& shard : shards) {
-        if (&shard->router() != routers[worker.value()].get()) continue;
+        if (&shard->services() != routers[worker.value()].get()) continue;
         add(made.counters, shard->counted());
         if (!shard->serving()) continue;
         ShardCounts counts = shard->state().counts(shard->time());
@@ -379,8 +263,8 @@ void Cluster::Impl::report(WorkerId worker) {
 
 void Cluster::Impl::stop() {
     if (exchange) exchange->note_loops_stopped();
-    if (nodes && running) nodes->leave();
-    if (nodes) nodes->stop();
+    if (running) nodes->leave();
+    nodes->stop();
     if (!std::exchange(running, false)) return;
     cuts->stop();
     host->stop();
@@ -407,8 +291,7 @@ Status Cluster::start() {
 bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
     const SystemClock clock;
     const auto deadline = clock.now() + limit;
-    while (!not_ready().empty() ||
-           (impl_->nodes && !impl_->nodes->all_shards_led(impl_->options.layout))) {
+    while (!not_ready().empty() || !impl_->nodes->all_shards_led(impl_->options.layout)) {
         if (clock.now() > deadline) return false;
         std::this_thread::sleep_for(std::chrono::milliseconds(2));
     }
@@ -416,7 +299,7 @@ bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
 }
 
 void Cluster::hand_over() {
-    if (impl_->nodes && impl_->running) impl_->nodes->hand_over();
+    if (impl_->running) impl_->nodes->hand_over();
 }
 
 void Cluster::stop() {
@@ -424,49 +307,40 @@ void Cluster::stop() {
 }
 
 NodeWish Cluster::wish() const {
-    return impl_->nodes ? impl_->nodes->wish() : NodeWish::Serve;
+    return impl_->nodes->wish();
 }
 
 Result<ClusterSummary> Cluster::summary() const {
-    if (impl_->nodes) return impl_->nodes->summary();
-    // A lone voter leads whatever it has.
-    const NodeId self = node_of(impl_->incarnation);
-    ClusterSummary out = summarize(*impl_->meta_view().state, [self](GroupId) { return self; });
-    out.self = self;
-    out.not_ready = impl_->not_ready();
-    return out;
+    return impl_->nodes->summary();
 }
 
 Result<ClusterSummary> Cluster::asked_summary() const {
-    if (!impl_->nodes) return summary();
     return impl_->nodes->asked_summary();
 }
 
 Result<MetaCode> Cluster::order(const NodeOrder& order) {
-    if (order.dry_run) return rehearse(*impl_->meta_view().state, order);
-    if (impl_->nodes) return impl_->nodes->order(order);
-    return impl_->change(command_of(order));
+    if (order.dry_run) return rehearse(*impl_->nodes->meta().view().state, order);
+    return impl_->nodes->order(order);
 }
 
 Result<MetaCode> Cluster::place(const PlaceGroup& group) {
-    return impl_->change(group);
+    return impl_->nodes->change(group);
 }
 
 void Cluster::answer_brokers(BrokerAnswer answer) {
     impl_->brokers = std::move(answer);
-    if (impl_->nodes) impl_->nodes->answer_brokers(impl_->brokers);
+    impl_->nodes->answer_brokers(impl_->brokers);
 }
 
 void Cluster::ask_broker(NodeId node, std::string question, BrokerReply reply) {
     if (node == node_of(impl_->incarnation)) {
         return impl_->brokers(std::move(question), std::move(reply));
     }
-    if (impl_->nodes) return impl_->nodes->ask_broker(node, std::move(question), std::move(reply));
-    reply(Error{ErrorCode::NotFound, "there is no such node"});
+    impl_->nodes->ask_broker(node, std::move(question), std::move(reply));
 }
 
 std::vector<NodeId> Cluster::running() const {
-    return impl_->nodes ? impl_->nodes->running() : std::vector{node_of(impl_->incarnation)};
+    return impl_->nodes->running();
 }
 
 const NodeLook& Cluster::look() const {
@@ -482,7 +356,7 @@ Status Cluster::backup(const std::string& version,
              if (node == self) return impl_->cuts->ask(request, std::move(reply));
              impl_->nodes->ask_backup(node, request, std::move(reply));
          }});
-    const MetaView meta = impl_->meta_view();
+    const MetaView meta = impl_->nodes->meta().view();
     const auto now = std::chrono::system_clock::now().time_since_epoch();
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now).count();
     return maker.make(
@@ -497,25 +371,14 @@ Status restore_backup(const ClusterOptions& options, const std::string& file) {
                    file);
 }
 
-MetaView Cluster::Impl::meta_view() const {
-    return nodes ? nodes->view() : meta->view();
-}
-
-Result<MetaCode> Cluster::Impl::change(const MetaCommandBody& command, std::chrono::seconds limit) {
-    MetaAsker& door = nodes ? nodes->asker() : *asker;
-    const auto answer = door.ask_and_wait(new_token(), command, limit);
-    if (!answer.ok()) return answer.error();
-    return answer->code;
-}
-
 // style-exempt(shared_ptr): see there.
 std::shared_ptr<const MetaUsers> Cluster::users() const {
-    return (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view().state->users();
+    return impl_->nodes->meta().newest_view().state->users();
 }
 
 // style-exempt(shared_ptr): see there.
 std::shared_ptr<const MetaRules> Cluster::rules() const {
-    const MetaView view = (impl_->nodes ? impl_->nodes->meta() : *impl_->meta).newest_view();
+    const MetaView view = impl_->nodes->meta().newest_view();
     const NodeId self = node_of(impl_->incarnation);
     const MetaNode* node = view.state->node(self);
     const bool started =
@@ -525,7 +388,7 @@ std::shared_ptr<const MetaRules> Cluster::rules() const {
 
 // style-exempt(shared_ptr): see users().
 void Cluster::obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules) {
-    MetaRunner& meta = impl_->nodes ? impl_->nodes->meta() : *impl_->meta;
+    MetaRunner& meta = impl_->nodes->meta();
     impl_->host->worker_of(kMetaGroup)
         .post_reserved([&meta, users = std::move(users), rules = std::move(rules)]() mutable {
             meta.obey(std::move(users), std::move(rules));
@@ -534,36 +397,32 @@ void Cluster::obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const
 
 Result<MetaCode> Cluster::change_user(const std::string& name,
                                       const std::optional<std::string>& text) {
-    return impl_->change(text ? MetaCommandBody(PutUser{name, *text})
-                              : MetaCommandBody(RemoveUser{name}));
+    return impl_->nodes->change(text ? MetaCommandBody(PutUser{name, *text})
+                                     : MetaCommandBody(RemoveUser{name}));
 }
 
 Result<MetaCode> Cluster::replace_user(const ReplaceUser& command) {
-    const uint32_t level = impl_->meta_view().state->cluster().feature_level;
+    const uint32_t level = impl_->nodes->meta().view().state->cluster().feature_level;
     if (!allows(level, Feature::ReplaceUser)) return MetaCode::TooOld;
-    return impl_->change(command, kReplaceLimit);
+    return impl_->nodes->change(command, kReplaceLimit);
 }
 
 Result<MetaCode> Cluster::change_rules(const std::string& name,
                                        const std::optional<std::string>& text) {
-    return impl_->change(text ? MetaCommandBody(PutRules{name, *text})
-                              : MetaCommandBody(RemoveRules{name}));
+    return impl_->nodes->change(text ? MetaCommandBody(PutRules{name, *text})
+                                     : MetaCommandBody(RemoveRules{name}));
 }
 
 std::unique_ptr<LoopPort> Cluster::make_port(
     LoopId loop, LoopSink& sink, std::function<void(std::optional<LoopId> sender)> tell) {
     impl_->exchange->set_loop(loop, std::move(tell));
-    NodeLoopPort::Context context{*impl_->exchange,
-                                  *impl_->directory,
-                                  impl_->options.layout,
-                                  loop,
-                                  impl_->incarnation,
-                                  impl_->host->workers(),
-                                  LoopCredit{},
-                                  impl_->retained_in,
-                                  impl_->nodes ? &impl_->nodes->others() : nullptr,
-                                  impl_->options.publish_timeout};
+    PortBase::Context context{*impl_->exchange,       *impl_->directory,
+                              impl_->options.layout,  loop,
+                              impl_->incarnation,     impl_->host->workers(),
+                              LoopCredit{},           impl_->retained_in,
+                              impl_->nodes->others(), impl_->options.publish_timeout};
     context.feature_level = impl_->options.node.feature_level;
+    if (context.others == nullptr) return std::make_unique<LocalPort>(context, sink);
     return std::make_unique<NodeLoopPort>(context, sink);
 }
 
@@ -599,15 +458,13 @@ ClusterCounts Cluster::counts() const {
     counts.unread_bytes = impl_->exchange->unread();
     counts.unread_dropped = impl_->exchange->dropped();
     counts.leader_change_dropped = impl_->exchange->lost();
-    if (impl_->nodes != nullptr) {
-        counts.link_dropped = impl_->nodes->dropped();
-        counts.link_strange = impl_->nodes->refused();
-    }
+    counts.link_dropped = impl_->nodes->dropped();
+    counts.link_strange = impl_->nodes->refused();
     return counts;
 }
 
 std::vector<link::LinkState> Cluster::links() const {
-    return impl_->nodes ? impl_->nodes->link_states() : std::vector<link::LinkState>();
+    return impl_->nodes->link_states();
 }
 
 const UserTally* Cluster::tally() const {
@@ -631,7 +488,7 @@ std::string Cluster::Impl::not_ready() const {
             if (!report.healthy) return "a group has no leader here";
         }
     }
-    return nodes ? nodes->not_ready() : "";
+    return nodes->not_ready();
 }
 
 std::string Cluster::not_ready() const {
@@ -640,6 +497,22 @@ std::string Cluster::not_ready() const {
 
 std::vector<GroupReport> Cluster::reports() {
     return impl_->host->reports();
+}
+
+const std::string& Cluster::disk_name() const {
+    return impl_->host->engine().cluster_id();
+}
+
+bool Cluster::disk_full() const {
+    return impl_->host->disk_state() != storage::DiskState::Ample;
+}
+
+void Cluster::set_disk_marks(storage::DiskMarks marks) {
+    impl_->host->set_disk_marks(marks);
+}
+
+Status Cluster::flush_now() {
+    return impl_->host->flush_now();
 }
 
 GroupHost& Cluster::host() {

@@ -25,7 +25,8 @@
 #include "cluster/port/loop_port.h"
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/leader/will_judge.h"
+#include "cluster/worker/leader/user_tally.h"
+#include "cluster/worker/services/will_judge.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
 #include "proto/base/log.h"
@@ -100,7 +101,7 @@ struct ClusterCounts {
     uint64_t leader_change_dropped = 0;
     uint64_t publishes_cut_off = 0;  // at owners, see Owner::cut_off; or CopyDesk::refused
     uint64_t not_retained = 0;       // at owners, see Owner::not_retained
-    uint64_t disk_refusals = 0;      // see WorkerRouter::disk_refusals
+    uint64_t disk_refusals = 0;      // see WorkerServices::disk_refusals
     uint64_t link_dropped = 0;       // items for other nodes, see PostOffice::dropped
     uint64_t link_strange = 0;       // items of theirs that are nobody's
     uint64_t queue_disk_used = 0;    // these four: see QueueBudgets
@@ -118,7 +119,6 @@ using BrokerReply = std::function<void(Result<std::string>)>;
 using BrokerAnswer = std::function<void(std::string question, BrokerReply reply)>;
 
 class NodeLook;
-class UserTally;
 
 class Cluster {
     struct Passkey {};  // only open() makes one
@@ -213,6 +213,13 @@ class Cluster {
     // a leader does not count, since no other node could serve it either. Thread: any.
     [[nodiscard]] std::string not_ready() const;
     [[nodiscard]] std::vector<GroupReport> reports();
+    // What the data directory stores of its cluster: ID and layout, encoded.
+    [[nodiscard]] const std::string& disk_name() const;
+    // Whether the disk refuses growth, and from which use on it does. Thread: any.
+    [[nodiscard]] bool disk_full() const;
+    void set_disk_marks(storage::DiskMarks marks);
+    // As GroupHost::flush_now.
+    [[nodiscard]] Status flush_now();
     [[nodiscard]] GroupHost& host();
 
   private:

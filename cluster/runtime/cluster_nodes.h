@@ -1,9 +1,6 @@
 // This node among others, as one object: links, membership, leases, what drives its groups, and
 // what its threads need to reach the other nodes. A process that runs alone has none.
 //
-//   open ─► enter (who am I) ─► add_groups ─► (host starts) ─► join (incarnation) ─► (serve) ─►
-//   stop
-//
 // Thread: the program's main thread, unless a method says otherwise; what runs on workers says so.
 // Owner: the Cluster; destroyed after host and workers have stopped.
 // Errors: as NodeControl, LinkHost. Spec: design §6.
@@ -18,18 +15,12 @@
 #include <string>
 #include <vector>
 
-#include "cluster/backup/state_cuts.h"
-#include "cluster/exchange/exchange.h"
 #include "cluster/exchange/ingress.h"
 #include "cluster/exchange/post_office.h"
-#include "cluster/group/group_host.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/group/group_post.h"
-#include "cluster/link/link.h"
-#include "cluster/node/meta_runner.h"
 #include "cluster/node/node_control.h"
-#include "cluster/node/node_summary.h"
-#include "cluster/runtime/cluster.h"
+#include "cluster/runtime/membership.h"
 #include "cluster/steward/group_steward.h"
 #include "cluster/steward/table_lease.h"
 #include "proto/base/environment.h"
@@ -37,72 +28,58 @@
 
 namespace quorate::cluster {
 
-class ClusterNodes final : private TableLeases {
+class ClusterNodes final : public Membership, private TableLeases {
   public:
-    // Of shards and `wildcards`, on their workers: a group that came (null: is about to go).
-    using Here = std::function<void(GroupId, Group*)>;
-    using Machine = std::function<StateMachine*(GroupId)>;
-
     // `options` outlive it.
     ClusterNodes(const ClusterOptions& options, const Log& log);
     ~ClusterNodes() override;
 
     // For the host's options, before it is opened.
     [[nodiscard]] MessageSink& messages() { return group_post_; }
-    // Blocks until this process knows which node of which cluster it is.
-    [[nodiscard]] Result<Identity> enter(GroupHost& host, Machine machine, Here here);
-    // The rest requires: entered.
-    [[nodiscard]] Status add_groups() { return control_->add_groups(); }
-    [[nodiscard]] const OtherNodes& others() const { return *others_; }
-    [[nodiscard]] TableLease& wildcards_lease() { return *wildcards_lease_; }
-    // Blocks until `meta` has given this start its incarnation. Requires: the host has started.
-    [[nodiscard]] Result<Incarnation> join(Exchange& exchange);
-    // Thread: any.
-    void stop_waiting();
-    // Before a wanted stop, while clients are told of it: others shall lead from now on. Thread:
-    // any.
-    void hand_over() { handing_over_.store(true); }
-    // Before a wanted stop, when the clients are gone: leaders are handed over, and the cluster is
-    // told that this start has ended, so that nobody waits for it. Gives up after a few seconds.
-    void leave();
-    void stop();
 
-    // Thread: any.
-    [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
-    [[nodiscard]] std::string waits_for() const;
-    // Empty: this node serves.
-    [[nodiscard]] std::string not_ready() const;
-    [[nodiscard]] bool all_shards_led(const ShardLayout& layout) const;
-    // What the cluster wants of this node, and what operators see and ask of it. Thread: any but a
-    // worker or the link thread; `order` blocks for some seconds at most.
-    [[nodiscard]] NodeWish wish() const;
-    [[nodiscard]] ClusterSummary summary() const;
-    // The same, but what nodes on their way out lead they say themselves. Blocks for a second or
-    // two at most.
-    [[nodiscard]] ClusterSummary asked_summary() const;
-    [[nodiscard]] Result<MetaCode> order(const NodeOrder& order);
-    [[nodiscard]] MetaView view() const { return meta_.view(); }
-    [[nodiscard]] MetaRunner& meta() { return meta_; }
-    // Thread: any but a worker or the link thread.
-    [[nodiscard]] MetaAsker& asker() { return control_->asker(); }
-    // Of backups that other nodes make. Before the host starts; stopped after the links.
-    void answer_backups(StateCuts& cuts) { cuts_.store(&cuts, std::memory_order_release); }
-    // Thread: any. `reply` is called once.
-    void ask_backup(NodeId node, const CutRequest& request, StateCuts::Reply reply);
-    // Of questions that brokers ask each other. As answer_backups().
-    void answer_brokers(const BrokerAnswer& answer) {
+    Result<ShardLayout> enter(GroupHost& host, Machine machine, Here here) override;
+    const OtherNodes* others() const override { return &*others_; }
+    std::unique_ptr<WildcardsRunnerBase> make_wildcards(WorkerServices& services,
+                                                        const Log& log) override {
+        auto runner = std::make_unique<WildcardsRunner>(services, log);
+        runner->set_lease(wildcards_lease_.get());
+        return runner;
+    }
+    Status add_groups() override { return control_->add_groups(); }
+    Result<Incarnation> join(Exchange& exchange, Directory& directory) override;
+    void hand_over() override { handing_over_.store(true); }
+    void leave() override;
+    void stop() override;
+
+    // Somebody else may lead; see not_ready().
+    bool healthy(const GroupRunnerBase& /*runner*/) const override { return true; }
+    std::string not_ready() const override;
+    bool all_shards_led(const ShardLayout& layout) const override;
+    NodeWish wish() const override;
+    ClusterSummary summary() const override;
+    ClusterSummary asked_summary() const override;
+    Result<MetaCode> order(const NodeOrder& order) override;
+    MetaRunner& meta() override { return meta_; }
+    void answer_backups(StateCuts& cuts) override { cuts_.store(&cuts, std::memory_order_release); }
+    void answer_brokers(const BrokerAnswer& answer) override {
         brokers_.store(&answer, std::memory_order_release);
     }
-    void ask_broker(NodeId node, std::string question, BrokerReply reply);
-    [[nodiscard]] std::vector<NodeId> running() const;
-    [[nodiscard]] uint64_t dropped() const { return office_.dropped(); }
-    [[nodiscard]] std::vector<link::LinkState> link_states() const { return links_->states(); }
-    [[nodiscard]] uint64_t refused() const { return office_.refused() + group_post_.refused(); }
+    void ask_backup(NodeId node, const CutRequest& request, StateCuts::Reply reply) override;
+    void ask_broker(NodeId node, std::string question, BrokerReply reply) override;
+    std::vector<NodeId> running() const override;
+    std::vector<link::LinkState> link_states() const override { return links_->states(); }
+    uint64_t dropped() const override { return office_.dropped(); }
+    uint64_t refused() const override { return office_.refused() + group_post_.refused(); }
 
   private:
     static constexpr std::chrono::milliseconds kTick{100};
 
+    MetaAsker& asker() override { return control_->asker(); }
     [[nodiscard]] bool valid() const override;
+    // These three from any thread.
+    void stop_waiting();
+    [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
+    [[nodiscard]] std::string waits_for() const;
     // Whether it should lead is judged by that.
     [[nodiscard]] NodeCondition condition() const;
     [[nodiscard]] Status open_links();

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <latch>
+#include <utility>
 
-#include "cluster/meta/replica_id.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
@@ -31,7 +31,7 @@ std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& clie
     on_workers([&](WorkerId worker) {
         for (const std::string& client_id : client_ids) {
             const ShardRunner& shard = *shards_[shard_of(client_id, layout_.shards).value()];
-            if (shard.router().id() != worker || !shard.serving()) continue;
+            if (shard.services().id() != worker || !shard.serving()) continue;
             const auto session = shard.state().session(client_id);
             if (!session) continue;
             SessionLook& look = out.emplace_back(look_at_session(shard, *session));
@@ -45,19 +45,37 @@ std::vector<SessionLook> NodeLook::sessions(const std::vector<std::string>& clie
 
 ShardLook NodeLook::shard(ShardId id) const {
     ShardRunner& runner = *shards_[id.value()];
-    return {host_.worker(runner.router().id()), runner};
+    return {host_.worker(runner.services().id()), runner};
 }
 
-void NodeLook::on_groups(const std::function<void(Group&)>& visit) const {
+std::vector<Group*> NodeLook::groups_of(WorkerId worker) const {
     std::vector<GroupId> all{kMetaGroup, kWildcardsGroup};
     for (const auto& shard : shards_)
         all.push_back(shard->group_id());
+    std::vector<Group*> out;
+    for (const GroupId id : all) {
+        if (&host_.worker_of(id) != &host_.worker(worker)) continue;
+        if (Group* group = host_.group(id)) out.push_back(group);
+    }
+    return out;
+}
+
+void NodeLook::on_groups(const std::function<void(Group&)>& visit) const {
     on_workers([&](WorkerId worker) {
-        for (const GroupId id : all) {
-            if (&host_.worker_of(id) != &host_.worker(worker)) continue;
-            if (Group* group = host_.group(id)) visit(*group);
-        }
+        for (Group* group : groups_of(worker))
+            visit(*group);
     });
+}
+
+bool NodeLook::post(WorkerId worker, ReadReplicas read) const {
+    Task task([this, worker, held = std::move(read)] {
+        std::vector<const Group*> replicas;
+        for (const Group* group : groups_of(worker)) {
+            if (group->health() != GroupHealth::Removed) replicas.push_back(group);
+        }
+        held(replicas);
+    });
+    return host_.worker(worker).post(task);
 }
 
 std::vector<ReplicaLook> NodeLook::replicas() const {
@@ -103,7 +121,7 @@ TopicLook NodeLook::topic(const std::string& name) const {
     out.shard = shard_of_topic(name, layout_);
     on_workers([&](WorkerId worker) {
         for (const auto& shard : shards_) {
-            if (shard->router().id() == worker && shard->serving()) read_topic(*shard, name, out);
+            if (shard->services().id() == worker && shard->serving()) read_topic(*shard, name, out);
         }
     });
     return out;
@@ -113,7 +131,7 @@ void NodeLook::read_topic(const ShardRunner& shard, const std::string& name, Top
     const ShardState& state = shard.state();
     if (shard.shard() == out.shard) {
         TopicOwner& owner = out.owner.emplace();
-        owner.destinations = shard.router().destinations(name);
+        (void)shard.services().match(name, owner.destinations, false);
         // A damaged record is told by the shard itself.
         (void)state.retained_get(name, state.now(), [&owner](const RetainedView& retained) {
             owner.retained_bytes = retained.message.payload.size();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/group/group_host.h"
+#include "cluster/meta/replica_id.h"
 #include "cluster/routes/directory_table.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/topics/destination.h"
@@ -95,7 +96,15 @@ class NodeLook {
     // Begins to hand the group to its voter on that node. Errors: NotLeader; as Group::transfer.
     [[nodiscard]] Status hand_over(GroupId id, NodeId to) const;
 
+    [[nodiscard]] uint32_t workers() const { return host_.workers(); }
+    // Calls `read` on the worker with its replicas, and does not wait for that. False: the worker's
+    // mailbox is full.
+    using ReadReplicas = std::function<void(const std::vector<const Group*>&)>;
+    [[nodiscard]] bool post(WorkerId worker, ReadReplicas read) const;
+
   private:
+    // Those that are open. Thread: that worker's.
+    [[nodiscard]] std::vector<Group*> groups_of(WorkerId worker) const;
     // On each worker, one after the other.
     void on_workers(const std::function<void(WorkerId)>& read) const;
     // Each that is open, on its worker.

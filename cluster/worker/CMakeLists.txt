@@ -1,13 +1,14 @@
 quorate_library(quorate_worker
-    SOURCES flow/budget_enforcer.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
+    SOURCES budget_enforcer.cpp flow/publish_gate.cpp flow/queue_budgets.cpp
             flow/queue_supervisor.cpp flow/trim_plan.cpp leader/count_sums.cpp
             leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
             leader/outbox_watch.cpp leader/route_driver.cpp leader/session_feed.cpp
-            leader/shard_look.cpp leader/shard_runner.cpp leader/shard_runner_outbox.cpp
+            leader/shard_look.cpp leader/shard_runner.cpp
             leader/shared_flights.cpp leader/shared_leader.cpp leader/user_tally.cpp
             leader/wildcards_runner.cpp publish/copy_desk.cpp publish/live_relay.cpp
             publish/node_routes.cpp publish/owner.cpp publish/sequencer.cpp publish/stream_desk.cpp
-            publish/transfer_drain.cpp publish/worker_nodes.cpp worker_retained.cpp
-            worker_rounds.cpp worker_router.cpp
+            publish/transfer_drain.cpp leadership_rounds.cpp retained_replayer.cpp
+            services/worker_lanes.cpp standalone_worker.cpp worker_mode.cpp worker_nodes.cpp
+            worker_router.cpp
     DEPS quorate_exchange quorate_meta quorate_steward
     PRIVATE_DEPS fmt::fmt)

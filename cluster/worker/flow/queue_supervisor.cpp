@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cluster/worker/flow/queue_budgets.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 
 namespace quorate::cluster {
 namespace {
@@ -58,11 +58,12 @@ std::string_view option_of(QueueBudget budget) {
 }
 
 bool QueueSupervisor::budget_pressure() const {
-    return router_.budgets() != nullptr && router_.budgets()->pressure().has_value();
+    return services_.budgets() != nullptr && services_.budgets()->pressure().has_value();
 }
 
 std::string_view QueueSupervisor::pacing_option(const QueuePacer& pacer) const {
-    const auto budget = router_.budgets() != nullptr ? router_.budgets()->pressure() : std::nullopt;
+    const auto budget =
+        services_.budgets() != nullptr ? services_.budgets()->pressure() : std::nullopt;
     if (pacer.cause() == QueuePacer::Cause::Budget && budget) return option_of(*budget);
     return option_of(pacer.cause() == QueuePacer::Cause::Bytes ? QueueLimit::Bytes
                                                                : QueueLimit::Messages);
@@ -101,9 +102,9 @@ bool QueueSupervisor::observe(const ShardState& state, SessionId session, Watch&
     watch.hold_ms = watch.pacer.hold_ms(delay_max_);
     const bool notice_due = !watch.noticed_at || now_ - *watch.noticed_at >= BacklogNotice::kRepeat;
     if (watch.pacer.above_threshold() && notice_due &&
-        router_.reachable(queue->connection->incarnation)) {
+        services_.mode().reachable(queue->connection->incarnation)) {
         watch.noticed_at = now_;
-        router_.outbound().at(*queue->connection).backlogs.push_back({*queue->connection});
+        services_.outbound().at(*queue->connection).backlogs.push_back({*queue->connection});
     }
     const auto view = watch.hold_ms != 0 && !held_before ? state.session(session) : std::nullopt;
     if (view) {
@@ -120,7 +121,7 @@ uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample 
     if (found == groups_.end()) found = groups_.emplace(group, Watch{}).first;
     Watch& watch = found->second;
     sample.budget_pressure = budget_pressure();
-    if (const QueueBudgets* budgets = router_.budgets()) {
+    if (const QueueBudgets* budgets = services_.budgets()) {
         constexpr uint64_t kEntry = QueueUsage::kGroupIndexBytes + QueueUsage::kBodyIndexBytes;
         sample.limit.messages = std::min(sample.limit.messages, budgets->limits().index / kEntry);
         sample.limit.bytes = std::min(sample.limit.bytes, budgets->limits().disk);

@@ -21,7 +21,7 @@
 
 namespace quorate::cluster {
 
-class WorkerRouter;
+class WorkerServices;
 
 // The names of options, for the log.
 [[nodiscard]] std::string_view option_of(QueueLimit limit);
@@ -31,8 +31,8 @@ class QueueSupervisor {
   public:
     static constexpr std::chrono::milliseconds kTick{250};
 
-    QueueSupervisor(WorkerRouter& router, const Log& log, std::chrono::milliseconds delay_max)
-        : router_(router), log_(log), delay_max_(delay_max) {}
+    QueueSupervisor(WorkerServices& services, const Log& log, std::chrono::milliseconds delay_max)
+        : services_(services), log_(log), delay_max_(delay_max) {}
 
     // Before the answers of `actions` are sent.
     void applied(const ShardState& state, Actions& actions, ClusterTime time);
@@ -77,7 +77,7 @@ class QueueSupervisor {
     [[nodiscard]] bool budget_pressure() const;
     void write_log(const LimitKey& key, const Unlogged& event);
 
-    WorkerRouter& router_;
+    WorkerServices& services_;
     LimitLog log_;
     std::chrono::milliseconds delay_max_;
     std::chrono::milliseconds now_{0};

@@ -10,7 +10,7 @@ namespace quorate::cluster {
 
 void GroupRunnerBase::propose(std::string_view command) {
     // Among other nodes whoever asked looks for the leader again; alone there is no other.
-    if (!led_ && router_.nodes() != nullptr) return;
+    if (!led_ && policy().lanes_resend) return;
     if (!defers(command)) propose_now(command);
 }
 
@@ -40,7 +40,7 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
         return group_->propose(command, Growth::Frees).ok();
     }
     if (!propose_refusal(decoded->header)) return false;
-    router_.note_disk_refusal();
+    services_.note_disk_refusal();
     return true;
 }
 
@@ -54,7 +54,7 @@ void GroupRunnerBase::propose_own(const CommandBody& body, uint64_t token) {
     std::string bytes;
     CommandHeader header;
     header.token = token;
-    header.lane = {router_.incarnation(), router_.exchange().port_of(router_.id()).value(),
+    header.lane = {services_.incarnation(), services_.exchange().port_of(services_.id()).value(),
                    LaneClass::Leader};
     encode_command(bytes, header, body);
     propose(bytes);
@@ -93,39 +93,36 @@ void GroupRunnerBase::on_follower(Term term) {
     led_ = false;
     transfer_.reset();
     term_ = term;
-    if (WorkerNodes* nodes = router_.nodes()) {
-        nodes->follow(group_id_);
-        refused_.clear();
-    }
+    services_.mode().follow(group_id_);
+    if (policy().lanes_resend) refused_.clear();
     end_leading();
 }
 
 bool GroupRunnerBase::prepare_transfer(ReplicaId to) {
     const auto shard = shard_of_group(group_id_);
-    if (!shard || !leading() || router_.nodes() == nullptr || !router_.has(Feature::PublishOrder))
-        return false;
-    if (!transfer_ || transfer_->begun) router_.nodes()->drain().begin(*shard, term_);
+    if (!shard || !leading()) return false;
+    const bool draining = transfer_ && !transfer_->begun;
+    if (!draining && !services_.mode().begin_drain(*shard, term_)) return false;
     transfer_ = PlannedTransfer{*shard, to};
     return true;
 }
 
 void GroupRunnerBase::continue_transfer() {
     if (group_ == nullptr) return transfer_.reset();
-    TransferDrain& drain = router_.nodes()->drain();
     if (!transfer_->begun) {
-        if (!drain.advance(transfer_->shard, !router_.holds_qos0(transfer_->shard))) return;
+        if (!services_.mode().advance_drain(transfer_->shard)) return;
         transfer_->begun = true;
         group_->transfer(transfer_->to).ignore_because("a refusal is handled as a failure below");
         proposed_ = true;
     }
     const bool stays = group_->term() == term_ && group_->leader() == group_->self();
     if (group_->transferring() || !stays) return;
-    drain.cancel(transfer_->shard);
+    services_.mode().cancel_drain(transfer_->shard);
     transfer_.reset();
 }
 
 void GroupRunnerBase::tables_shown(Term term) {
-    if (leading() && term == term_) router_.nodes()->lead(group_id_, term);
+    if (leading() && term == term_) services_.mode().lead(group_id_, term);
 }
 
 bool GroupRunnerBase::confirm(std::function<void(bool)> done) {
@@ -189,18 +186,18 @@ void GroupRunnerBase::show(std::vector<DirectoryOp> ops, std::vector<GroupAnswer
 // What follows comes through a parcel to this worker's own mailbox: `shown` runs on the directory's
 // thread, which may only post.
 void GroupRunnerBase::show(std::vector<DirectoryOp> ops, std::unique_ptr<WorkerParcel> then) {
-    then->from = local_port(router_.outbound().self());
-    Exchange& exchange = router_.exchange();
-    const WorkerId worker = router_.id();
-    router_.directory().change(std::move(ops),
-                               [&exchange, worker, held = std::move(then)]() mutable {
-                                   exchange.post(worker, std::move(held));
-                               });
+    then->from = local_port(services_.outbound().self());
+    Exchange& exchange = services_.exchange();
+    const WorkerId worker = services_.id();
+    services_.directory().change(std::move(ops),
+                                 [&exchange, worker, held = std::move(then)]() mutable {
+                                     exchange.post(worker, std::move(held));
+                                 });
 }
 
 void GroupRunnerBase::show_all() {
     auto parcel = std::make_unique<WorkerParcel>();
-    if (router_.nodes() != nullptr) parcel->tables_shown.emplace_back(group_id_, term_);
+    if (policy().announces) parcel->tables_shown.emplace_back(group_id_, term_);
     show(table_ops(), std::move(parcel));
 }
 

@@ -15,7 +15,7 @@
 #include "cluster/group/group.h"
 #include "cluster/group/state_machine.h"
 #include "cluster/topics/route_table.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 #include "proto/base/ids.h"
 #include "proto/base/log.h"
 
@@ -23,8 +23,8 @@ namespace quorate::cluster {
 
 class GroupRunnerBase : public StateMachine {
   public:
-    GroupRunnerBase(GroupId group, WorkerRouter& router, const Log& log)
-        : group_id_(group), router_(router), log_(log) {}
+    GroupRunnerBase(GroupId group, WorkerServices& services, const Log& log)
+        : group_id_(group), services_(services), log_(log) {}
 
     // Before the host starts serving; the group outlives the runner's use of it. Null: this node
     // has no copy any more.
@@ -71,7 +71,10 @@ class GroupRunnerBase : public StateMachine {
     // Leads, and serves.
     [[nodiscard]] bool leading() const { return led_ && started_; }
     [[nodiscard]] bool serving() const { return leading() && group_ != nullptr; }
-    [[nodiscard]] WorkerRouter& router() const { return router_; }
+    // What a runner of this node may be asked for. Alone every group is led here, and what comes
+    // before it is waits; among others whoever asks is to look for the leader again.
+    [[nodiscard]] bool accepts_work() const { return leading() || !policy().lanes_resend; }
+    [[nodiscard]] WorkerServices& services() const { return services_; }
     [[nodiscard]] Term term() const { return term_; }
     [[nodiscard]] GroupId group_id() const { return group_id_; }
 
@@ -81,6 +84,7 @@ class GroupRunnerBase : public StateMachine {
     [[nodiscard]] static std::vector<DirectoryOp> all_directory_ops(const RouteTable& routes);
 
   protected:
+    [[nodiscard]] const LeaderMode::Policy& policy() const { return services_.mode().policy; }
     // Whatever a new leader does first, and what it stops doing.
     virtual void begin_leading() = 0;
     virtual void end_leading() {}
@@ -106,7 +110,7 @@ class GroupRunnerBase : public StateMachine {
     void hide_all();
 
     GroupId group_id_;
-    WorkerRouter& router_;
+    WorkerServices& services_;
     Log log_;
     Group* group_ = nullptr;
 

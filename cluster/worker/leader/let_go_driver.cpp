@@ -4,7 +4,7 @@ namespace quorate::cluster {
 
 void LetGoDriver::ask(const LetGo& request) {
     // Connections of incarnations that ended are ended by NodeDown.
-    if (!router_.reachable(request.connection.incarnation)) return;
+    if (!services_.mode().reachable(request.connection.incarnation)) return;
     asked_[request.session] = request;
     send(request);
 }
@@ -23,7 +23,7 @@ void LetGoDriver::repeat(const ShardState& state) {
 }
 
 void LetGoDriver::send(const LetGo& request) {
-    router_.outbound().at(request.connection).let_go.push_back({shard_, request});
+    services_.outbound().at(request.connection).let_go.push_back({shard_, request});
 }
 
 }  // namespace quorate::cluster

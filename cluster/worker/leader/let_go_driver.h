@@ -15,7 +15,7 @@
 #include <map>
 
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -24,7 +24,7 @@ class LetGoDriver {
   public:
     static constexpr std::chrono::seconds kRepeat{1};
 
-    LetGoDriver(ShardId shard, WorkerRouter& router) : shard_(shard), router_(router) {}
+    LetGoDriver(ShardId shard, WorkerServices& services) : shard_(shard), services_(services) {}
 
     // Sends the request, and keeps it for repeat().
     void ask(const LetGo& request);
@@ -38,7 +38,7 @@ class LetGoDriver {
     void send(const LetGo& request);
 
     ShardId shard_;
-    WorkerRouter& router_;
+    WorkerServices& services_;
     std::map<SessionId, LetGo> asked_;
 };
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 
 namespace quorate::cluster {
 
@@ -28,8 +28,8 @@ void OutboxWatch::outbox_moved(const ShardState& state) {
 
 void OutboxWatch::send(OutboxReport report) {
     const ConnectionRef connection = report.connection;
-    if (!router_.reachable(connection.incarnation)) return;
-    router_.outbound().at(connection).outbox_reports.push_back(std::move(report));
+    if (!services_.mode().reachable(connection.incarnation)) return;
+    services_.outbound().at(connection).outbox_reports.push_back(std::move(report));
 }
 
 }  // namespace quorate::cluster

@@ -16,11 +16,11 @@
 namespace quorate::cluster {
 
 class ShardState;
-class WorkerRouter;
+class WorkerServices;
 
 class OutboxWatch {
   public:
-    explicit OutboxWatch(WorkerRouter& router) : router_(router) {}
+    explicit OutboxWatch(WorkerServices& services) : services_(services) {}
 
     // Reports at once, and again when the entries are done.
     void query(const OutboxQuery& asked, const ShardState& state);
@@ -31,7 +31,7 @@ class OutboxWatch {
   private:
     void send(OutboxReport report);
 
-    WorkerRouter& router_;
+    WorkerServices& services_;
     std::map<AwaitKey, OutboxQuery> watchers_;
 };
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -26,7 +26,7 @@ struct RouteName {
 
 class RouteDriver {
   public:
-    RouteDriver(ShardId shard, WorkerRouter& router) : shard_(shard), router_(router) {}
+    RouteDriver(ShardId shard, WorkerServices& services) : shard_(shard), services_(services) {}
 
     void start(Term term);
     void stop();
@@ -58,7 +58,7 @@ class RouteDriver {
     static constexpr std::size_t kMadeBytes = std::size_t{256} << 10U;
 
     ShardId shard_;
-    WorkerRouter& router_;
+    WorkerServices& services_;
     Term term_;
     RouteSerial sent_up_to_;
     uint32_t next_token_ = 0;

@@ -86,7 +86,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
                              ClusterTime leader_now, std::vector<Expired>& expired) {
     const auto session = state.queue_status(id);
     if (!session || !session->connection || session->epoch != feed.epoch ||
-        !router_.reachable(session->connection->incarnation)) {
+        !services_.mode().reachable(session->connection->incarnation)) {
         if (!session || session->epoch > feed.epoch) feeds_.erase(id);
         return {};
     }
@@ -101,7 +101,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
         if (feed.next < session->next) await_window(id, feed);
         return {};
     }
-    DeliveryBatch& batch = router_.outbound().at(*session->connection).deliveries;
+    DeliveryBatch& batch = services_.outbound().at(*session->connection).deliveries;
     uint32_t read = 0;
     bool more = false;
     bool held = false;  // something waits that may not be sent yet

@@ -19,7 +19,7 @@
 
 #include "cluster/exchange/traffic.h"
 #include "cluster/shard/shard_state.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 
@@ -27,7 +27,7 @@ namespace quorate::cluster {
 
 class SessionFeed {
   public:
-    explicit SessionFeed(WorkerRouter& router) : router_(router) {}
+    explicit SessionFeed(WorkerServices& services) : services_(services) {}
 
     void want(const Want& want);
     // `session` has something new, or its window moved.
@@ -68,7 +68,7 @@ class SessionFeed {
     [[nodiscard]] Status send_one(const ShardState& state, SessionId id, Feed& feed,
                                   ClusterTime leader_now, std::vector<Expired>& expired);
 
-    WorkerRouter& router_;
+    WorkerServices& services_;
     std::map<SessionId, Feed> feeds_;
     std::vector<SessionId> touched_;
     std::vector<SessionId> at_window_;

@@ -14,6 +14,7 @@ namespace {
 
 // A timer fires this much after the deadline, so that the leader's clock is past it for certain.
 constexpr std::chrono::milliseconds kTimerSlack{1};
+constexpr std::chrono::milliseconds kJudgeAgain{100};
 constexpr uint64_t kStampEvery_ms = 10'000;
 constexpr uint64_t kRetainedPageBytes = 256U << 10;
 constexpr uint32_t kRetainedSteps = 256;  // topics looked at for one page of this shard
@@ -34,24 +35,24 @@ bool waits(const CommandResult& result) {
 }  // namespace
 
 ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
-                         const SharedLeaderOptions& shared, WorkerRouter& router, const Log& log)
-    : GroupRunnerBase(group_of(shard), router, log),
+                         const SharedLeaderOptions& shared, WorkerServices& services,
+                         const Log& log)
+    : GroupRunnerBase(group_of(shard), services, log),
       shard_(shard),
       options_(options),
-      routes_(shard, router),
-      feed_(router),
-      let_gos_(shard, router),
+      routes_(shard, services),
+      feed_(services),
+      let_gos_(shard, services),
       shared_(
-          shard, router, shared,
+          shard, services, shared,
           [this](const CommandBody& body, uint64_t token) { propose_own(body, token); },
           [this](const OutboxTarget& target, OutboxNumber number, HandedOver how) {
               (how == HandedOver::Taken ? done_ : back_)[target].push_back(number);
           },
           [this] { return group_->time(); }),
       kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}),
-      supervisor_(router, log, options.pace_delay_max) {
+      supervisor_(services, log, options.pace_delay_max) {
     shared_.set_supervisor(supervisor_);
-    if (router.nodes() != nullptr) shared_.confirm_answers();
 }
 
 ShardRunner::~ShardRunner() = default;
@@ -64,7 +65,7 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
     // Not the limits of this node: another node, or the last start of this one, may have others.
     ShardOptions alike = options_;
     static_cast<ShardLimits&>(alike) = {};
-    state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, router_.layout()}, alike);
+    state_ = std::make_unique<ShardState>(ShardState::Identity{shard_, services_.layout()}, alike);
     const Status status = state_->load(store);
     report_usage(state_->usage());
     return status;
@@ -74,8 +75,8 @@ void ShardRunner::unloaded() {
     set_group(nullptr);
     state_.reset();
     report_usage({});
-    router_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
-    router_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
+    services_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
+    services_.sessions_changed(-static_cast<int64_t>(std::exchange(session_count_, 0)));
 }
 
 Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) {
@@ -173,9 +174,9 @@ void ShardRunner::applied(LogIndex) {
     }
     if (actions_.retained_changed) count_retained();
     count_sessions();
-    if (const QueueBudgets* budgets = router_.budgets()) {
+    if (const QueueBudgets* budgets = services_.budgets()) {
         if (budgets->caches_full())
-            state_->shrink_caches(budgets->limits().cache / router_.layout().shards);
+            state_->shrink_caches(budgets->limits().cache / services_.layout().shards);
         report_usage(state_->usage());
     }
     actions_.clear();
@@ -193,8 +194,8 @@ void ShardRunner::send_live(const LiveCopy& copy) {
                   message->message_expiry_s);
         return;
     }
-    if (!router_.reachable(copy.connection.incarnation)) return;
-    if (!router_.outbound().admit(copy.connection, flat.size())) return;
+    if (!services_.mode().reachable(copy.connection.incarnation)) return;
+    if (!services_.outbound().admit(copy.connection, flat.size())) return;
     DeliveryView delivery;
     delivery.connection = copy.connection;
     delivery.session = copy.session;
@@ -202,7 +203,7 @@ void ShardRunner::send_live(const LiveCopy& copy) {
     delivery.epoch = copy.epoch;
     delivery.retain = copy.retain;
     delivery.subscription_ids = copy.subscription_ids;
-    router_.outbound().at(copy.connection).deliveries.add_flat(delivery, flat.text());
+    services_.outbound().at(copy.connection).deliveries.add_flat(delivery, flat.text());
 }
 
 void ShardRunner::keep_qos0(SessionId session, const SharedBytes& flat, bool retain,
@@ -231,7 +232,7 @@ void ShardRunner::keep_qos0(SessionId session, const SharedBytes& flat, bool ret
 void ShardRunner::send_kept(const Want& want) {
     const auto session = state_->session(want.session);
     if (!session || !session->connection || session->epoch != want.epoch) return;
-    if (!router_.reachable(session->connection->incarnation)) return;
+    if (!services_.mode().reachable(session->connection->incarnation)) return;
     const uint64_t now = group_->time().value();
     DeliveryView delivery;
     delivery.connection = *session->connection;
@@ -253,20 +254,20 @@ void ShardRunner::send_kept(const Want& want) {
         }
         delivery.retain = kept.retain;
         delivery.subscription_ids = kept.subscription_ids;
-        router_.outbound().at(delivery.connection).deliveries.add(delivery);
+        services_.outbound().at(delivery.connection).deliveries.add(delivery);
     }
 }
 
 void ShardRunner::count_retained() {
     const uint64_t now = state_->counts().retained;
-    router_.retained_changed(shard_, retained_count_, now);
+    services_.retained_changed(shard_, retained_count_, now);
     retained_count_ = now;
 }
 
 void ShardRunner::count_sessions() {
     const uint64_t now = state_->session_count();
     if (now == session_count_) return;
-    router_.sessions_changed(static_cast<int64_t>(now) - static_cast<int64_t>(session_count_));
+    services_.sessions_changed(static_cast<int64_t>(now) - static_cast<int64_t>(session_count_));
     session_count_ = now;
 }
 
@@ -277,15 +278,15 @@ void ShardRunner::send_answers() {
         Answer& answer = actions_.answers[at];
         if (std::holds_alternative<AckResult>(answer.result)) feed_.windows_moved();
         const bool own = answer.lane.lane_class == LaneClass::Leader &&
-                         answer.lane.incarnation == router_.incarnation();
+                         answer.lane.incarnation == services_.incarnation();
         if (own && answer.token == kOrderToken) {
             if (order_done_) std::exchange(order_done_, nullptr)(answer.code);
         } else if (own && answer.token != 0) {
             shared_.on_pick(answer.token, answer.code);
         }
         if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
-            attach->will_unfinished =
-                state_->will_unfinished(attach->session) && router_.has(Feature::PublishOrder);
+            attach->will_unfinished = state_->will_unfinished(attach->session) &&
+                                      services_.mode().has(Feature::PublishOrder);
         }
         const auto waiting = waiting_.find(at);
         if (waiting != waiting_.end()) {
@@ -293,14 +294,14 @@ void ShardRunner::send_answers() {
         } else if (std::holds_alternative<RouteResult>(answer.result)) {
             when_shown.push_back({group_id(), std::move(answer)});
         } else {
-            router_.route_answer({group_id(), std::move(answer)});
+            services_.route_answer({group_id(), std::move(answer)});
         }
     }
     // After the answers have begun to wait: what they wait for may be made in this very turn.
     for (const RouteMade& made : actions_.made)
         routes_.made(made, ready);
     for (GroupAnswer& answer : ready)
-        router_.route_answer(std::move(answer));
+        services_.route_answer(std::move(answer));
     if (changed_filters_.empty() && when_shown.empty()) return;
     std::vector<DirectoryOp> ops;
     for (const std::string& filter : changed_filters_) {
@@ -352,8 +353,8 @@ void ShardRunner::end_leading() {
     if (before_term_) add(counted_, state_->counters(), *before_term_);
     before_term_.reset();
     if (order_done_) std::exchange(order_done_, nullptr)(std::nullopt);
-    announced_ = false;
-    if (router_.nodes() != nullptr && state_ != nullptr) hide_all();
+    announced_ = !policy().announces;
+    if (policy().announces && state_ != nullptr) hide_all();
     routes_.stop();
     feed_.clear();
     kept_qos0_.clear();
@@ -361,7 +362,7 @@ void ShardRunner::end_leading() {
     supervisor_.clear();
     // Among other nodes the lanes send them to the next leader.
     for (const std::string& command : gate_.take_all()) {
-        if (router_.nodes() == nullptr) propose_now(command);
+        if (!policy().lanes_resend) propose_now(command);
     }
     outbox_watch_.clear();
     shared_.end();
@@ -408,8 +409,7 @@ void ShardRunner::deal_with_others() {
         routes_dirty_ = false;
         routes_.drive(*state_);
     }
-    const bool known = announced_ || router_.nodes() == nullptr;
-    if (outbox_dirty_ && known) drive_outbox();
+    if (outbox_dirty_ && announced_) drive_outbox();
     if (!done_.empty() || !back_.empty()) {
         for (auto& [target, numbers] : done_)
             propose_own(OutboxDone{target, std::move(numbers)});
@@ -422,7 +422,7 @@ void ShardRunner::deal_with_others() {
 }
 
 void ShardRunner::work() {
-    if (!limits_final_ && router_.has(Feature::FlowControl)) {
+    if (!limits_final_ && services_.mode().has(Feature::FlowControl)) {
         propose_limits();
         presence_dirty_ = true;
     }
@@ -431,8 +431,7 @@ void ShardRunner::work() {
     if (!held_) deal_with_others();
     if (shared_.idle() && feed_.idle()) return;  // most shards in most turns: not even the time
     const ClusterTime now = group_->time();
-    const bool known = announced_ || router_.nodes() == nullptr;
-    if (known && !held_) {
+    if (announced_ && !held_) {
         if (const Status worked = shared_.work(*state_, now); !worked.ok()) damaged(worked.error());
     }
     if (const Status sent = feed_.send(*state_, now, expired_); !sent.ok()) damaged(sent.error());
@@ -481,8 +480,8 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
                       match.subscription_ids, message.message_expiry_s);
             return;
         }
-        if (!router_.reachable(match.connection.incarnation)) return;
-        if (!router_.outbound().admit(match.connection, message.payload.size())) return;
+        if (!services_.mode().reachable(match.connection.incarnation)) return;
+        if (!services_.outbound().admit(match.connection, message.payload.size())) return;
         DeliveryView delivery;
         delivery.connection = match.connection;
         delivery.session = match.session;
@@ -491,7 +490,7 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
         delivery.retain = match.retain_as_published && message.retain;
         delivery.message = message;
         delivery.subscription_ids = match.subscription_ids;
-        router_.outbound().at(match.connection).deliveries.add(delivery);
+        services_.outbound().at(match.connection).deliveries.add(delivery);
     });
 }
 
@@ -512,15 +511,15 @@ void ShardRunner::tell_presence(SessionId id) {
     if (!queue) return;
     const bool connected = queue->connection && !queue->evicted;
     std::optional<uint32_t> room;
-    if (router_.has(Feature::FlowControl)) {
+    if (services_.mode().has(Feature::FlowControl)) {
         const uint64_t allowed = std::min<uint64_t>(
             queue->receive_maximum, SharedPresence::kFirstRoom + queue->acknowledged);
         room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
     }
     for (const std::string_view filter : state_->shared_filters(id)) {
         const std::string_view group = *shared_group_of(filter);
-        const ShardId at = shard_of_group(group, router_.layout());
-        router_.outbound()
+        const ShardId at = shard_of_group(group, services_.layout());
+        services_.outbound()
             .leader(group_of(at))
             .presence.push_back({at, std::string(group), Destination::to_session(shard_, id),
                                  connected, room, term()});
@@ -555,15 +554,15 @@ void ShardRunner::schedule_flow() {
 
 void ShardRunner::propose_limits() {
     const ShardLimits& present = state_->limits();
-    limits_final_ = present.flow_control || router_.has(Feature::FlowControl);
+    limits_final_ = present.flow_control || services_.mode().has(Feature::FlowControl);
     const ShardLimits wanted = limits_final_ ? options_ : without_flow_control(options_, present);
     limits_final_ = limits_final_ || !options_.flow_control;
     if (wanted != present) propose_own(SetLimits{wanted});
 }
 
 void ShardRunner::report_usage(const QueueUsage& now) {
-    if (router_.budgets() == nullptr || now == usage_) return;
-    router_.budgets()->change(std::exchange(usage_, now), now);
+    if (services_.budgets() == nullptr || now == usage_) return;
+    services_.budgets()->change(std::exchange(usage_, now), now);
 }
 
 void ShardRunner::stamp_time() {
@@ -625,7 +624,7 @@ void ShardRunner::schedule_repeat() {
 
 void ShardRunner::owe_node_downs() {
     for (const Incarnation incarnation : state_->attached_incarnations()) {
-        if (router_.ended(incarnation)) propose_own(NodeDown{incarnation});
+        if (services_.mode().ended(incarnation)) propose_own(NodeDown{incarnation});
     }
 }
 
@@ -655,6 +654,134 @@ void ShardRunner::on_timer() {
     if (!leading()) return;
     let_gos_.repeat(*state_);
     propose_own(Tick{});
+}
+
+// What a shard owes to others, handed over by its leader: R-5.
+
+bool ShardRunner::has_ended(const OutboxTarget& target) const {
+    return target.kind == OutboxTargetKind::Node && services_.mode().ended(target.node);
+}
+
+void ShardRunner::drive_outbox() {
+    outbox_dirty_ = false;
+    for (const OutboxTarget& target : state_->outbox_targets()) {
+        if (has_ended(target)) continue;  // NodeDown takes its entries back
+        auto found = handed_over_.find(target);
+        if (found == handed_over_.end()) {
+            found = handed_over_.emplace(target, HandingOver{++attempts_, {}, {}}).first;
+        }
+        HandingOver& to = found->second;
+        bool waits = false;  // and all behind it, since they leave in order
+        const Status status = state_->outbox_window(
+            target, to.read, options_.outbox_window, group_->time(),
+            [&](const OutboxEntryView& entry) {
+                const auto allowed = waits ? std::nullopt : services_.may_publish(entry.message);
+                waits = !allowed;
+                if (waits) return;
+                to.read = entry.source.number;
+                if (*allowed) {
+                    take_entry(target, entry, to);
+                } else {
+                    done_[target].push_back(entry.source.number);
+                }
+            });
+        if (!status.ok()) {
+            damaged(status.error());
+            return;
+        }
+        if (waits) judge_later();
+    }
+}
+
+void ShardRunner::judge_later() {
+    if (judge_scheduled_ || worker_ == nullptr) return;
+    judge_scheduled_ = worker_
+                           ->call_later(kJudgeAgain,
+                                        [this] {
+                                            judge_scheduled_ = false;
+                                            outbox_dirty_ = true;
+                                        })
+                           .ok();
+}
+
+void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& entry,
+                             HandingOver& to) {
+    if (entry.expired) {
+        if (target.kind == OutboxTargetKind::Session)
+            shared_.handed_over(entry.group, entry.member);
+        done_[target].push_back(entry.source.number);
+        return;
+    }
+    std::string flat;
+    mqtt::MessageView message = entry.message;
+    message.author = {};
+    mqtt::encode_message(flat, message);
+    switch (target.kind) {
+        case OutboxTargetKind::Topic: {
+            HandOver item{entry.source, {},         SharedBytes(as_bytes(flat)),
+                          term(),       to.attempt, to.sent};
+            to.sent = entry.source.number;
+            services_.outbound()
+                .leader(group_of(target.shard))
+                .hand_overs.push_back(std::move(item));
+            return;
+        }
+        case OutboxTargetKind::Group: {
+            GroupPublish publish;
+            publish.from = local_port(services_.outbound().self());
+            publish.group = {target.shard, std::string(entry.group)};
+            publish.message = SharedBytes(as_bytes(flat));
+            publish.source = entry.source;
+            publish.to_outbox = true;
+            services_.outbound()
+                .leader(group_of(target.shard))
+                .groups.push_back(std::move(publish));
+            return;
+        }
+        case OutboxTargetKind::Session: {
+            const uint32_t token = next_hand_over_++;
+            session_hand_overs_[token] = {target, entry.source.number, std::string(entry.group),
+                                          entry.member};
+            const std::string filter = "$share/" + std::string(entry.group);
+            Enqueue command;
+            command.message = flat;
+            command.source = entry.source;
+            command.only = Restriction{{entry.member.session}, filter};
+            services_.lanes().submit(group_of(target.shard), LaneClass::Publish,
+                                     lane_token(LaneUser::HandOver, shard_, token),
+                                     SourceFence{shard_, term()}, command);
+            return;
+        }
+        case OutboxTargetKind::Node:
+            shared_.send_picked(target, entry, SharedBytes(as_bytes(flat)));
+            return;
+        case OutboxTargetKind::Publisher:
+        case OutboxTargetKind::Retained:
+            return;  // never in an outbox
+    }
+}
+
+void ShardRunner::hand_over_answered(uint32_t token) {
+    const auto found = session_hand_overs_.find(token);
+    if (found == session_hand_overs_.end()) return;
+    done_[found->second.target].push_back(found->second.number);
+    shared_.handed_over(found->second.group, found->second.member);
+    session_hand_overs_.erase(found);
+}
+
+void ShardRunner::hand_over_done(const HandOverDone& done) {
+    if (!leading()) return;
+    done_[done.target].push_back(done.number);
+    if (done.hold_ms == 0 || done.target.kind != OutboxTargetKind::Topic) return;
+    // The outbox is shared by all clients of the shard and is never held; the publisher is (G11).
+    const ClusterTime now = group_->time();
+    const Status read = state_->outbox_window(
+        done.target, OutboxNumber(done.number.value() - 1), 1, now,
+        [&](const OutboxEntryView& entry) {
+            if (entry.source.number == done.number)
+                supervisor_.pace_publisher(entry.message.publisher, done.hold_ms, now);
+        });
+    if (!read.ok()) damaged(read.error());
 }
 
 }  // namespace quorate::cluster

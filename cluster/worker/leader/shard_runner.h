@@ -18,6 +18,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/group/worker.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
@@ -34,7 +35,7 @@ namespace quorate::cluster {
 class ShardRunner final : public GroupRunnerBase {
   public:
     ShardRunner(ShardId shard, const ShardOptions& options, const SharedLeaderOptions& shared,
-                WorkerRouter& router, const Log& log);
+                WorkerServices& services, const Log& log);
     // Where timers run; before serving. Without one (a simulation) its owner calls on_timer().
     void set_worker(Worker* worker) { worker_ = worker; }
     // A deadline of the state may have passed: proposes a Tick.
@@ -158,7 +159,7 @@ class ShardRunner final : public GroupRunnerBase {
     RouteDriver routes_;
     SessionFeed feed_;
     LetGoDriver let_gos_;
-    OutboxWatch outbox_watch_{router_};
+    OutboxWatch outbox_watch_{services_};
     SharedLeader shared_;
     KeptQos0 kept_qos0_;
     QueueSupervisor supervisor_;
@@ -180,10 +181,10 @@ class ShardRunner final : public GroupRunnerBase {
     uint32_t next_hand_over_ = 0;
     std::map<uint32_t, SessionHandOver> session_hand_overs_;
     std::vector<SessionFeed::Expired> expired_;
-    uint64_t retained_count_ = 0;  // as last told to the router
+    uint64_t retained_count_ = 0;  // as last told to the worker
     uint64_t session_count_ = 0;   // the same
     // Other nodes know who leads. What they answer to this shard's leader found nobody before.
-    bool announced_ = false;
+    bool announced_ = !policy().announces;
     bool held_ = false;
     bool outbox_dirty_ = false;
     bool routes_dirty_ = false;

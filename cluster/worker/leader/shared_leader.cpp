@@ -34,14 +34,9 @@ LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy)
     : name(text), hash(hash64(text)), dispatcher(strategy, hash64(text)) {}
 
 void SharedLeader::end() {
-    WorkerNodes* nodes = router_.nodes();
     for (const auto& [name, group] : groups_) {
         while (const auto message = take_waiting(*group)) {
-            if (nodes != nullptr) {
-                nodes->pass_to_leader({shard_, name}, message->message);
-            } else {
-                ++dropped_;
-            }
+            if (!services_.mode().pass_to_leader({shard_, name}, message->message)) ++dropped_;
         }
     }
     flights_.clear();
@@ -111,7 +106,8 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     if (view) members = view->members;
     // Connections of an earlier start of this node: their NodeDown is on its way.
     std::erase_if(members, [this](const GroupMember& member) {
-        return !member.durable() && !router_.reachable(member.member.connection.incarnation);
+        return !member.durable() &&
+               !services_.mode().reachable(member.member.connection.incarnation);
     });
     group.any_durable = view && view->any_durable;
     const QueuePolicy policy = state.limits().queue_full;
@@ -147,7 +143,8 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     // What a member gave back may be in the replicated queue already: only the log knows.
     const bool returned =
         publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
-    const bool may_come_again = once && router_.nodes() != nullptr && to.dispatcher.members() > 0;
+    const bool may_come_again =
+        once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
     if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
         commit(to, publish);
     } else {
@@ -205,9 +202,8 @@ void SharedLeader::commit(const Group& group, const GroupPublish& publish) {
     body.source = publish.source;
     body.drop_oldest =
         group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
-    const uint64_t rest = (static_cast<uint64_t>(shard_.value()) << 32) | token;
-    router_.submit(group_of(shard_), LaneClass::Publish, lane_token(LaneUser::Group, rest),
-                   std::nullopt, body);
+    services_.lanes().submit(group_of(shard_), LaneClass::Publish,
+                             lane_token(LaneUser::Group, shard_, token), std::nullopt, body);
 }
 
 void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardState& state) {
@@ -229,20 +225,21 @@ void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardS
     if (asked.done) {
         HandOverDone done = *asked.done;
         done.hold_ms = hold_ms;
-        router_.answer_hand_over(done);
+        services_.mode().give(done);
         return;
     }
     if (asked.ticket == 0) return;
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
                                                                : mqtt::ReasonCode::Success;
-    router_.answer_taken(asked.from, {asked.ticket, taken ? 1U : 0U, code, hold_ms});
+    services_.mode().give(
+        std::pair(asked.from, TakenBatch::Taken{asked.ticket, taken ? 1U : 0U, code, hold_ms}));
 }
 
 // Nothing of it is in the log, and a later leader may know a durable member.
 void SharedLeader::answer(const GroupPublish& publish, uint32_t receivers, mqtt::ReasonCode code,
                           uint16_t hold_ms) {
-    const auto tell = [this](const WorkerRouter::Unconfirmed& what) {
-        confirms_ ? router_.answer_confirmed(shard_, what) : router_.give(what);
+    const auto tell = [this](const LeaderMode::Unconfirmed& what) {
+        services_.mode().answer_confirmed(shard_, what);
     };
     if (publish.to_outbox) {
         const OutboxSource& from = *publish.source;
@@ -331,7 +328,7 @@ bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
                         std::min(message.qos, member->qos)};
     if (flight.qos == mqtt::QoS::AtMostOnce) {
         group.dispatcher.unpick(member->member);
-        if (router_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
+        if (services_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
         return true;
     }
     ++group.consumed;
@@ -348,24 +345,24 @@ void SharedLeader::send(uint64_t ticket, const SharedFlight& flight) {
     delivery.qos = flight.qos;
     delivery.group_hash = flight.group->hash;
     delivery.message = flight.message;
-    if (router_.nodes() != nullptr) {
+    if (services_.mode().policy.repeats) {
         delivery.term = term_;
         delivery.number = flight.number;
         delivery.done = flights_.done();
         delivery.source = flight.source;
     }
-    router_.outbound().at(delivery.connection).shared.push_back(std::move(delivery));
+    services_.outbound().at(delivery.connection).shared.push_back(std::move(delivery));
 }
 
 void SharedLeader::send_live(const Group& group, const GroupMember& member,
                              const SharedBytes& flat) {
-    if (!router_.admit_unanswered(group_of(member.member.shard), flat.size())) return;
+    if (!services_.lanes().admit_unanswered(group_of(member.member.shard), flat.size())) return;
     const std::string filter = "$share/" + group.name;
     Enqueue body;
     body.message = flat.text();
     body.only = Restriction{{member.member.session}, filter};
-    router_.submit(group_of(member.member.shard), LaneClass::Publish,
-                   lane_token(LaneUser::Unwatched, 0), std::nullopt, body);
+    services_.lanes().submit(group_of(member.member.shard), LaneClass::Publish,
+                             lane_token(LaneUser::Unwatched, 0), std::nullopt, body);
 }
 
 void SharedLeader::room(const ConnectionRef& connection) {
@@ -390,7 +387,7 @@ void SharedLeader::forget_room(const Group& group) {
 
 void SharedLeader::send_picked(const OutboxTarget& target, const OutboxEntryView& entry,
                                SharedBytes message) {
-    if (!router_.reachable(entry.member.connection.incarnation)) return;
+    if (!services_.mode().reachable(entry.member.connection.incarnation)) return;
     Group& from = group(entry.group);
     const mqtt::QoS granted =
         from.dispatcher.granted(entry.member).value_or(mqtt::QoS::ExactlyOnce);
@@ -442,7 +439,7 @@ void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
     for (const uint64_t ticket : flights_.tickets()) {
         const SharedFlight& flight = *flights_.find(ticket);
         const Incarnation of = flight.member.connection.incarnation;
-        if (router_.ended(of)) {
+        if (services_.mode().ended(of)) {
             member_ended(ticket);
         } else if (std::ranges::find(linked, node_of(of)) != linked.end()) {
             send(ticket, flight);
@@ -489,7 +486,7 @@ void SharedLeader::commit_waiting(Group& group) {
         const auto message = take_waiting(group);
         if (!message) return;
         GroupPublish publish;
-        publish.from = local_port(router_.outbound().self());
+        publish.from = local_port(services_.outbound().self());
         publish.group = {shard_, group.name};
         publish.message = message->message;
         commit(group, publish);

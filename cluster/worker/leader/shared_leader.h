@@ -35,7 +35,7 @@
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/leader/shared_flights.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 
 namespace quorate::cluster {
 
@@ -83,15 +83,15 @@ class SharedLeader {
     using Done = std::function<void(const OutboxTarget&, OutboxNumber, HandedOver)>;
     using Clock = std::function<ClusterTime()>;
 
-    SharedLeader(ShardId shard, WorkerRouter& router, const SharedLeaderOptions& options,
+    SharedLeader(ShardId shard, WorkerServices& services, const SharedLeaderOptions& options,
                  Propose propose, Done done, Clock clock)
         : shard_(shard),
-          router_(router),
+          services_(services),
           options_(options),
           propose_(std::move(propose)),
           done_(std::move(done)),
           clock_(std::move(clock)),
-          flights_(router.nodes() != nullptr) {}
+          flights_(services.mode().policy.repeats) {}
 
     // Who paces and logs; it outlives this object's use. Without one nothing is paced.
     void set_supervisor(QueueSupervisor& supervisor) { supervisor_ = &supervisor; }
@@ -132,9 +132,6 @@ class SharedLeader {
     void peers_changed(const std::vector<NodeId>& linked);
     // Once a turn: members as they are now, picks from replicated queues.
     [[nodiscard]] Status work(const ShardState& state, ClusterTime leader_now);
-
-    // Where another node may come to lead: see WorkerRouter::answer_confirmed.
-    void confirm_answers() { confirms_ = true; }
 
   private:
     using Group = LedSharedGroup;
@@ -188,7 +185,7 @@ class SharedLeader {
                 uint16_t hold_ms = 0);
 
     ShardId shard_;
-    WorkerRouter& router_;
+    WorkerServices& services_;
     Term term_;
     SharedLeaderOptions options_;
     Propose propose_;
@@ -204,7 +201,6 @@ class SharedLeader {
     bool any_outbox_full_ = false;
     uint64_t dropped_ = 0;
     uint64_t next_pick_ = 1;  // of this process, so that no answer is taken for a later one's
-    bool confirms_ = false;
     bool waits_ = false;
     QueueSupervisor* supervisor_ = nullptr;
 };

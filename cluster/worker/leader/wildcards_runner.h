@@ -10,6 +10,7 @@
 #include <deque>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cluster/shard/actions.h"
@@ -19,21 +20,56 @@
 
 namespace quorate::cluster {
 
-class WildcardsRunner final : public GroupRunnerBase {
+// The state machine. Subclasses decide when a route counts as made.
+class WildcardsRunnerBase : public GroupRunnerBase {
   public:
-    WildcardsRunner(WorkerRouter& router, const Log& log);
+    WildcardsRunnerBase(WorkerServices& services, const Log& log);
 
     Status load(storage::StateStore& store, LogIndex applied, ClusterTime time) override;
-    Status apply(const CommandEntry& entry, storage::StateBatch& batch) override;
-    void applied(LogIndex index) override;
+    Status apply(const CommandEntry& entry, storage::StateBatch& batch) final;
+    void applied(LogIndex index) final;
     void unloaded() override;
-    std::vector<DirectoryOp> table_ops() const override;
-    void shown(LogIndex index) override;
-    void peers_changed(const std::vector<NodeId>& linked) override;
-    // Among other nodes; before any group is loaded. Outlives this.
-    void set_lease(TableLease* lease);
+    std::vector<DirectoryOp> table_ops() const final;
 
     [[nodiscard]] const WildcardState& state() const { return state_; }
+
+  protected:
+    // Entries up to `index` were applied. Only the leader has answers.
+    virtual void publish(LogIndex index, std::vector<GroupAnswer> answers) = 0;
+    [[nodiscard]] std::vector<DirectoryOp> changed_ops() const;
+    void owe_node_downs();
+
+  private:
+    void note_route_changes(std::string_view command, std::size_t first);
+
+    WildcardState state_;
+    Actions actions_;
+    std::vector<std::string> changed_filters_;
+};
+
+// On a standalone node a route is made once this node's tables show it.
+class StandaloneWildcardsRunner final : public WildcardsRunnerBase {
+  public:
+    using WildcardsRunnerBase::WildcardsRunnerBase;
+
+  private:
+    void begin_leading() override { show(table_ops(), std::vector<GroupAnswer>()); }
+    void publish(LogIndex /*index*/, std::vector<GroupAnswer> answers) override {
+        if (!answers.empty()) show(changed_ops(), std::move(answers));
+    }
+};
+
+// On a node of a cluster.
+class WildcardsRunner final : public WildcardsRunnerBase {
+  public:
+    using WildcardsRunnerBase::WildcardsRunnerBase;
+
+    Status load(storage::StateStore& store, LogIndex applied, ClusterTime time) override;
+    void unloaded() override;
+    void shown(LogIndex index) override;
+    void peers_changed(const std::vector<NodeId>& linked) override;
+    // Before any group is loaded. Outlives this.
+    void set_lease(TableLease* lease);
 
   private:
     // Answers that wait until the entry is made.
@@ -46,16 +82,11 @@ class WildcardsRunner final : public GroupRunnerBase {
     void begin_leading() override;
     void end_leading() override;
     void turn() override;
-    [[nodiscard]] std::vector<DirectoryOp> changed_ops() const;
+    void publish(LogIndex index, std::vector<GroupAnswer> answers) override;
     void show_changed(std::vector<DirectoryOp> ops, LogIndex index);
-    void owe_node_downs();
     void made(LogIndex index);
-    void note_route_changes(std::string_view command, std::size_t first);
 
-    WildcardState state_;
-    Actions actions_;
-    std::vector<std::string> changed_filters_;
-    TableLease* lease_ = nullptr;  // null: alone
+    TableLease* lease_ = nullptr;
     std::deque<Waiting> waiting_;
     std::vector<std::string>
         replaced_filters_;  // shown, and not of the state that was loaded since

@@ -5,7 +5,7 @@
 // again from its first unfinished entry, as another attempt. Without the order an entry that came
 // through would reach a subscriber before one that was published earlier (G5).
 //
-// Pure. Thread: the worker's. Owner: the WorkerRouter. Errors: a verdict. Bounded: one entry for
+// Pure. Thread: the worker's. Owner: WorkerNodes. Errors: a verdict. Bounded: one entry for
 // each shard and target shard. Spec: R-5 ("Begin at first unfinished"), R-0.
 #pragma once
 

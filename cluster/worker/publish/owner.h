@@ -11,7 +11,7 @@
 // to be retained for which there is no room, while such an entry is passed on without being
 // retained.
 //
-// Thread: its worker's. Owner: the WorkerRouter. Errors: refusals of shards come back as the reason
+// Thread: its worker's. Owner: the WorkerMode. Errors: refusals of shards come back as the reason
 // code of the answer. Bounded by what its askers may have unanswered: loops by their credit,
 // outboxes by their window. What waits for retained writes is bounded by OwnerLimits.
 // Spec; MQTT 5 §3.3.1.3 (RETAIN), §4.6 (ordering).
@@ -39,7 +39,7 @@ class MetricsShard;
 
 namespace quorate::cluster {
 
-// What the owner needs of its worker; implemented by WorkerRouter.
+// What the owner needs of its worker; implemented by the WorkerMode.
 class OwnerHost {
   public:
     virtual ~OwnerHost() = default;

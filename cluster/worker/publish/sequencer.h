@@ -16,7 +16,7 @@
 // cannot deadlock: sequencers post their writes atomically (Outbound::post_atomically), so all
 // owners agree on which write is older.
 //
-// Thread: its worker's. Owner: the WorkerRouter of a single node. Errors: a refused write is the
+// Thread: its worker's. Owner: the StandaloneWorker. Errors: a refused write is the
 // message's answer. Bounded by the credit of the loops. Spec: docs/ordering.md; R-2.
 #pragma once
 

@@ -1,7 +1,6 @@
-#include "cluster/port/node_loop_port.h"
-
 #include <string>
 
+#include "cluster/port/local_port.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::cluster::testing {
@@ -48,11 +47,11 @@ struct Setup {
             to_worker.push_back(std::move(parcel));
         });
     }
-    [[nodiscard]] NodeLoopPort::Context context(uint16_t loop) {
+    [[nodiscard]] LocalPort::Context context(uint16_t loop) {
         LoopCredit credit;
         credit.loop_publishes_max = 8;
         credit.loop_bytes_max = kUnreadMax;
-        NodeLoopPort::Context context{
+        LocalPort::Context context{
             exchange, directory, ShardLayout{1, 0}, LoopId(loop), make_incarnation(NodeId(1), 1),
             1,        credit};
         context.qos0_wait = qos0_wait;
@@ -73,8 +72,8 @@ struct Setup {
     Directory directory{3};
     CountingSink near;
     CountingSink far;
-    NodeLoopPort here{context(0), near};
-    NodeLoopPort there{context(1), far};
+    LocalPort here{context(0), near};
+    LocalPort there{context(1), far};
 };
 
 TEST_CASE("QoS 0 for a loop that does not read is dropped and counted, beyond a bound", "[R-9]") {

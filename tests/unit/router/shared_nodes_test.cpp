@@ -92,7 +92,7 @@ TEST_CASE("What waits for members goes to the next leader, again until that has 
     setup.node.router.receive(answers);
     others.leaders.again(kOther);
     CHECK(passed(others, setup.node).empty());
-    CHECK(setup.node.router.nodes()->refused() == 1);
+    CHECK(setup.node.router.strategy().refused() == 1);
 }
 
 TEST_CASE("QoS 2 that is handed over again reaches a group once, whichever kind it has become",
@@ -114,8 +114,13 @@ TEST_CASE("QoS 2 that is handed over again reaches a group once, whichever kind 
         setup.leader.publish(publish, setup.node.shard.state());
         CHECK(setup.sent().empty());
         CHECK(setup.node.commands().empty());
-        REQUIRE(setup.taken.size() == 1);
-        CHECK(setup.taken.at(0).receivers == 1);
+        // In a cluster the answer waits for a leadership round, which needs a group.
+        CHECK(setup.taken.empty());
+        SharedRig standalone;
+        standalone.leader.publish(publish, setup.node.shard.state());
+        CHECK(standalone.sent().empty());
+        REQUIRE(standalone.taken.size() == 1);
+        CHECK(standalone.taken.at(0).receivers == 1);
     };
     SECTION("it has connections only, and another leader") {
         setup.connection(1);

@@ -1,4 +1,4 @@
-#include "cluster/worker/publish/worker_nodes.h"
+#include "cluster/worker/worker_nodes.h"
 
 #include "tests/unit/catch.h"
 #include "tests/unit/router/node.h"
@@ -12,7 +12,7 @@ TEST_CASE("Of what nobody answers a deposed owner is not heard, once a later one
           "[R-0][G5]") {
     Others others;
     Node node({}, &others.nodes);
-    WorkerNodes& nodes = *node.router.nodes();
+    WorkerMode& nodes = node.router.strategy();
     CHECK(nodes.hear({kTopics, Term(3)}));
     // By what it has sent.
     CHECK_FALSE(nodes.hear({kTopics, Term(2)}));

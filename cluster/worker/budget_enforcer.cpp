@@ -1,4 +1,4 @@
-#include "cluster/worker/flow/budget_enforcer.h"
+#include "cluster/worker/budget_enforcer.h"
 
 #include <algorithm>
 #include <string>
@@ -6,7 +6,7 @@
 
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "cluster/worker/leader/shard_runner.h"
-#include "cluster/worker/worker_router.h"
+#include "cluster/worker/services/worker_services.h"
 
 namespace quorate::cluster {
 namespace {
@@ -73,10 +73,11 @@ void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
         for_each_queue(shard->state(), *budget,
                        [&](const Queue& queue) { census.add(queue.cost); });
     }
-    const auto plan = budgets_.plan(router_.id().value(), *budget, census, now);
+    const auto plan = budgets_.plan(services_.id().value(), *budget, census, now);
     if (!plan) return;
     for (const ShardRunner* shard : shards_) {
-        if (!shard->loaded() || router_.unanswered(shard->group_id(), LaneClass::Control) > 0)
+        if (!shard->loaded() ||
+            services_.lanes().lane(shard->group_id(), LaneClass::Control).unanswered() > 0)
             continue;
         uint64_t sent = 0;
         for_each_queue(shard->state(), *budget, [&](const Queue& queue) {
@@ -102,9 +103,9 @@ void BudgetEnforcer::lift_caps() {
             if (queue.session != nullptr ? !queue.session->capped : queue.group_cap == 0) return;
             const SessionId session =
                 queue.session != nullptr ? queue.session->session : SessionId();
-            router_.submit(shard->group_id(), LaneClass::Control,
-                           lane_token(LaneUser::Unwatched, 0), std::nullopt,
-                           CapQueue{session, queue.group, 0});
+            services_.lanes().submit(shard->group_id(), LaneClass::Control,
+                                     lane_token(LaneUser::Unwatched, 0), std::nullopt,
+                                     CapQueue{session, queue.group, 0});
         });
     }
 }
@@ -113,8 +114,8 @@ uint64_t BudgetEnforcer::cut(const ShardRunner& shard, const Queue& queue, uint6
                              QueueBudget budget) {
     const ShardState& state = shard.state();
     const auto send = [&](const CommandBody& body) {
-        router_.submit(shard.group_id(), LaneClass::Control, lane_token(LaneUser::Unwatched, 0),
-                       std::nullopt, body);
+        services_.lanes().submit(shard.group_id(), LaneClass::Control,
+                                 lane_token(LaneUser::Unwatched, 0), std::nullopt, body);
         return uint64_t{1};
     };
     if (!state.limits().flow_control) {

@@ -1,11 +1,10 @@
-// WorkerRouter: pages of retained messages, to loops and into the queues of durable sessions.
+#include "cluster/worker/retained_replayer.h"
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "cluster/group/group_ids.h"
-#include "cluster/worker/leader/shard_runner.h"
-#include "cluster/worker/worker_router.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -17,55 +16,44 @@ constexpr uint32_t kRetainedPage = 256;
 }  // namespace
 
 // At the worker of the session's shard: nothing is read before there is room for it.
-void WorkerRouter::make_room(RetainedQuery query) {
-    if (leading_shard(query.durable->shard) == nullptr) return;  // it is asked for again
-    query.room = shard_runner(query.durable->shard)->replay_room(query.durable->session);
+void RetainedReplayer::make_room(RetainedQuery query) {
+    if (runners_.leading_shard(query.durable->shard) == nullptr) return;  // it is asked for again
+    query.room = runners_.shard_runner(query.durable->shard)->replay_room(query.durable->session);
     if (query.room == 0) {
         RetainedPage page;
         page.token = query.token;
-        page.worker = id();
+        page.worker = services_.id();
         page.next = query.at;
         page.full = true;
-        outbound_.pages(query.from).push_back(std::move(page));
+        services_.outbound().pages(query.from).push_back(std::move(page));
         return;
     }
     const GroupId group = group_of(query.at.shard);
-    if (!outbound_.elsewhere(group) && worker_of(group) == id()) return read_retained(query);
-    outbound_.leader(group).retained.push_back(std::move(query));
+    if (!services_.outbound().elsewhere(group) &&
+        services_.exchange().worker_of(group) == services_.id())
+        return host_.read_retained(query);
+    services_.outbound().leader(group).retained.push_back(std::move(query));
 }
 
-// What a leader reads must be what the group holds: one that was deposed finds out first (G4).
-void WorkerRouter::read_retained(const RetainedQuery& query) {
-    if (!nodes_ || (query.durable && query.room == 0)) return scan_retained(query);
-    ShardRunner* runner = leading_shard(query.at.shard);
-    if (runner == nullptr) return;  // asked again when it is known who leads
-    const bool begun = runner->confirm([this, query](bool confirmed) {
-        if (confirmed && leading_shard(query.at.shard) != nullptr) scan_retained(query);
-    });
-    // Too many ask at once: nobody would ask this one again while the leader stays.
-    if (!begun) retained_held_.push_back(query);
-}
-
-void WorkerRouter::read_retained_held() {
-    if (retained_held_.empty()) return;
-    for (const RetainedQuery& query : std::exchange(retained_held_, {}))
-        read_retained(query);
-}
-
-void WorkerRouter::scan_retained(const RetainedQuery& query) {
+void RetainedReplayer::receive(const RetainedQuery& query) {
     if (query.durable && query.room == 0) return make_room(query);
+    host_.read_retained(query);
+}
+
+void RetainedReplayer::scan_retained(const RetainedQuery& query) {
     const uint32_t room = std::min(kRetainedPage, query.room);
     RetainedPage page;
     page.token = query.token;
-    page.worker = id();
+    page.worker = services_.id();
     RetainedQuery part = query;
-    for (auto at = runners_.lower_bound(group_of(query.at.shard)); at != runners_.end(); ++at) {
+    for (auto at = runners_.all.lower_bound(group_of(query.at.shard)); at != runners_.all.end();
+         ++at) {
         auto* runner = static_cast<ShardRunner*>(at->second);
         if (part.at.shard != runner->shard()) part.at = {runner->shard(), {}};
         const Result<bool> all = runner->retained(part, room, page);
         if (!all.ok()) return;  // it is asked for again, where the shard is led then
         if (!*all || !query.whole_worker) break;
-        if (page.messages.size() >= room && std::next(at) != runners_.end()) {
+        if (page.messages.size() >= room && std::next(at) != runners_.all.end()) {
             page.next =
                 RetainedCursor{static_cast<ShardRunner*>(std::next(at)->second)->shard(), {}};
             break;
@@ -76,10 +64,10 @@ void WorkerRouter::scan_retained(const RetainedQuery& query) {
         // An empty page is worth a command only when it is the last.
         if (!page.messages.empty() || !page.next) return replay(query, std::move(page));
     }
-    outbound_.pages(query.from).push_back(std::move(page));
+    services_.outbound().pages(query.from).push_back(std::move(page));
 }
 
-void WorkerRouter::replay(const RetainedQuery& query, RetainedPage&& page) {
+void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
     Replay command;
     command.session = query.durable->session;
     command.filter = query.durable->filter;
@@ -89,42 +77,36 @@ void WorkerRouter::replay(const RetainedQuery& query, RetainedPage&& page) {
     for (const SharedBytes& flat : page.messages)
         command.messages.push_back(flat.text());
     const uint64_t id = next_replay_++;
-    // Behind what a later owner has sent nothing older may follow.
-    std::optional<SourceFence> fence;
-    if (nodes_) fence = SourceFence{query.at.shard, shard_runner(query.at.shard)->term()};
-    submit(group_of(query.durable->shard), LaneClass::Publish, lane_token(LaneUser::Replay, id),
-           fence, command);
+    services_.lanes().submit(group_of(query.durable->shard), LaneClass::Publish,
+                             lane_token(LaneUser::Replay, id), host_.page_fence(query.at.shard),
+                             command);
     replays_.emplace(
         id, ReplayUnderWay{query.from, query.at, std::move(page), query.durable->shard, {}});
 }
 
-WorkerRouter::Replays::iterator WorkerRouter::replay_to(ShardId shard) {
+RetainedReplayer::ReplayUnderWay* RetainedReplayer::replay_to(ShardId shard) {
     for (auto at = replays_.end(); at != replays_.begin();) {
         --at;
-        if (at->second.to == shard && !at->second.page.messages.empty()) return at;
+        if (at->second.to == shard && !at->second.page.messages.empty()) return &at->second;
     }
-    return replays_.end();
+    return nullptr;
 }
 
-// Alone, a loop sends what follows a retained publish by itself once that is answered: so it is not
-// before it has left. Among others all passes here, and a shard without a quorum holds up nobody.
-bool WorkerRouter::wait_for(ReplayUnderWay& replay, uint64_t token,
-                            const mqtt::MessageView& message) {
+bool RetainedReplayer::wait_for(ReplayUnderWay& replay, uint64_t token, Term owner,
+                                const mqtt::MessageView& message) {
     std::string flat;
     mqtt::encode_message(flat, message);
-    const uint64_t most = context_.exchange.unread_bytes_max();
+    const uint64_t most = services_.exchange().unread_bytes_max();
     if (behind_replays_ > 0 && behind_replays_ + flat.size() > most) {
-        context_.exchange.count_drop();
+        services_.exchange().count_drop();
         return false;
     }
     behind_replays_ += flat.size();
-    const bool awaited = token != 0 && !nodes_;
-    replay.behind.push_back(
-        {awaited ? token : 0, SharedBytes(as_bytes(flat)), owner_term(message.topic)});
-    return awaited;
+    replay.behind.push_back({token, SharedBytes(as_bytes(flat)), owner});
+    return true;
 }
 
-void WorkerRouter::on_replayed(uint64_t id, const Answer& answer) {
+void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
     const auto found = replays_.find(id);
     ASSERT(found != replays_.end(), "a replay is answered once");
     const PortRef from = found->second.from;
@@ -143,19 +125,19 @@ void WorkerRouter::on_replayed(uint64_t id, const Answer& answer) {
     replays_.erase(found);
     for (const ReplayUnderWay::Live& live : behind) {
         if (live.message.empty()) {
-            nodes_->relay().probe(to, live.token);
+            host_.send_probe(to, live.token);
             continue;
         }
         behind_replays_ -= live.message.size();
         const auto message = mqtt::decode_message(live.message.text());
         ASSERT(message.has_value(), "a message kept by this process is well formed");
-        send_live(to, live.owner, *message);
+        host_.send_live(to, live.owner, *message);
         if (live.token != 0) owner_.on_taken({live.token, 0, mqtt::ReasonCode::Success});
     }
     if (answer.code == AnswerCode::StaleSource) {  // to be read where the shard is led now
         page.messages.clear();
         page.next = at;
-        outbound_.pages(from).push_back(std::move(page));
+        services_.outbound().pages(from).push_back(std::move(page));
         return;
     }
     page.noted = true;
@@ -167,7 +149,7 @@ void WorkerRouter::on_replayed(uint64_t id, const Answer& answer) {
         page.then = result->then;
     }
     page.messages.clear();
-    outbound_.pages(from).push_back(std::move(page));
+    services_.outbound().pages(from).push_back(std::move(page));
 }
 
 }  // namespace quorate::cluster

@@ -1,0 +1,102 @@
+// What the LoopPort of a loop does alike on a standalone node (LocalPort) and in a cluster
+// (NodeLoopPort): commands in its lanes, its route table, and the parcels that come for its sink.
+//
+// QoS 0 has no answers and no credit: Outbound::admit drops it. So does the port when the loop has
+// not got to it in qos0_wait: what came behind it waits as well, answers to CONNECT among it, and a
+// flood that fits into memory may be the work of minutes.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "cluster/exchange/exchange.h"
+#include "cluster/exchange/lane_client.h"
+#include "cluster/port/loop_port.h"
+#include "cluster/routes/directory.h"
+
+namespace quorate::cluster {
+
+struct LoopCredit {
+    uint32_t publishes_max = 16'384;       // unanswered at owners and groups
+    uint64_t bytes_max = 64ULL << 20;      // of them; one may be larger when it is alone
+    uint32_t loop_publishes_max = 16'384;  // unanswered at one other loop
+    uint64_t loop_bytes_max = 32ULL << 20;
+};
+
+class PortBase : public LoopPort {
+  public:
+    struct Context {
+        Exchange& exchange;
+        Directory& directory;
+        ShardLayout layout;
+        LoopId loop;
+        Incarnation incarnation;
+        uint32_t workers = 1;
+        LoopCredit credit;
+        std::span<const std::atomic<uint64_t>> retained_in{};  // messages, by shard
+        const OtherNodes* others = nullptr;  // outlives the port; null: there are none
+        std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
+        std::chrono::milliseconds qos0_wait{1'000};
+        uint32_t feature_level = kFeatureLevel;  // of a node that is alone
+    };
+    // `sink` outlives the port.
+    PortBase(const Context& context, LoopSink& sink);
+
+    bool command(ShardId shard, uint64_t token, const CommandBody& body) final;
+    void give_up(std::vector<uint64_t> tokens) final;
+    void query_outbox(const OutboxQuery& query) final;
+    void count_stale_qos0() final { context_.exchange.count_lost(); }
+    void taken(PortRef port, const TakenBatch::Taken& taken) final;
+    void want(const Want& want) final;
+    void shared_ack(const SharedAck& ack) override;
+    void retained(const RetainedQuery& query) final;
+    std::optional<ShardId> next_retained(ShardId from) final;
+    void loop_route(std::string_view filter, bool add, uint64_t token) final;
+    bool match(std::string_view topic, Destinations& out) final;
+    uint64_t table_version() final;
+    uint16_t workers() const final { return context_.exchange.workers(); }
+    WorkerId worker_of(ShardId shard) const final;
+    LoopId loop() const final { return context_.loop; }
+    Incarnation incarnation() const final { return context_.incarnation; }
+    const ShardLayout& layout() const final { return context_.layout; }
+
+  protected:
+    // What this loop is not done with, and since when it could be.
+    struct Waiting {
+        std::unique_ptr<LoopParcel> parcel;
+        std::chrono::nanoseconds since{0};
+    };
+
+    // Moves the mailbox into arrived_, and returns the time after that.
+    std::chrono::nanoseconds take_mail(const Clock& clock);
+    // False when the sink has no time for the rest of it.
+    [[nodiscard]] bool give_messages(Waiting& waiting, std::chrono::nanoseconds now);
+    // Drops and counts the others: QoS 0, which nobody asks about.
+    void keep_answered(PublishBatch& batch);
+    // The sections from LoopParcel::answers to LoopParcel::outbox_reports.
+    void give_answers(const LoopParcel& parcel);
+    virtual void on_shared(const SharedDelivery& delivery) { sink_.on_shared(delivery); }
+
+    Context context_;
+    LoopSink& sink_;
+    Outbound outbound_;
+    Directory::Tables::Reader reader_;
+    std::vector<std::unique_ptr<LaneClient>> lanes_;  // by shard
+    std::deque<Waiting> arrived_;                     // the first may be given in part
+    std::vector<DirectoryOp> route_ops_;
+    std::vector<uint64_t> route_tokens_;  // one for each op
+    bool refused_ = false;
+
+  private:
+    LaneClient& lane(ShardId shard);
+    void on_answer(const GroupAnswer& routed);
+
+    std::vector<std::unique_ptr<LoopParcel>> mail_;  // of this turn
+};
+
+}  // namespace quorate::cluster

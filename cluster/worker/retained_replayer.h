@@ -1,0 +1,83 @@
+// Reads pages of retained messages, for loops and into the queues of durable sessions.
+//
+// Thread: the worker's. Owner: the WorkerMode. Errors: a page that cannot be read is not answered,
+// and is asked for again. Spec: G4.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "cluster/worker/publish/owner.h"
+#include "cluster/worker/runner_table.h"
+#include "cluster/worker/services/worker_services.h"
+
+namespace quorate::cluster {
+
+// The defaults are those of a standalone node.
+class ReplayHost {
+  public:
+    virtual ~ReplayHost() = default;
+    // Calls RetainedReplayer::scan_retained once the shard's leader may read.
+    virtual void read_retained(const RetainedQuery& query) = 0;
+    // Of a page of that shard. Behind what a later owner has sent nothing older may follow.
+    [[nodiscard]] virtual std::optional<SourceFence> page_fence(ShardId /*shard*/) const {
+        return std::nullopt;
+    }
+    // What has waited behind a page, for sessions of the shard.
+    virtual void send_live(ShardId shard, Term owner, const mqtt::MessageView& message) = 0;
+    virtual void send_probe(ShardId /*shard*/, uint64_t /*token*/) {}
+};
+
+class RetainedReplayer {
+  public:
+    // A page on its way into the queue of a durable session. QoS 0 for sessions of that shard waits
+    // until it is there: needing no commit it would overtake an older value of its topic (G4).
+    struct ReplayUnderWay {
+        struct Live {
+            uint64_t token = 0;   // of the owner; 0: nobody waits
+            SharedBytes message;  // empty: a probe, see OwnerHost::probe
+            Term owner;           // when it was matched
+        };
+        PortRef from;
+        RetainedCursor at;  // where it begins
+        RetainedPage page;
+        ShardId to;
+        std::vector<Live> behind;
+    };
+
+    RetainedReplayer(ReplayHost& host, WorkerServices& services, const RunnerTable& runners,
+                     Owner& owner)
+        : host_(host), services_(services), runners_(runners), owner_(owner) {}
+
+    void receive(const RetainedQuery& query);
+    void scan_retained(const RetainedQuery& query);
+    void on_replayed(uint64_t id, const Answer& answer);
+
+    // The newest that has messages for sessions of the shard, or null.
+    [[nodiscard]] ReplayUnderWay* replay_to(ShardId shard);
+    // Keeps the message until the page is applied; then a token other than 0 is answered by
+    // Owner::on_taken. False: it was dropped.
+    bool wait_for(ReplayUnderWay& replay, uint64_t token, Term owner,
+                  const mqtt::MessageView& message);
+    [[nodiscard]] bool holds_qos0() const { return behind_replays_ > 0; }
+    [[nodiscard]] uint64_t next_replay() const { return next_replay_; }
+    [[nodiscard]] uint64_t oldest_replay() const {
+        return replays_.empty() ? next_replay_ : replays_.begin()->first;
+    }
+
+  private:
+    void make_room(RetainedQuery query);
+    void replay(const RetainedQuery& query, RetainedPage&& page);
+
+    ReplayHost& host_;
+    WorkerServices& services_;
+    const RunnerTable& runners_;
+    Owner& owner_;
+    uint64_t next_replay_ = 0;
+    std::map<uint64_t, ReplayUnderWay> replays_;  // bounded by the pages its askers wait for
+    uint64_t behind_replays_ = 0;                 // bytes
+};
+
+}  // namespace quorate::cluster

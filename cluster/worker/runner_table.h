@@ -1,0 +1,32 @@
+// The runners of one worker's groups.
+//
+// Thread: the worker's. Owner: the WorkerRouter; the runners outlive its use. Errors: none.
+#pragma once
+
+#include <map>
+
+#include "cluster/group/group_ids.h"
+#include "cluster/worker/leader/shard_runner.h"
+#include "proto/base/assert.h"
+
+namespace quorate::cluster {
+
+struct RunnerTable {
+    // Null unless GroupRunnerBase::accepts_work.
+    [[nodiscard]] GroupRunnerBase* leading(GroupId group) const {
+        const auto found = all.find(group);
+        return found != all.end() && found->second->accepts_work() ? found->second : nullptr;
+    }
+    [[nodiscard]] ShardRunner* leading_shard(ShardId shard) const {
+        return static_cast<ShardRunner*>(leading(group_of(shard)));
+    }
+    [[nodiscard]] ShardRunner* shard_runner(ShardId shard) const {
+        const auto found = all.find(group_of(shard));
+        ASSERT(found != all.end(), "a parcel reached the wrong worker");
+        return static_cast<ShardRunner*>(found->second);
+    }
+
+    std::map<GroupId, GroupRunnerBase*> all;
+};
+
+}  // namespace quorate::cluster

@@ -1,0 +1,62 @@
+#include "cluster/worker/worker_mode.h"
+
+#include "cluster/worker/leader/user_tally.h"
+#include "proto/mqtt/publisher.h"
+
+namespace quorate::cluster {
+
+WorkerMode::WorkerMode(WorkerServices& services, const RunnerTable& runners, Policy given)
+    : LeaderMode(given),
+      services_(services),
+      runners_(runners),
+      outbound_(services.outbound()),
+      owner_(*this, services.layout(), {services.exchange().unread_bytes_max(), kWaitingBytesMax}),
+      replayer_(*this, services, runners, owner_) {}
+
+void WorkerMode::give(const Unconfirmed& what) {
+    if (const auto* done = std::get_if<HandOverDone>(&what)) return answer(*done);
+    const auto& [asker, taken] = std::get<0>(what);
+    answer(asker, taken);
+}
+
+bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
+    const WorkerServices::Context& context = services_.context();
+    if (context.retained == nullptr) return true;
+    const ShardRunner* runner =
+        runners_.leading_shard(shard_of_topic(message.topic, context.layout));
+    if (runner == nullptr) return false;  // another node took it for a topic of another shard
+    if (!accepted && runner->disk_full()) {
+        services_.note_disk_refusal();
+        return false;
+    }
+    const int64_t now = context.retained->load(std::memory_order_relaxed);
+    const bool full = now >= 0 && static_cast<uint64_t>(now) >= context.retained_max;
+    const uint32_t user = mqtt::publishing_user(message.publisher);
+    const bool user_full = context.users != nullptr && user != 0 &&
+                           context.users->retained(user) >= context.retained_user_max;
+    // Full: only replacing is allowed.
+    return !(full || user_full) || runner->has_retained(message.topic);
+}
+
+// Parcels within a node do not get lost, so its own loops have nothing to filter.
+void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
+                         const OutboxSource* /*source*/) {
+    if (ticket == 0 && !outbound_.admit(loop, message.payload.size())) return;
+    outbound_.loop(loop).publishes.add(ticket, 0, message);
+}
+
+void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) {
+    const GroupId group = group_of(shard);
+    CommandParcel& out = outbound_.leader(group).commands;
+    // Not by WorkerLanes::submit: making a CommandBody would copy the Enqueue.
+    LaneClient& lane = services_.lanes().lane(group, LaneClass::Publish);
+    const bool sent = lane.submit(lane_token(LaneUser::Owner, token), owner_fence(of), body, out);
+    ASSERT(sent, "a worker's lane has no bound of its own");
+}
+
+void WorkerMode::retain(ShardId shard, uint64_t token, const Retain& body) {
+    services_.lanes().submit(group_of(shard), LaneClass::Publish,
+                             lane_token(LaneUser::Owner, token), owner_fence(shard), body);
+}
+
+}  // namespace quorate::cluster
