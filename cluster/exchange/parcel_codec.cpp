@@ -77,7 +77,7 @@ Result<std::unique_ptr<Parcel>> decode(std::string_view bytes) {
         mask >>= 1U;
     });
     if (!in.finished() || version != kVersion || mask != 0) {
-        return Error{ErrorCode::Corrupt, "not a parcel of this version"};
+        return Error{ErrorCode::Corrupt, "the batch is malformed or has an unsupported version"};
     }
     return parcel;
 }

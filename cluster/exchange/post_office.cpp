@@ -24,7 +24,8 @@ bool PostOffice::offer(ItemDoor& door, NodeId to, std::string_view item) {
         // Sent again it is no smaller: whoever waits for its answer waits for ever.
         dropped_.fetch_add(1, std::memory_order_relaxed);
         if (context_.log != nullptr)
-            context_.log->error("a parcel is too large for any link",
+            context_.log->error({"link_batch_too_large",
+                                 "batch dropped: it exceeds the size limit of cluster links"},
                                 {{"to", to.value()}, {"bytes", item.size()}});
     }
     return offered != link::Offer::Full;
@@ -152,7 +153,8 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
     refused_.fetch_add(1, std::memory_order_relaxed);
     if (context_.log == nullptr) return;
     context_.log->warn(
-        "an item of a link is refused: it is malformed, or its sender is no member",
+        {"link_message_rejected",
+         "link message rejected: it is malformed, or its sender is not a cluster member"},
         {{"from", node.value()}, {"kind", unsigned{kind_of(item)}}, {"bytes", item.size()}});
 }
 

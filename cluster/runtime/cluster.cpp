@@ -218,7 +218,8 @@ void Cluster::Impl::log_unread_drops() {
     const uint64_t dropped = exchange->dropped();
     if (dropped == unread_drops_logged || now < unread_drops_quiet_until) return;
     unread_drops_quiet_until = now + LimitLog::kEpisode;
-    log.warn("QoS 0 messages dropped: a thread or a link of the broker is overloaded",
+    log.warn({"qos0_dropped_overload",
+              "QoS 0 messages dropped: a thread or a link of the broker is overloaded"},
              {{"count", dropped - std::exchange(unread_drops_logged, dropped)}});
 }
 
@@ -257,7 +258,10 @@ void Cluster::Impl::report(WorkerId worker) {
     const auto next = made.healthy ? kReportEvery : std::chrono::milliseconds(10);
     const auto timer = thread.call_later(next, [this, worker] { report(worker); });
     if (!timer.ok()) {
-        log.error("counts are no longer reported: too many timers", {{"worker", worker.value()}});
+        log.error({"statistics_timer_failed",
+                   "cannot schedule the statistics timer: too many timers; shard metrics stop "
+                   "updating until the node restarts"},
+                  {{"worker", worker.value()}});
     }
 }
 
@@ -485,7 +489,7 @@ std::string Cluster::Impl::not_ready() const {
     {
         const std::lock_guard lock(mutex);
         for (const WorkerCounts& report : reports) {
-            if (!report.healthy) return "a group has no leader here";
+            if (!report.healthy) return "a Raft group has no leader on this node";
         }
     }
     return nodes->not_ready();

@@ -217,7 +217,9 @@ void ClusterNodes::make_stewards(const ShardLayout& layout) {
 
 void ClusterNodes::report(const MetaCommandBody& command) {
     control_->asker().ask(command, kReportFor, [this](const Result<MetaAnswer>& answer) {
-        if (!answer.ok()) log_.debug("meta was not told", {{"error", answer.error().message}});
+        if (!answer.ok())
+            log_.debug({"meta_report_failed", "report to the meta group failed"},
+                       {{"error", answer.error().message}});
     });
 }
 
@@ -280,7 +282,9 @@ void ClusterNodes::tick(WorkerId worker) {
     }
     const auto timer = host_->worker(worker).call_later(kTick, [this, worker] { tick(worker); });
     if (!timer.ok()) {
-        log_.error("groups are no longer looked after: too many timers",
+        log_.error({"maintenance_timer_failed",
+                    "cannot schedule the maintenance timer: too many timers; Raft group "
+                    "maintenance stops until the node restarts"},
                    {{"worker", worker.value()}});
     }
 }
@@ -366,13 +370,20 @@ void ClusterNodes::leave() {
     while (pending_transfers() > 0 && clock_.now() < deadline)
         std::this_thread::sleep_for(kLeavePoll);
     if (const uint32_t left = pending_transfers(); left > 0) {
-        log_.warn("stops as the leader of groups that nobody took over", {{"groups", left}});
+        log_.warn(
+            {"shutdown_transfer_incomplete",
+             "leadership transfer timed out; stopping while still the leader of some Raft groups"},
+            {{"groups", left}});
     }
     const auto told = control_->asker().ask_and_wait(
         new_token(), IncarnationDown{incarnation_.load()}, kFarewellFor);
     // Nobody answers a node that has been removed meanwhile, and nobody waits for it.
     const bool removed = left_.load() || wish() == NodeWish::Leave;
-    if (!told.ok() && !removed) log_.warn("stops without the cluster having been told", {});
+    if (!told.ok() && !removed)
+        log_.warn({"shutdown_not_confirmed",
+                   "the cluster did not confirm the shutdown of this node; other nodes will detect "
+                   "it by timeout"},
+                  {});
 }
 
 void ClusterNodes::stop() {
@@ -383,18 +394,18 @@ void ClusterNodes::stop() {
 }
 
 std::string ClusterNodes::not_ready() const {
-    if (const std::string waiting = waits_for(); !waiting.empty()) return "waits for " + waiting;
+    if (const std::string waiting = waits_for(); !waiting.empty()) return "waiting for " + waiting;
     switch (control_->standing()) {
         case NodeStanding::Serving:
             break;
         case NodeStanding::Suspended:
-            return "suspended: this node lags behind the cluster's tables";
+            return "suspended: this node's metadata or routing table lags behind the cluster";
         case NodeStanding::Minority:
-            return "cut off: no leader of meta is heard, a majority is missing";
+            return "no quorum: this node cannot reach a leader of the meta group";
         case NodeStanding::Fenced:
-            return "fenced: the cluster has ended this start of the node";
+            return "fenced: the cluster has declared this node down";
     }
-    return leaders_.at(kWildcardsGroup).node == NodeId() ? "wildcards has no leader" : "";
+    return leaders_.at(kWildcardsGroup).node == NodeId() ? "the wildcards group has no leader" : "";
 }
 
 bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
@@ -486,7 +497,7 @@ ClusterSummary ClusterNodes::asked_summary() const {
 void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerDoor door) {
     if (question.kind == kLeadsQuestion) {
         if (!question.from.member || incarnation_ == Incarnation()) {
-            return door.answer(Error{ErrorCode::Unavailable, "this node does not serve yet"});
+            return door.answer(Error{ErrorCode::Unavailable, "this node is still starting"});
         }
         uint32_t leads = 0;
         for (const NodeSummary& node : summary().nodes) {
@@ -504,7 +515,7 @@ void ClusterNodes::on_question(const link::QuestionView& question, link::AnswerD
     const bool of_broker = question.kind == kBrokerQuestion;
     const bool answers = of_broker ? brokers != nullptr : cuts != nullptr;
     if (!question.from.member || !answers || incarnation_.load() == Incarnation()) {
-        return door.answer(Error{ErrorCode::Unavailable, "this node does not serve yet"});
+        return door.answer(Error{ErrorCode::Unavailable, "this node is still starting"});
     }
     // style-exempt(shared_ptr): a std::function can be copied, a door cannot.
     const auto held = std::make_shared<link::AnswerDoor>(std::move(door));
@@ -545,10 +556,11 @@ std::vector<NodeId> ClusterNodes::running() const {
 Result<MetaCode> ClusterNodes::order(const NodeOrder& order) {
     const auto answer = control_->asker().ask_and_wait(new_token(), command_of(order), kOrderFor);
     if (!answer.ok()) return answer.error();
-    log_.info("an order for a node", {{"node", order.node.value()},
-                                      {"verb", static_cast<unsigned>(order.verb)},
-                                      {"note", order.note},
-                                      {"answer", to_string(answer->code)}});
+    log_.info({"node_command_completed", "node administration command completed"},
+              {{"node", order.node.value()},
+               {"verb", static_cast<unsigned>(order.verb)},
+               {"note", order.note},
+               {"answer", to_string(answer->code)}});
     return answer->code;
 }
 

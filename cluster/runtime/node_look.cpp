@@ -105,7 +105,9 @@ std::vector<ReplicaLook> NodeLook::replicas() const {
 }
 
 Status NodeLook::hand_over(GroupId id, NodeId to) const {
-    Status status = Error{ErrorCode::NotLeader, "it is not led here, or that node has no vote"};
+    Status status =
+        Error{ErrorCode::NotLeader,
+              "this node is not the leader of the group, or the target node is not a voter"};
     on_groups([&](Group& group) {
         if (group.id() != id || !group.leading()) return;
         const raft::Configuration now = group.configuration();

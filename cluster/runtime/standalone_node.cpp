@@ -56,7 +56,7 @@ Result<Incarnation> StandaloneNode::join(Exchange& /*exchange*/, Directory& dire
     // The only replica of each group is here: without it nothing could ever serve.
     if (const std::string unsound = unsound_groups(); !unsound.empty()) {
         return Error{ErrorCode::Corrupt,
-                     "the data directory is damaged, and no other node has a copy: " + unsound +
+                     "the data directory is damaged, and no other node has a replica: " + unsound +
                          "restore it from a backup, or start with an empty directory"};
     }
     const DiskName name{options_.seed, options_.layout};
@@ -90,7 +90,8 @@ Status StandaloneNode::show_tables(Directory& directory) {
     std::atomic<uint32_t> unled{1};
     while (unled.load() > 0) {
         if (std::chrono::steady_clock::now() > deadline) {
-            return Error{ErrorCode::Unavailable, "a group has no leader: " + unsound_groups()};
+            return Error{ErrorCode::Unavailable,
+                         "a Raft group elected no leader at startup: " + unsound_groups()};
         }
         unled = 0;
         on_each_runner([&](GroupRunnerBase& runner) {

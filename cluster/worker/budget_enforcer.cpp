@@ -121,8 +121,10 @@ uint64_t BudgetEnforcer::cut(const ShardRunner& shard, const Queue& queue, uint6
     if (!state.limits().flow_control) {
         const auto view =
             queue.session != nullptr ? state.session(queue.session->session) : std::nullopt;
-        log_.note(now_, {"queue budget exceeded, but queues are not trimmed below feature level 4",
-                         view ? std::string_view(view->client_id) : queue.group, option_of(budget),
+        log_.note(now_, {{"queue_trim_unavailable",
+                          "queue budget exceeded, but trimming queues requires feature level 4"},
+                         view ? std::string_view(view->client_id) : queue.group,
+                         option_of(budget),
                          queue.messages - keep});
         return 1;
     }

@@ -16,18 +16,19 @@ std::chrono::milliseconds millis_of(ClusterTime time) {
     return std::chrono::milliseconds(static_cast<int64_t>(time.value()));
 }
 
-LogText text_of(LimitAction::Kind kind) {
+LogMessage text_of(LimitAction::Kind kind) {
     switch (kind) {
         case LimitAction::Kind::Dropped:
-            return "messages dropped: a queue limit was reached";
+            return {"queue_messages_dropped", "messages dropped: a queue limit was reached"};
         case LimitAction::Kind::Refused:
-            return "messages refused: a queue limit was reached";
+            return {"queue_messages_refused", "messages refused: a queue limit was reached"};
         case LimitAction::Kind::Evicted:
-            return "slow subscriber disconnected: its queue is full";
+            return {"slow_subscriber_disconnected",
+                    "slow subscriber disconnected: its queue is full"};
         case LimitAction::Kind::Capped:
             break;
     }
-    return "queue takes no more messages: the node's queue budget is exceeded";
+    return {"queue_capped", "queue accepts no more messages: the node's queue budget is exceeded"};
 }
 
 }  // namespace
@@ -108,7 +109,8 @@ bool QueueSupervisor::observe(const ShardState& state, SessionId session, Watch&
     }
     const auto view = watch.hold_ms != 0 && !held_before ? state.session(session) : std::nullopt;
     if (view) {
-        log_.note(now_, {"publishers are paced: the subscriber is slow", view->client_id,
+        log_.note(now_, {{"publishers_paced", "publishers are paced: the subscriber is slow"},
+                         view->client_id,
                          pacing_option(watch.pacer)});
     }
     return true;
@@ -130,7 +132,9 @@ uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample 
     watch.observed_at = now_;
     const bool held_before = std::exchange(watch.hold_ms, watch.pacer.hold_ms(delay_max_)) != 0;
     if (watch.hold_ms != 0 && !held_before) {
-        log_.note(now_, {"publishers are paced: the shared group is slow", "$share/" + found->first,
+        log_.note(now_, {{"shared_group_publishers_paced",
+                          "publishers are paced: the shared group is slow"},
+                         "$share/" + found->first,
                          pacing_option(watch.pacer)});
     }
     return watch.hold_ms;

@@ -32,7 +32,7 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
     // Asked late: the hot path does not look at what it proposes.
     const auto decoded = decode_command(command);
     if (too_large) {
-        log_.error("a command is too large to be replicated",
+        log_.error({"command_too_large", "command rejected: it is too large to replicate"},
                    {{"group", group_id_.value()}, {"bytes", command.size()}});
         return !decoded.ok() || propose_refusal(decoded->header);
     }
@@ -61,7 +61,7 @@ void GroupRunnerBase::propose_own(const CommandBody& body, uint64_t token) {
 }
 
 void GroupRunnerBase::damaged(const Error& found) {
-    log_.error("a record of the state cannot be read: this replica stops",
+    log_.error({"state_record_unreadable", "cannot read a state record; stopping this replica"},
                {{"group", group_id_.value()}, {"error", found.message}});
     if (damage_.empty()) damage_ = found.message;
 }

@@ -13,11 +13,12 @@ namespace {
 constexpr std::chrono::milliseconds kLetGoPoll{5};
 
 Error not_led() {
-    return {ErrorCode::NotLeader, "the shard has no leader that a quorum confirms"};
+    return {ErrorCode::NotLeader, "the shard has no leader confirmed by a quorum"};
 }
 
 Error undecided() {
-    return {ErrorCode::Unavailable, "no quorum has answered in time"};
+    return {ErrorCode::Unavailable,
+            "timed out waiting for a quorum; the change may still be applied"};
 }
 
 bool is_true_by(const std::shared_future<bool>& answer,
@@ -49,7 +50,7 @@ Status find_retained(const ShardRunner& shard, std::string_view topic,
     const auto found = shard.state().retained_get(topic, shard.time(), visit);
     if (!found.ok()) return found.error();
     if (*found) return {};
-    return Error{ErrorCode::NotFound, "nothing is retained for " + std::string(topic)};
+    return Error{ErrorCode::NotFound, "no retained message exists for topic " + std::string(topic)};
 }
 
 Status ShardLook::on_leader(const std::function<Status()>& work) const {
@@ -100,7 +101,7 @@ Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
             }
         };
         if (shard_.order(body, done)) return {};
-        return Error{ErrorCode::NotLeader, "another change is under way"};
+        return Error{ErrorCode::NotLeader, "another change to the shard is in progress; try again"};
     });
     if (!asked.ok()) return asked.error();
     if (answer.wait_until(deadline_) != std::future_status::ready) return undecided();
@@ -120,7 +121,9 @@ Result<Removal> ShardLook::end_session(std::string_view client_id, Effect effect
     if (!found.ok()) return found.error();
     if (effect == Effect::DryRun) return out;
     if (const auto done = commit(EndSession{client_id}); !done.ok()) return done.error();
-    const Error held{ErrorCode::Unavailable, "the session ends when its connection has let go"};
+    const Error held{
+        ErrorCode::Unavailable,
+        "timed out waiting for the client's connection to close; the session ends when it does"};
     while (!on_leader([&] { return shard_.state().session(id) ? held : Status(); }).ok()) {
         if (std::chrono::steady_clock::now() >= deadline_) return held;
         std::this_thread::sleep_for(kLetGoPoll);
@@ -135,11 +138,13 @@ Result<Removal> ShardLook::end_away_session(std::string_view client_id, std::chr
     const Status found = read([&](const ShardRunner& shard) -> Status {
         // Until then a replica may be of a version that cannot read the condition.
         if (!shard.state().limits().flow_control)
-            return Error{ErrorCode::Unavailable, "the shard does not use feature level 4 yet"};
+            return Error{
+                ErrorCode::Unavailable,
+                "this operation requires feature level 4, which the shard does not use yet"};
         const auto session = find_session(shard.state(), client_id);
         if (!session.ok()) return session.error();
         if (session->connection || time_away(*session, shard.time()) < away) {
-            return Error{ErrorCode::NotFound, session->client_id + " has not been away for " +
+            return Error{ErrorCode::NotFound, session->client_id + " has not been offline for " +
                                                   std::to_string(away.count()) + " s"};
         }
         command.only_if = EndSession::Unchanged{session->id, session->epoch};
@@ -170,7 +175,8 @@ Result<Removal> ShardLook::purge_queue(std::string_view client_id, Effect effect
         const auto step = commit(purge);
         if (!step.ok() && out.removed == 0) return step.error();
         if (!step.ok()) {
-            return Error{ErrorCode::Unavailable, "after " + std::to_string(out.removed) +
+            return Error{ErrorCode::Unavailable, "the purge stopped after " +
+                                                     std::to_string(out.removed) +
                                                      " messages: " + step.error().message};
         }
         last = *step;

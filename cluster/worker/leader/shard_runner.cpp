@@ -90,7 +90,8 @@ Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch)
         note_waiting_answers(*command, first);
     }
     state_->end_entry(batch);
-    if (!reader.finished()) return Error{ErrorCode::Corrupt, "entry with damaged commands"};
+    if (!reader.finished())
+        return Error{ErrorCode::Corrupt, "a Raft log entry contains corrupt commands"};
     return {};
 }
 
@@ -642,7 +643,9 @@ void ShardRunner::schedule() {
     const auto timer = worker_->call_later(std::chrono::milliseconds(wait_ms) + kTimerSlack,
                                            [this] { on_timer(); });
     if (!timer.ok()) {
-        log_.error("too many timers", {{"shard", shard_.value()}});
+        log_.error(
+            {"shard_timer_failed", "cannot schedule the expiry timer of a shard: too many timers"},
+            {{"shard", shard_.value()}});
         return;
     }
     timer_ = *timer;

@@ -50,7 +50,8 @@ Status WildcardsRunnerBase::apply(const CommandEntry& entry, storage::StateBatch
         note_route_changes(*command, first);
     }
     state_.end_entry(batch);
-    if (!reader.finished()) return Error{ErrorCode::Corrupt, "entry with damaged commands"};
+    if (!reader.finished())
+        return Error{ErrorCode::Corrupt, "a Raft log entry contains corrupt commands"};
     return {};
 }
 
