@@ -8,6 +8,7 @@
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_codec.h"
 #include "cluster/group/group_post.h"
+#include "cluster/stream/owner_gate.h"
 #include "tests/unit/router/led_shard.h"
 
 namespace quorate::cluster::testing {
