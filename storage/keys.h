@@ -26,6 +26,7 @@ enum class LogRecord : uint8_t { HardState = 1, Meta = 2, Truncations = 3, Entry
 
 // Appends integers in big-endian order, so that keys sort by number.
 void append_key_u8(std::string& key, uint8_t value);
+void append_key_u16(std::string& key, uint16_t value);
 void append_key_u32(std::string& key, uint32_t value);
 void append_key_u64(std::string& key, uint64_t value);
 
@@ -34,6 +35,7 @@ class KeyReader {
   public:
     explicit KeyReader(std::string_view key) : rest_(key) {}
     uint8_t u8() { return static_cast<uint8_t>(integer(1)); }
+    uint16_t u16() { return static_cast<uint16_t>(integer(2)); }
     uint32_t u32() { return static_cast<uint32_t>(integer(4)); }
     uint64_t u64() { return integer(8); }
     [[nodiscard]] std::string_view rest() const { return rest_; }

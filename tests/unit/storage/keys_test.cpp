@@ -34,11 +34,13 @@ TEST_CASE("the end of a prefix is above every key that has it") {
 TEST_CASE("a key reader notices what is missing") {
     std::string key;
     append_key_u8(key, 1);
+    append_key_u16(key, 2);
     append_key_u32(key, 3);
     append_key_u64(key, 4);
     key += "rest";
     KeyReader reader(key);
     CHECK(reader.u8() == 1);
+    CHECK(reader.u16() == 2);
     CHECK(reader.u32() == 3);
     CHECK(reader.u64() == 4);
     CHECK(reader.rest() == "rest");
