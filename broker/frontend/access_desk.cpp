@@ -2,38 +2,43 @@
 
 #include <utility>
 
-#include "broker/frontend/client.h"
+#include "broker/content/content_rules.h"
+#include "broker/frontend/session_desk.h"
+#include "broker/frontend/subscription_desk.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
+namespace {
+
+// Subscriptions looked at in one turn after a change; with thousands of rules some milliseconds.
+constexpr std::size_t kLookedATurn = 128;
+
+}  // namespace
 
 const AccessRules AccessDesk::kNone{};
 
-void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules) {
-    rules_ = std::move(rules);
-    cache_.forget();
-}
-
 bool AccessDesk::free(const Client& client) const {
-    return rules_ == nullptr && (client.proof_ == nullptr || client.proof_->access == nullptr);
+    return rules_ == nullptr &&
+           (client.auth.proof == nullptr || client.auth.proof->access == nullptr);
 }
 
 bool AccessDesk::ask(const Client& client, AccessKinds kinds, std::string_view topic) {
-    const uint64_t name = (uint64_t{client.slot()} << 32U) | client.generation();
+    const uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
     return cache_.ask(name, kinds, topic,
                       [&] { return rules().decide(client.principal(), topic, kinds).allowed; });
 }
 
 bool AccessDesk::count(AclResult allowed, AclResult denied, bool verdict) {
-    metrics_.add<Metric::Acl>(verdict ? allowed : denied);
+    loop_.metrics.add<Metric::Acl>(verdict ? allowed : denied);
     return verdict;
 }
 
 void AccessDesk::note_denied(const Client& client, std::string_view act,
                              std::string_view topic) const {
-    if (audit_ == nullptr) return;
+    AuditLog* const audit = loop_.options.audit;
+    if (audit == nullptr) return;
     const Principal who = client.principal();
-    if (!audit_->due(hash64(topic, hash64(who.client_id, hash64(act))))) return;
+    if (!audit->due(hash64(topic, hash64(who.client_id, hash64(act))))) return;
     AuditEntry entry;
     entry.act = act;
     entry.who = who.username;
@@ -41,7 +46,7 @@ void AccessDesk::note_denied(const Client& client, std::string_view act,
     entry.from = who.peer.text();
     entry.on = shortened(topic);
     entry.result = "denied by access rules";
-    audit_->note(std::move(entry), AuditSide::Client);
+    audit->note(std::move(entry), AuditSide::Client);
 }
 
 bool AccessDesk::may_publish(const Client& client, const mqtt::MessageView& message) {
@@ -72,6 +77,108 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
 bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
     return free(client) || count(AclResult::DeliverAllowed, AclResult::DeliverDenied,
                                  ask(client, kAllSubscribe, topic));
+}
+
+PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
+    loop_.log.debug({"publish_denied", "publish denied by the ACL"},
+                    {{"client", client.channel().client_id()}, {"topic", publish.message.topic}});
+    if (!loop_.options.denied_ends) return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
+    loop_.ending.push_back(
+        {client.key(), mqtt::ReasonCode::NotAuthorized, "the ACL denies a PUBLISH"});
+    return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
+}
+
+// A version 3 client cannot be told: it is acknowledged and goes on with what it may do, where
+// closing it would only have it come back and try the same again.
+PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
+                                  mqtt::ReasonCode reason) {
+    if (client.channel().version() != mqtt::ProtocolVersion::V5) {
+        return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
+    }
+    if (mqtt::is_failure(reason)) free_identifier(client, publish);
+    return {PublishVerdict::Kind::Done, reason};
+}
+
+// The client uses it for another message then, also if an earlier connection had this one accepted.
+void AccessDesk::free_identifier(Client& client, const InboundPublish& publish) {
+    const bool outbox = client.session.durable && publish.message.qos == mqtt::QoS::ExactlyOnce;
+    if (outbox && publish.dup) sessions_.forget(client, publish.packet_id);
+}
+
+ContentOutcome AccessDesk::judge_content(Client& client, mqtt::MessageView& message,
+                                         std::string& place) {
+    if (loop_.options.content == nullptr) return {};
+    const auto fault = loop_.options.content->fault(message);
+    loop_.look_at_time();
+    if (!fault) return {};
+    loop_.metrics.add<Metric::ContentRefused>(fault->check);
+    loop_.log.info({"content_rule_violated", "message violates a content rule"},
+                   {{"client", client.channel().client_id()},
+                    {"topic", message.topic},
+                    {"why", fault->why},
+                    {"rule_line", fault->rule->line}});
+    switch (fault->rule->action) {
+        case ContentAction::Reject:
+            return {false, fault->check == ContentCheck::Text
+                               ? mqtt::ReasonCode::PayloadFormatInvalid
+                               : mqtt::ReasonCode::ImplementationSpecificError};
+        case ContentAction::Drop:
+            return {false, mqtt::ReasonCode::Success};
+        case ContentAction::Quarantine:
+            if (fault->rule->quarantine.size() + 1 + message.topic.size() > UINT16_MAX) {
+                return {false, mqtt::ReasonCode::ImplementationSpecificError};
+            }
+            place = fault->rule->quarantine;
+            place += '/';
+            place += message.topic;
+            message.topic = place;
+            message.retain = false;
+            break;
+    }
+    return {};
+}
+
+bool AccessDesk::may_leave_will(Client& client, const mqtt::MessageView& will) {
+    if (will.topic.starts_with("$SYS/")) return false;
+    const AccessKinds kind = publish_kind(will.qos, will.retain);
+    if (!may_leave_will(client, will.topic, kind)) return false;
+    client.extras().will_topic = will.topic;
+    client.extras().will_kind = kind;
+    return true;
+}
+
+void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version) {
+    rules_ = std::move(rules);
+    cache_.forget();
+    loop_.channels.rights_changed = loop_.now;
+    look_at_ = 0;
+    if (!std::exchange(looks_again_, true)) look_again();
+    rules_version_.store(version, std::memory_order_release);
+}
+
+// Until it has seen all clients, each message is asked for before it is sent.
+void AccessDesk::look_again() {
+    for (std::size_t looked = 0; look_at_ < loop_.clients.size(); ++look_at_) {
+        if (looked >= kLookedATurn) {
+            loop_.post([this] { look_again(); });
+            return;
+        }
+        Client* client = loop_.clients[look_at_].get();
+        if (client == nullptr || client->lifecycle.closed) continue;
+        looked += 1 + subscriptions_.count_of(*client);
+        client->acl.will_denied = false;
+        if (client->has_extras()) {
+            const Client::Extras& extras = client->extras();
+            client->acl.will_denied = !extras.will_topic.empty() &&
+                                      !may_leave_will(*client, extras.will_topic, extras.will_kind);
+        }
+        subscriptions_.look_again(*client);
+    }
+    if (subscriptions_.reviewing()) {
+        loop_.post([this] { look_again(); });
+        return;
+    }
+    looks_again_ = false;
 }
 
 }  // namespace quorate::broker

@@ -1,4 +1,5 @@
-// What this loop's clients may do, by the access rules that all loops share (G9).
+// What this loop's clients may do, by the access rules that all loops share (G9) and by the content
+// rules, and what follows when the access rules change.
 //
 // Asked where a PUBLISH is accepted, where a filter is subscribed to, where a will is left, and for
 // each message that is about to be sent to a client, unless a memory session has only
@@ -8,40 +9,68 @@
 // VerdictCache.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string_view>
 
 #include "broker/access/access_rules.h"
 #include "broker/access/verdict_cache.h"
-#include "broker/audit/audit_log.h"
-#include "broker/mqtt/host.h"
-#include "proto/base/metrics.h"
-#include "proto/mqtt/message.h"
+#include "broker/frontend/loop_context.h"
 
 namespace quorate::broker {
 
-class Client;
+class SessionDesk;
+class SubscriptionDesk;
+
+// What content rules make of a message.
+struct ContentOutcome {
+    bool goes_on = true;
+    mqtt::ReasonCode reason = mqtt::ReasonCode::Success;  // for who sent one that does not
+};
 
 class AccessDesk {
   public:
-    explicit AccessDesk(MetricsShard& metrics) : metrics_(metrics) {}
+    AccessDesk(LoopContext& loop, SessionDesk& sessions, SubscriptionDesk& subscriptions)
+        : loop_(loop), sessions_(sessions), subscriptions_(subscriptions) {}
 
     // Null: no rules, and whoever has no token that says otherwise may do everything.
-    void set_rules(std::shared_ptr<const AccessRules> rules);
-    // Where denials are noted, but for those of single messages to a client; null: nowhere.
-    void set_audit(AuditLog* audit) { audit_ = audit; }
+    void set_rules(std::shared_ptr<const AccessRules> rules, uint64_t version);
+    // The version that is in force. Thread: any.
+    [[nodiscard]] uint64_t rules_version() const {
+        return rules_version_.load(std::memory_order_acquire);
+    }
+    // Access rules have changed, and not all subscriptions were looked at since.
+    [[nodiscard]] bool looks_again() const { return looks_again_; }
 
     // Nothing limits this client.
     [[nodiscard]] bool free(const Client& client) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);
-    [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
-                                      AccessKinds kind);
+    // Asked at CONNECT, and again for as long as the connection lasts.
+    [[nodiscard]] bool may_leave_will(Client& client, const mqtt::MessageView& will);
+    static void revoke_will(Client& client) { client.acl.will_denied = true; }
     // A new subscription, or one that is looked at again.
     [[nodiscard]] AccessVerdict may_subscribe(const Client& client, const SubscribeEntry& entry);
     [[nodiscard]] bool may_receive(const Client& client, std::string_view topic);
+    // Whether a message is for this client: always, when all it subscribed to is allowed.
+    [[nodiscard]] bool may_deliver(const Client& client, std::string_view topic) {
+        const bool whole = !client.session.durable && !client.subscriptions.partly && !looks_again_;
+        return whole || may_receive(client, topic);
+    }
+    // Its topic may be another one afterwards, whose text is in `place`.
+    [[nodiscard]] ContentOutcome judge_content(Client& client, mqtt::MessageView& message,
+                                               std::string& place);
+
+    [[nodiscard]] PublishVerdict deny(Client& client, const InboundPublish& publish);
+    [[nodiscard]] PublishVerdict refuse(Client& client, const InboundPublish& publish,
+                                        mqtt::ReasonCode reason);
+    // Of a PUBLISH that is refused.
+    void free_identifier(Client& client, const InboundPublish& publish);
 
   private:
+    [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
+                                      AccessKinds kind);
+    void look_again();
     [[nodiscard]] const AccessRules& rules() const { return rules_ != nullptr ? *rules_ : kNone; }
     [[nodiscard]] bool ask(const Client& client, AccessKinds kinds, std::string_view topic);
     bool count(AclResult allowed, AclResult denied, bool verdict);
@@ -49,10 +78,14 @@ class AccessDesk {
 
     static const AccessRules kNone;
 
-    MetricsShard& metrics_;
-    AuditLog* audit_ = nullptr;
+    LoopContext& loop_;
+    SessionDesk& sessions_;
+    SubscriptionDesk& subscriptions_;
     std::shared_ptr<const AccessRules> rules_;
     VerdictCache cache_;
+    std::atomic<uint64_t> rules_version_{0};
+    std::size_t look_at_ = 0;  // the slot that look_again() goes on with
+    bool looks_again_ = false;
 };
 
 }  // namespace quorate::broker

@@ -1,50 +1,37 @@
 #include "broker/frontend/client.h"
 
-#include <algorithm>
-
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
-#include "cluster/port/loop_port.h"
+#include "proto/base/assert.h"
 #include "proto/mqtt/encoder.h"
 
 namespace quorate::broker {
 
-Client::Client(FrontEnd& front_end, Connection& connection, uint32_t slot, uint32_t generation,
-               LoopTime now)
+Client::Client(FrontEnd& front_end, ClientKey key)
     : front_end_(front_end),
-      connection_(&connection),
-      slot_(slot),
-      generation_(generation),
-      opened_at_(now),
-      channel_(*this, front_end.channel_context(), now) {}
-
-Client::~Client() = default;
+      key_(key),
+      opened_at_(front_end.now()),
+      channel_(*this, front_end.channel_context(), opened_at_) {}
 
 ConnectionRef Client::ref() const {
-    return {front_end_.port().incarnation(), front_end_.port().loop(), slot_, generation_};
+    const cluster::LoopPort& port = *front_end_.context().port;
+    return {port.incarnation(), port.loop(), key_.slot, key_.generation};
 }
 
 Principal Client::principal() const {
     Principal who;
     who.client_id = channel_.client_id();
-    if (connection_ != nullptr) {
-        who.peer = connection_->peer();
-        who.listener = front_end_.listener_url(connection_->listener());
-        const TlsPeer* tls = connection_->tls();
+    if (transport_ != nullptr) {
+        who.peer = transport_->peer();
+        who.listener = front_end_.context().listener_url(transport_->listener());
+        const TlsPeer* tls = transport_->tls();
         if (tls != nullptr && tls->verified) who.common_name = tls->common_name;
     }
-    if (proof_ == nullptr) return who;
-    who.username = proof_->username;
-    who.groups = proof_->groups;
-    who.access = proof_->access.get();
+    if (auth.proof == nullptr) return who;
+    who.username = auth.proof->username;
+    who.groups = auth.proof->groups;
+    who.access = auth.proof->access.get();
     return who;
-}
-
-const Client::SharedMembership* Client::membership(uint64_t group_hash) const {
-    if (extras_ == nullptr) return nullptr;
-    const auto& all = extras_->memberships;
-    const auto found = std::ranges::find(all, group_hash, &SharedMembership::group_hash);
-    return found == all.end() ? nullptr : &*found;
 }
 
 Client::Extras& Client::extras() {
@@ -53,19 +40,20 @@ Client::Extras& Client::extras() {
 }
 
 std::byte* Client::prepare(std::size_t size) {
-    return connection_ != nullptr ? connection_->prepare(size) : front_end_.scratch(size);
+    ASSERT(transport_ != nullptr, "a channel writes nothing after its end");
+    return transport_->prepare(size);
 }
 
 void Client::commit(std::size_t size) {
-    if (connection_ != nullptr) connection_->commit(size);
+    transport_->commit(size);
 }
 
 std::size_t Client::output_bytes() const {
-    return connection_ != nullptr ? connection_->pending_output() : 0;
+    return transport_ != nullptr ? transport_->output_bytes() : 0;
 }
 
 ByteView Client::unread() const {
-    return connection_ != nullptr ? connection_->unread() : ByteView();
+    return transport_ != nullptr ? transport_->unread() : ByteView();
 }
 
 // A subscriber without publishes of its own mostly sends PUBACKs, and none of those is urgent: its
@@ -77,25 +65,26 @@ void Client::weigh_input(ByteView input) {
     constexpr uint8_t kEnough = 8;
     constexpr uint32_t kCreditMin = 4;
     const bool pubacks = static_cast<uint8_t>(input[0]) == 0x40;
-    if (!pubacks || connection_ == nullptr) {
+    if (!pubacks || transport_ == nullptr) {
         lone_pubacks_ = 0;
-        if (connection_ != nullptr) connection_->gather_input(false);
+        if (transport_ != nullptr) transport_->gather_input(false);
         return;
     }
-    if (connection_->gathers_input() || input.size() != kPubackBytes) return;
+    if (transport_->gathers_input() || input.size() != kPubackBytes) return;
     if (lone_pubacks_ > kEnough) lone_pubacks_ = 0;  // was gathering until it fell silent
-    if (++lone_pubacks_ <= kEnough || durable_ || has_will_ || channel_.credit() < kCreditMin)
+    if (++lone_pubacks_ <= kEnough || session.durable || has_will_ ||
+        channel_.credit() < kCreditMin)
         return;
-    if (extras_ != nullptr && !extras_->memberships.empty()) return;
-    connection_->gather_input(true);
+    if (!memberships().empty()) return;
+    transport_->gather_input(true);
 }
 
 void Client::answer_awaited() {
-    if (connection_ != nullptr) connection_->gather_input(false);
+    if (transport_ != nullptr) transport_->gather_input(false);
 }
 
 void Client::await_drain() {
-    if (connection_ != nullptr && !connection_->closing()) connection_->notify_when_writable();
+    if (transport_ != nullptr) transport_->await_drain();
 }
 
 void Client::close(const CloseCause& cause) {
@@ -103,17 +92,17 @@ void Client::close(const CloseCause& cause) {
 }
 
 std::string Client::make_client_id() {
-    return front_end_.make_client_id(*this);
+    return front_end_.authenticator().make_client_id(*this);
 }
 
 AuthOutcome Client::authenticate(const AuthenticateRequest& request) {
-    return front_end_.authenticate(*this, request);
+    return front_end_.authenticator().authenticate(*this, request);
 }
 
 void Client::attach(const AttachRequest& request) {
     has_will_ = request.will.has_value();
-    if (request.keep_alive_seconds == 0 && connection_ != nullptr) {
-        connection_->probe_when_idle(front_end_.channel_context().limits.tcp_keep_alive);
+    if (request.keep_alive_seconds == 0 && transport_ != nullptr) {
+        transport_->probe_when_idle(front_end_.channel_context().limits.tcp_keep_alive);
     }
     front_end_.sessions().attach(*this, request);
 }
@@ -121,13 +110,13 @@ void Client::attach(const AttachRequest& request) {
 void Client::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
                     MessageNumber highest_written) {
     // Until it is attached, what is under way in its name is of the connection before.
-    if (attached_) front_end_.publishes().gone(*this);
+    if (session.attached) front_end_.publishes().gone(*this);
     front_end_.subscriptions().drop_all(*this);
     front_end_.sessions().detach(*this, how, new_expiry_seconds, highest_written);
 }
 
 PublishVerdict Client::publish(const InboundPublish& publish) {
-    if (front_end_.time_next() || front_end_.traced()) [[unlikely]]
+    if (front_end_.tracer().time_next() || front_end_.tracer().traced()) [[unlikely]]
         return front_end_.publish_traced(*this, publish);
     return front_end_.publish(*this, publish);
 }
@@ -141,21 +130,21 @@ bool Client::may_subscribe() {
 }
 
 void Client::subscribe(SubscribeRequest&& request) {
-    if (front_end_.traced()) {
+    if (front_end_.tracer().traced()) {
         for (const SubscribeEntry& entry : request.entries) {
-            front_end_.trace(*this, {.what = "subscribe",
-                                     .topic = entry.filter,
-                                     .qos = entry.qos,
-                                     .detail = entry.share_name});
+            front_end_.tracer().trace(*this, {.what = "subscribe",
+                                              .topic = entry.filter,
+                                              .qos = entry.qos,
+                                              .detail = entry.share_name});
         }
     }
     front_end_.subscriptions().subscribe(*this, std::move(request));
 }
 
 void Client::unsubscribe(UnsubscribeRequest&& request) {
-    if (front_end_.traced()) {
+    if (front_end_.tracer().traced()) {
         for (const UnsubscribeEntry& entry : request.entries) {
-            front_end_.trace(
+            front_end_.tracer().trace(
                 *this, {.what = "unsubscribe", .topic = entry.filter, .detail = entry.share_name});
         }
     }
@@ -164,8 +153,8 @@ void Client::unsubscribe(UnsubscribeRequest&& request) {
 
 void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
     if (shared_ticket != 0) {
-        front_end_.shared_settled(shared_ticket, kind);
-    } else if (durable_) {
+        front_end_.shared().shared_settled(shared_ticket, kind);
+    } else if (session.durable) {
         front_end_.sessions().acknowledge(*this, number, kind);
     }
 }
@@ -180,13 +169,8 @@ PaceAccount& Client::pace_account() {
     return *account;
 }
 
-// Output that was only just written cannot have been read yet: the socket tells of progress when it
-// first refuses bytes, and again whenever it takes some.
 bool Client::reads_output() const {
-    constexpr LoopTime kStalledAfter{2'000};
-    if (connection_ == nullptr) return false;
-    return !connection_->write_blocked() ||
-           front_end_.now() - connection_->last_write_progress() < kStalledAfter;
+    return transport_ != nullptr && transport_->reads_output(front_end_.now());
 }
 
 void Client::on_dropped(DropCause cause, uint64_t count) {
@@ -202,11 +186,11 @@ void Client::on_evicted(DropCause cause, uint64_t lost) {
 }
 
 void Client::on_sent(const mqtt::PublishFields& publish) {
-    front_end_.trace_delivery(*this, publish);
+    front_end_.tracer().trace_delivery(*this, publish);
 }
 
 void Client::on_filter_refused(std::string_view filter) {
-    log_filter_refused(front_end_, *this, filter);
+    log_filter_refused(front_end_.context(), *this, filter);
 }
 
 bool Client::may_receive(std::string_view topic) {

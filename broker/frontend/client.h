@@ -1,49 +1,141 @@
-// One client: its connection, its channel, and what the front-end knows of its session. It is the
+// One client: its transport, its channel, and what the front-end knows of its session. It is the
 // channel's host: whatever the channel asks for is carried out here or passed to the front-end.
 //
-// Thread: the loop's. Owner: the front-end, by slot; it lives from the accept of the socket until
-// the connection is closed and its session detached.
+// Thread: the loop's. Owner: the front-end, by slot; it lives from the opening of its transport
+// until that is closed and its session detached.
 // Errors: the channel's; the front-end logs and counts them.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "broker/access/access_rules.h"
 #include "broker/auth/principal.h"
-#include "broker/auth/scram.h"
+#include "broker/frontend/client_transport.h"
 #include "broker/frontend/connection_order.h"
 #include "broker/frontend/publish_pacer.h"
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/host.h"
 #include "broker/net/connect_limiter.h"
-#include "broker/net/connection.h"
 #include "broker/tracing/span_exporter.h"
-#include "cluster/exchange/traffic.h"
-#include "cluster/shard/actions.h"
+#include "cluster/port/loop_port.h"
 #include "proto/base/ids.h"
 
 namespace quorate::broker {
 
 class FrontEnd;
 
-class Client final : public ChannelHost {
+// Names a client across turns: slots are reused, generations are not.
+struct ClientKey {
+    uint32_t slot = 0;
+    uint32_t generation = 0;
+    auto operator<=>(const ClientKey&) const = default;
+};
+
+// The state of a client, grouped by the one handler that writes it. Any handler may read it.
+
+// Written by SessionDesk.
+struct SessionState {
+    SessionId id;
+    Epoch epoch;
+    uint64_t attach_token = 0;  // of the Attach whose answer is awaited
+    ShardId shard;
+    std::optional<DetachHow> detach_when_attached;
+    bool attach_pending : 1 = false;  // the answer is awaited
+    bool attached : 1 = false;        // a Detached is owed
+    bool durable : 1 = false;
+    bool acks_staged : 1 = false;
+    bool want_staged : 1 = false;
+    bool want_again : 1 = false;  // ... as Want::again
+    bool gap_asked : 1 = false;   // numbers are missing and were asked for
+    bool detaching : 1 = false;   // Detached is on its way to the shard
+};
+
+// Written by Authenticator.
+struct AuthState {
+    std::unique_ptr<const Proof> proof;  // null: anonymous, or not authenticated yet
+};
+
+// Written by Admission.
+struct RateState {
+    TokenBucket messages;
+    std::chrono::nanoseconds bytes_at{0};  // until then its bytes have used up their rate
+    uint32_t unauthenticated_bytes = 0;    // received before CONNACK and not yet used
+    bool busy = false;                     // waits for credit
+    bool held = false;                     // its input has waited for a lease
+    bool counted_unauthenticated = false;
+    bool counted_address = false;
+};
+
+// Written by SubscriptionDesk.
+struct SubscriptionState {
+    std::vector<std::string> filters;  // of its own subscriptions on this loop
+    bool partly = false;               // some subscription here matches more than it may have
+};
+
+// Written by AccessDesk.
+struct AclState {
+    bool will_denied = false;  // since access rules changed
+};
+
+// Written by RetainedDesk.
+struct ReplayState {
+    bool waits = false;  // retained messages, for room
+};
+
+// Written by FrontEnd.
+struct LifecycleState {
+    bool closed = false;  // the channel asked for the end
+    bool close_when_detached = false;
+    bool counted_connected = false;
+};
+
+class Client : public ChannelHost {
   public:
-    Client(FrontEnd& front_end, Connection& connection, uint32_t slot, uint32_t generation,
-           LoopTime now);
-    ~Client() override;
+    // What only some clients have.
+    struct SharedMembership {
+        std::string filter;  // "$share/name/filter"
+        ShardId shard;
+        uint64_t group_hash = 0;  // hash64 of "name/filter"
+        uint32_t subscription_id = 0;
+        mqtt::QoS qos = mqtt::QoS::AtMostOnce;
+        bool retain_as_published = false;
+    };
+    struct OpenSpan {
+        uint32_t ticket = 0;  // see InboundPublish
+        MessageSpan span;
+    };
+    struct Extras {
+        std::vector<SharedMembership> memberships;
+        std::vector<cluster::AckItem> acks;  // of this turn, for the session's shard
+        uint64_t received = 0;   // bytes of numbered deliveries, as cluster::Want counts them
+        uint64_t granted = 0;    // so many was the shard told to send at most
+        uint64_t largest = 0;    // of these deliveries
+        std::string will_topic;  // while access rules can take the right to it away
+        AccessKinds will_kind = 0;
+        std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
+        std::unique_ptr<PaceAccount> pace;
+        uint64_t acks_sent = 0;  // to its shard, on this connection
+        LoopTime held_since{0};  // see RateState::held
+    };
+
+    Client(FrontEnd& front_end, ClientKey key);
 
     [[nodiscard]] Channel& channel() { return channel_; }
-    // Null when the socket is gone and only the session's end is awaited.
-    [[nodiscard]] Connection* connection() { return connection_; }
-    void connection_gone() { connection_ = nullptr; }
-    [[nodiscard]] uint32_t slot() const { return slot_; }
-    [[nodiscard]] uint32_t generation() const { return generation_; }
+    [[nodiscard]] const Channel& channel() const { return channel_; }
+    // Null when the connection is gone and only the session's end is awaited.
+    [[nodiscard]] ClientTransport* transport() const { return transport_; }
+    void set_transport(ClientTransport* bound) { transport_ = bound; }
+    [[nodiscard]] ClientKey key() const { return key_; }
+    [[nodiscard]] uint32_t slot() const { return key_.slot; }
+    [[nodiscard]] LoopTime opened_at() const { return opened_at_; }
     // Who published, for No Local: mqtt::publisher_of.
-    [[nodiscard]] uint64_t publisher() const { return publisher_; }
+    [[nodiscard]] uint64_t publisher() const { return channel_.publisher(); }
     [[nodiscard]] ConnectionRef ref() const;
     [[nodiscard]] std::string_view client_id() const { return channel_.client_id(); }
     [[nodiscard]] PaceAccount& pace_account();
@@ -52,11 +144,21 @@ class Client final : public ChannelHost {
         return extras_ ? extras_->pace.get() : nullptr;
     }
     // Who it is, for access rules; an anonymous one until it is authenticated. Address and
-    // certificate are unknown once the socket is gone.
+    // certificate are unknown once the transport is gone.
     [[nodiscard]] Principal principal() const;
     // After the channel has taken `input`: whether this connection's acknowledgements may be
-    // gathered, see Connection::gather_input().
+    // gathered, see ClientTransport::gather_input().
     void weigh_input(ByteView input);
+    // Allocates them at the first call.
+    Extras& extras();
+    [[nodiscard]] bool has_extras() const { return extras_ != nullptr; }
+    [[nodiscard]] std::span<const SharedMembership> memberships() const {
+        return extras_ ? extras_->memberships : std::span<const SharedMembership>();
+    }
+    // Since when the PUBLISH that is taken `now` has waited, for its timeout (G10).
+    [[nodiscard]] LoopTime waits_since(LoopTime now) const {
+        return rate.held ? extras_->held_since : now;
+    }
 
     // Of ChannelHost:
     std::byte* prepare(std::size_t size) override;
@@ -86,94 +188,24 @@ class Client final : public ChannelHost {
     bool may_receive(std::string_view topic) override;
     void on_filter_refused(std::string_view filter) override;
 
+    SessionState session;
+    ConnectionOrder order;
+    AuthState auth;
+    RateState rate;
+    // The small members below fill its padding: an idle connection has a memory budget.
+    [[no_unique_address]] SubscriptionState subscriptions;
+    AclState acl;
+    ReplayState replay;
+    LifecycleState lifecycle;
+
   private:
-    friend class ClientReader;
-    friend class FrontEnd;
-    friend class SessionDesk;
-    friend class SubscriptionDesk;
-    friend class RetainedDesk;
-    friend class PublishDesk;
-    friend class OrderDesk;
-    friend class AccessDesk;
-
-    struct Exchange {
-        ScramExchange scram;
-        std::string client_id;  // as it was asked for
-    };
-    // What only some clients have.
-    struct SharedMembership {
-        std::string filter;  // "$share/name/filter"
-        ShardId shard;
-        uint64_t group_hash = 0;  // hash64 of "name/filter"
-        uint32_t subscription_id = 0;
-        mqtt::QoS qos = mqtt::QoS::AtMostOnce;
-        bool retain_as_published = false;
-    };
-    struct OpenSpan {
-        uint32_t ticket = 0;  // see InboundPublish
-        MessageSpan span;
-    };
-    // Null: it is no member.
-    [[nodiscard]] const SharedMembership* membership(uint64_t group_hash) const;
-    struct Extras {
-        std::vector<SharedMembership> memberships;
-        std::vector<cluster::AckItem> acks;  // of this turn, for the session's shard
-        uint64_t received = 0;   // bytes of numbered deliveries, as cluster::Want counts them
-        uint64_t granted = 0;    // so many was the shard told to send at most
-        uint64_t largest = 0;    // of these deliveries
-        std::string will_topic;  // while access rules can take the right to it away
-        AccessKinds will_kind = 0;
-        std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
-        std::unique_ptr<PaceAccount> pace;
-        uint64_t acks_sent = 0;  // to its shard, on this connection
-        LoopTime held_since{0};  // see held_
-    };
-    Extras& extras();
-    // Since when the PUBLISH that is taken `now` has waited, for its timeout (G10).
-    [[nodiscard]] LoopTime waits_since(LoopTime now) const {
-        return held_ ? extras_->held_since : now;
-    }
-
-    FrontEnd& front_end_;
-    Connection* connection_;
-    uint32_t slot_;
-    uint32_t generation_;
-    ShardId shard_;
-    SessionId session_;
-    Epoch epoch_;
-    uint64_t publisher_ = 0;
-    uint64_t attach_token_ = 0;           // of the Attach whose answer is awaited
-    uint32_t unauthenticated_bytes_ = 0;  // received before CONNACK and not yet used
-    LoopTime opened_at_;
-    ConnectionOrder order_;
-    TokenBucket rate_;                      // of its messages
-    std::chrono::nanoseconds bytes_at_{0};  // until then its bytes have used up their rate
-    std::vector<std::string> filters_;      // of its own subscriptions on this loop
-    std::unique_ptr<Extras> extras_;
-    std::unique_ptr<Exchange> exchange_;  // while it authenticates by SCRAM
-    std::unique_ptr<const Proof> proof_;  // null: anonymous, or not authenticated yet
-    bool attach_pending_ : 1 = false;     // the answer is awaited
-    bool attached_ : 1 = false;           // a Detached is owed
-    bool durable_ : 1 = false;
-    bool acks_staged_ : 1 = false;
-    bool want_staged_ : 1 = false;
-    bool want_again_ : 1 = false;    // ... as Want::again
-    bool gap_asked_ : 1 = false;     // numbers are missing and were asked for
-    bool busy_ : 1 = false;          // waits for credit
-    bool held_ : 1 = false;          // its input has waited for a lease
-    bool replay_waits_ : 1 = false;  // retained messages, for room
-    bool closed_ : 1 = false;        // the channel asked for the end
-    bool detaching_ : 1 = false;     // Detached is on its way to the shard
-    bool close_when_detached_ : 1 = false;
-    bool partly_ : 1 = false;  // some subscription here matches more than it may have
-    bool has_will_ : 1 = false;
-    bool will_denied_ : 1 = false;  // since access rules changed
-    bool counted_unauthenticated_ : 1 = false;
-    bool counted_connected_ : 1 = false;
-    bool counted_address_ : 1 = false;
+    bool has_will_ = false;
     uint8_t lone_pubacks_ = 0;  // in a row, each read alone; see weigh_input()
-    mqtt::ProtocolVersion counted_version_ = mqtt::ProtocolVersion::V311;
-    std::optional<DetachHow> detach_when_attached_;
+    FrontEnd& front_end_;
+    ClientTransport* transport_ = nullptr;
+    ClientKey key_;
+    LoopTime opened_at_;
+    std::unique_ptr<Extras> extras_;
     Channel channel_;  // last: it may call its host from its constructor on
 };
 

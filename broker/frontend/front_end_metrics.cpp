@@ -1,5 +1,7 @@
 #include "broker/frontend/front_end_metrics.h"
 
+#include <utility>
+
 namespace quorate::broker {
 
 TransportLabel transport_label(TransportKind kind) {
@@ -30,6 +32,8 @@ ProtocolLabel protocol_label(mqtt::ProtocolVersion version) {
     }
     return ProtocolLabel::Mqtt5;
 }
+
+namespace {
 
 DisconnectReason disconnect_reason(const CloseCause& cause) {
     switch (cause.kind) {
@@ -108,8 +112,6 @@ ConnectResult connect_result(mqtt::ReasonCode reason) {
     }
 }
 
-namespace {
-
 DropReason drop_reason(DropCause cause) {
     switch (cause) {
         case DropCause::QueueMessages:
@@ -132,8 +134,6 @@ DropReason drop_reason(DropCause cause) {
     return DropReason::Refused;
 }
 
-}  // namespace
-
 void report_channel_counters(MetricsShard& metrics, const ChannelCounters& now,
                              ChannelCounters& reported) {
     constexpr std::size_t kFirstType = 1;  // CONNECT; 0 is reserved
@@ -154,46 +154,6 @@ void report_channel_counters(MetricsShard& metrics, const ChannelCounters& now,
                                             now.dropped[cause] - reported.dropped[cause]);
     }
     metrics.add<Metric::Redeliveries>(now.redeliveries - reported.redeliveries);
-    reported = now;
-}
-
-void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& now,
-                           cluster::ShardCounters& reported) {
-    const auto dropped = [&](DropReason reason, uint64_t count, uint64_t before) {
-        metrics.add<Metric::PublishDropped>(reason, count - before);
-    };
-    dropped(DropReason::QueueMessages, now.queue_full, reported.queue_full);
-    dropped(DropReason::QueueBudget, now.over_budget, reported.over_budget);
-    metrics.add<Metric::Evictions>(now.evictions - reported.evictions);
-    dropped(DropReason::Expired, now.expired, reported.expired);
-    dropped(DropReason::Qos0Queue, now.offline_qos0, reported.offline_qos0);
-    dropped(DropReason::TooLarge, now.too_large, reported.too_large);
-    dropped(DropReason::Denied, now.denied, reported.denied);
-    dropped(DropReason::SessionEnded, now.session_ended, reported.session_ended);
-    dropped(DropReason::Purged, now.purged, reported.purged);
-    dropped(DropReason::OutboxFull, now.wills_dropped, reported.wills_dropped);
-    dropped(DropReason::Refused, now.group_full, reported.group_full);
-    metrics.add<Metric::SessionsCreated>(now.sessions_created - reported.sessions_created);
-    metrics.add<Metric::SessionsExpired>(now.sessions_expired - reported.sessions_expired);
-    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Local,
-                                          now.taken_local - reported.taken_local);
-    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Remote,
-                                          now.taken_remote - reported.taken_remote);
-    metrics.add<Metric::WillsPublished>(now.wills_published - reported.wills_published);
-    reported = now;
-}
-
-void report_listener_counts(MetricsShard& metrics, const ListenerCounts& now,
-                            ListenerCounts& reported) {
-    metrics.add<Metric::Throttled>(LimitLabel::ConnectRateAddress,
-                                   now.refused_rate - reported.refused_rate);
-    metrics.add<Metric::Throttled>(LimitLabel::ConnectRate, now.paused_rate - reported.paused_rate);
-    metrics.add<Metric::Throttled>(LimitLabel::Connections,
-                                   now.refused_full - reported.refused_full);
-    metrics.add<Metric::Throttled>(LimitLabel::Descriptors,
-                                   now.paused_descriptors - reported.paused_descriptors);
-    metrics.add<Metric::Throttled>(LimitLabel::TlsHandshakes,
-                                   now.paused_handshakes - reported.paused_handshakes);
     reported = now;
 }
 
@@ -249,6 +209,71 @@ void count_protocol_error(MetricsShard& metrics, const CloseCause& cause) {
         case CloseKind::ServerDisconnect:
             return;
     }
+}
+
+}  // namespace
+
+void LoopReporter::report(MetricsShard& metrics, const ChannelCounters& channels, EventLoop& loop) {
+    report_channel_counters(metrics, channels, channels_);
+    metrics.set<Metric::Inflight>(DirectionLabel::Out, channels.in_flight);
+    report_net_counters(metrics, loop.connections().counters(), net_);
+    metrics.set<Metric::OutputBuffered>(loop.connections().waiting_output());
+    const LoopTimes times = loop.take_times();
+    metrics.observe<Metric::EventLoopDelay>(times.longest_turn);
+    metrics.add<Metric::EventLoopBusy>(
+        static_cast<uint64_t>((times.busy - std::exchange(busy_, times.busy)).count()));
+}
+
+void count_close(MetricsShard& metrics, const CloseCause& cause) {
+    metrics.add<Metric::Disconnects>(disconnect_reason(cause));
+    count_protocol_error(metrics, cause);
+    if (cause.kind == CloseKind::ConnectRefused) {
+        metrics.add<Metric::Connects>(connect_result(cause.reason));
+    } else if (cause.kind == CloseKind::ConnectTimeout) {
+        metrics.add<Metric::Connects>(ConnectResult::Timeout);
+    } else if (cause.kind == CloseKind::KeepAliveTimeout) {
+        metrics.add<Metric::KeepAliveTimeouts>();
+    }
+}
+
+void report_shard_counters(MetricsShard& metrics, const cluster::ShardCounters& now,
+                           cluster::ShardCounters& reported) {
+    const auto dropped = [&](DropReason reason, uint64_t count, uint64_t before) {
+        metrics.add<Metric::PublishDropped>(reason, count - before);
+    };
+    dropped(DropReason::QueueMessages, now.queue_full, reported.queue_full);
+    dropped(DropReason::QueueBudget, now.over_budget, reported.over_budget);
+    metrics.add<Metric::Evictions>(now.evictions - reported.evictions);
+    dropped(DropReason::Expired, now.expired, reported.expired);
+    dropped(DropReason::Qos0Queue, now.offline_qos0, reported.offline_qos0);
+    dropped(DropReason::TooLarge, now.too_large, reported.too_large);
+    dropped(DropReason::Denied, now.denied, reported.denied);
+    dropped(DropReason::SessionEnded, now.session_ended, reported.session_ended);
+    dropped(DropReason::Purged, now.purged, reported.purged);
+    dropped(DropReason::OutboxFull, now.wills_dropped, reported.wills_dropped);
+    dropped(DropReason::Refused, now.group_full, reported.group_full);
+    metrics.add<Metric::SessionsCreated>(now.sessions_created - reported.sessions_created);
+    metrics.add<Metric::SessionsExpired>(now.sessions_expired - reported.sessions_expired);
+    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Local,
+                                          now.taken_local - reported.taken_local);
+    metrics.add<Metric::SessionTakeovers>(ScopeLabel::Remote,
+                                          now.taken_remote - reported.taken_remote);
+    metrics.add<Metric::WillsPublished>(now.wills_published - reported.wills_published);
+    reported = now;
+}
+
+void report_listener_counts(MetricsShard& metrics, const ListenerCounts& now,
+                            ListenerCounts& reported) {
+    metrics.add<Metric::Throttled>(LimitLabel::ConnectRateAddress,
+                                   now.refused_rate - reported.refused_rate);
+    metrics.add<Metric::Throttled>(LimitLabel::ConnectRate, now.paused_rate - reported.paused_rate);
+    metrics.add<Metric::Throttled>(LimitLabel::Connections,
+                                   now.refused_full - reported.refused_full);
+    metrics.add<Metric::Throttled>(LimitLabel::Descriptors,
+                                   now.paused_descriptors - reported.paused_descriptors);
+    metrics.add<Metric::Throttled>(LimitLabel::TlsHandshakes,
+                                   now.paused_handshakes - reported.paused_handshakes);
+    reported = now;
 }
 
 namespace {

@@ -1,4 +1,5 @@
-// Which option stands behind what a limit did to a client, for FrontEnd::log_limit().
+// Which option stands behind what a limit did to a client, for LoopContext::log_limit(), and the
+// log line for the end of a connection.
 //
 // A client is named by its id, or by its address while it has none.
 //
@@ -14,21 +15,19 @@
 namespace quorate::broker {
 
 class Client;
-class FrontEnd;
+class LoopContext;
 
-void log_limit_on(FrontEnd& front_end, Client& client, LogText message, std::string_view option);
+void log_limit_on(LoopContext& loop, Client& client, LogMessage message, std::string_view option);
 
-// The connection ends for `cause`. False, and nothing is logged, when no option decided that.
-[[nodiscard]] bool log_limit_end(FrontEnd& front_end, Client& client, const CloseCause& cause);
-// The same for Connection::close_detail().
-[[nodiscard]] bool log_limit_end(FrontEnd& front_end, Client& client, std::string_view detail);
+// Logs why the connection ends.
+void log_end(LoopContext& loop, Client& client, const CloseCause& cause);
+// For Connection::close_detail(). False, and nothing is logged, when no option decided that.
+[[nodiscard]] bool log_limit_end(LoopContext& loop, Client& client, std::string_view detail);
 // A PUBLISH waits for a rate or for memory. `ends`: a client above its own rate is disconnected.
-void log_throttled(FrontEnd& front_end, Client& client, LimitLabel limit, bool ends);
+void log_throttled(LoopContext& loop, Client& client, LimitLabel limit, bool ends);
 // A PUBLISH is refused because no quorum answered.
-void log_unanswered(FrontEnd& front_end, Client& client);
+void log_unanswered(LoopContext& loop, Client& client);
 // A filter of a SUBSCRIBE is refused for its form.
-void log_filter_refused(FrontEnd& front_end, Client& client, std::string_view filter);
-// A new session is refused with 0x97.
-void log_session_refused(FrontEnd& front_end, Client& client);
+void log_filter_refused(LoopContext& loop, Client& client, std::string_view filter);
 
 }  // namespace quorate::broker

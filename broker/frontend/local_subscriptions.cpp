@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/routes/directory_table.h"
+#include "cluster/port/loop_port.h"
 
 namespace quorate::broker {
 

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
+#include "broker/frontend/loop_context.h"
 #include "broker/mqtt/subscriber_flow.h"
 #include "broker/queues/queue_rules.h"
 
@@ -49,41 +48,46 @@ QueueFull memory_policy(cluster::QueuePolicy policy) {
 
 }  // namespace
 
-std::optional<cluster::QueueLimits> MemoryQueues::apply_rules(Client& client,
-                                                              const QueueRules* rules) {
+std::optional<cluster::QueueLimits> MemoryQueues::apply_rules(Client& client) {
+    const QueueRules* rules = loop_.options.queue_rules.get();
     const auto limits = rules != nullptr ? rules->resolve(client.principal()) : std::nullopt;
     if (!limits) return std::nullopt;
     client.channel().set_queue_limits(
         {limits->messages_max, limits->bytes_max, memory_policy(limits->policy)});
-    return front_end_.port().has(cluster::Feature::FlowControl) ? limits : std::nullopt;
+    return loop_.port->has(cluster::Feature::FlowControl) ? limits : std::nullopt;
 }
 
 void MemoryQueues::dropped(const Client& client, DropCause cause, uint64_t count) {
-    front_end_.log_limit({"messages dropped: a limit of the subscriber was reached",
-                          client.client_id(), option_behind(cause), count});
+    loop_.log_limit({{"messages_dropped", "messages dropped: a subscriber limit was reached"},
+                     client.client_id(),
+                     option_behind(cause),
+                     count});
 }
 
 void MemoryQueues::backlog(Client& client, DropCause cause) {
-    front_end_.pacer().backlogged(client, LoopTime(0));
+    pacer_.backlogged(client, LoopTime(0));
     if (!client.channel().flow()->pacer.pacing()) return;
-    front_end_.log_limit(
-        {"publishers are paced: the subscriber is slow", client.client_id(), option_behind(cause)});
+    loop_.log_limit({{"subscriber_slow", "publishers are paced: the subscriber is slow"},
+                     client.client_id(),
+                     option_behind(cause)});
 }
 
 void MemoryQueues::evicted(const Client& client, DropCause cause, uint64_t lost) {
-    metrics_.add<Metric::Evictions>();
-    front_end_.log_limit({"slow subscriber disconnected: its queue is full", client.client_id(),
-                          option_behind(cause), std::max<uint64_t>(lost, 1)});
-    evicted_.push_back({client.slot(), client.generation()});
+    loop_.metrics.add<Metric::Evictions>();
+    loop_.log_limit({{"subscriber_evicted", "slow subscriber disconnected: its queue is full"},
+                     client.client_id(),
+                     option_behind(cause),
+                     std::max<uint64_t>(lost, 1)});
+    evicted_.push_back(client.key());
 }
 
 void MemoryQueues::disconnect_evicted() {
-    for (const Evicted& each : std::exchange(evicted_, {})) {
-        Client* client = front_end_.client(each.slot);
-        if (client == nullptr || client->generation() != each.generation) continue;
+    for (const ClientKey& each : std::exchange(evicted_, {})) {
+        Client* client = loop_.find(each);
+        if (client == nullptr) continue;
         client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
-                                     "the queue of the session is full");
-        front_end_.after_event(*client);
+                                     "the session's queue is full");
+        loop_.after_event(*client);
     }
 }
 
@@ -93,7 +97,7 @@ void MemoryQueues::end_turn() {
 }
 
 void MemoryQueues::report_usage() {
-    ChannelContext& context = front_end_.channel_context();
+    ChannelContext& context = loop_.channels;
     const auto report = [](std::atomic<uint64_t>& sum, uint64_t now, uint64_t& reported) {
         if (now != reported) sum.fetch_add(now - std::exchange(reported, now), kAnyOrder);
         return sum.load(kAnyOrder);
@@ -107,25 +111,25 @@ void MemoryQueues::report_usage() {
 }
 
 void MemoryQueues::tick() {
-    const ChannelContext& context = front_end_.channel_context();
+    const ChannelContext& context = loop_.channels;
     pressed_ticks_ = context.queue_pressure ? pressed_ticks_ + 1 : 0;
     // Without pressure it looks only for the metric.
     if (!context.queue_pressure && ++ticks_ % kTicksPerLook != 0) return;
-    std::atomic<uint64_t>& published = node_.largest[front_end_.port().loop().value()];
+    std::atomic<uint64_t>& published = node_.largest[loop_.port->loop().value()];
     std::vector<std::pair<uint64_t, uint32_t>> queues;  // bytes and slot
     uint64_t pacing = 0;
     const bool any = context.counters.queued_bytes > 0;
-    for (uint32_t slot = 0; any && slot < front_end_.slots(); ++slot) {
-        Client* client = front_end_.client(slot);
+    for (uint32_t slot = 0; any && slot < loop_.clients.size(); ++slot) {
+        Client* client = loop_.client(slot);
         if (client == nullptr || client->channel().queued_bytes() == 0) continue;
-        if (client->channel().pace(front_end_.now()) != 0) ++pacing;
+        if (client->channel().pace(loop_.now) != 0) ++pacing;
         if (context.queue_pressure) queues.emplace_back(client->channel().queued_bytes(), slot);
     }
-    metrics_.set<Metric::PacingQueues>(pacing);
+    loop_.metrics.set<Metric::PacingQueues>(pacing);
     // The loops' values add up.
-    if (front_end_.port().loop() == LoopId(0))
-        metrics_.set<Metric::QueueBudgetLimit>(BudgetLabel::Memory,
-                                               context.limits.queue_memory_bytes);
+    if (loop_.port->loop() == LoopId(0))
+        loop_.metrics.set<Metric::QueueBudgetLimit>(BudgetLabel::Memory,
+                                                    context.limits.queue_memory_bytes);
 
     uint64_t elsewhere = 0;
     for (const std::atomic<uint64_t>& each : node_.largest) {
@@ -137,7 +141,7 @@ void MemoryQueues::tick() {
     // Queues of about the same size count as equal, or many of them would go one a tick.
     while (informed && !queues.empty() && queues.back().first >= elsewhere - elsewhere / 4 &&
            node_.queued.load(kAnyOrder) > context.limits.queue_memory_bytes) {
-        if (Client* client = front_end_.client(queues.back().second))
+        if (Client* client = loop_.client(queues.back().second))
             client->channel().evict(DropCause::Budget);
         queues.pop_back();
         end_turn();

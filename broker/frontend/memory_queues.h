@@ -12,15 +12,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "broker/mqtt/limits.h"
-#include "cluster/port/loop_port.h"
-#include "proto/base/metrics.h"
+#include "broker/frontend/client.h"
 
 namespace quorate::broker {
 
-class Client;
-class FrontEnd;
-class QueueRules;
+class LoopContext;
 
 // What all loops use.
 struct QueueMemory {
@@ -32,12 +28,11 @@ struct QueueMemory {
 
 class MemoryQueues {
   public:
-    MemoryQueues(FrontEnd& front_end, QueueMemory& node, MetricsShard& metrics)
-        : front_end_(front_end), node_(node), metrics_(metrics) {}
+    MemoryQueues(LoopContext& loop, QueueMemory& node, PublishPacer& pacer)
+        : loop_(loop), node_(node), pacer_(pacer) {}
 
     // Gives the client the limits of its rule, if it has one, and answers them for its shard.
-    [[nodiscard]] std::optional<cluster::QueueLimits> apply_rules(Client& client,
-                                                                  const QueueRules* rules);
+    [[nodiscard]] std::optional<cluster::QueueLimits> apply_rules(Client& client);
 
     // What channels tell their host.
     void dropped(const Client& client, DropCause cause, uint64_t count);
@@ -49,22 +44,17 @@ class MemoryQueues {
     void tick();
 
   private:
-    struct Evicted {
-        uint32_t slot = 0;
-        uint32_t generation = 0;
-    };
-
     void report_usage();
     void disconnect_evicted();
 
-    FrontEnd& front_end_;
+    LoopContext& loop_;
     QueueMemory& node_;
-    MetricsShard& metrics_;
+    PublishPacer& pacer_;
     uint32_t ticks_ = 0;
     uint32_t pressed_ticks_ = 0;  // in a row
     uint64_t reported_queued_ = 0;
     uint64_t reported_bursts_ = 0;
-    std::vector<Evicted> evicted_;  // to be disconnected at the end of the turn
+    std::vector<ClientKey> evicted_;  // to be disconnected at the end of the turn
 };
 
 }  // namespace quorate::broker

@@ -2,111 +2,86 @@
 
 #include <algorithm>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
+#include "broker/frontend/publish_desk.h"
+#include "broker/frontend/session_desk.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 
-OrderDesk::OrderDesk(FrontEnd& front_end, cluster::LoopPort& port, const FrontEndOptions& options)
-    : front_end_(front_end),
-      port_(port),
-      options_(options),
-      among_others_(port.owner_distributes()) {}
-
-Client* OrderDesk::find(Who who) {
-    Client* client = front_end_.client(who.first);
-    return client != nullptr && client->generation() == who.second ? client : nullptr;
-}
-
 bool OrderDesk::wait(Client& client) {
-    client.order_.waits = true;
+    client.order.waits = true;
     note_wait(client);
     return false;
 }
 
-void OrderDesk::note_wait(Client& client) {
-    client.order_.has_waited = true;
-}
-
 void OrderDesk::resume(Client& client) {
-    if (!client.order_.waits) return;
-    client.order_.waits = false;
-    client.channel().resume(front_end_.now());
-    front_end_.after_event(client);
+    if (!client.order.waits) return;
+    client.order.waits = false;
+    client.channel().resume(loop_.now);
+    loop_.after_event(client);
 }
 
 bool OrderDesk::ordered(std::string_view topic) const {
-    return std::ranges::any_of(options_.ordered_topics, [topic](std::string_view filter) {
+    return std::ranges::any_of(loop_.options.ordered_topics, [topic](std::string_view filter) {
         const bool possible =
             filter.starts_with(topic.front()) || filter.starts_with('+') || filter.starts_with('#');
         return possible && mqtt::filter_matches(filter, topic);
     });
 }
 
-bool OrderDesk::may_publish(Client& client, const mqtt::MessageView& message) {
-    const ConnectionOrder& order = client.order_;
+bool OrderDesk::may_publish(Client& client, const mqtt::MessageView& message,
+                            const PublishDesk& publishes) {
+    const ConnectionOrder& order = client.order;
     if (client.channel().awaits_subscription()) {
         note_wait(client);  // the answer resumes the channel
         return false;
     }
     if (order.awaits_will && !will_allows(client, message.topic)) return wait(client);
-    if (order.in_turn == 0) return true;
-    // One wait returns a busy connection to the direct path once its retained messages are through.
-    if (!among_others_) {
-        return message.retain || order.retained > 0 ||
-               front_end_.publishes().holds(message.topic) || wait(client);
-    }
-    const bool by_outbox = client.durable_ && message.qos == mqtt::QoS::ExactlyOnce;
-    if (by_outbox || !ordered(message.topic)) return true;
-    // Messages of one topic keep their order without waiting (G5).
-    return (order.topic == hash64(message.topic) && order.in_turn < kInTurnMax) || wait(client);
+    return order.in_turn == 0 || publishes.may_follow(client, message) || wait(client);
 }
 
 bool OrderDesk::may_subscribe(Client& client) {
-    if (client.order_.retained > 0) return wait(client);
-    if (!client.order_.outbox_retains) return true;
-    const auto [at, added] = retained_.try_emplace({client.slot(), client.generation()});
+    if (client.order.retained > 0) return wait(client);
+    if (!client.order.outbox_retains) return true;
+    const auto [at, added] = retained_.try_emplace(client.key());
     if (added) {
-        at->second.since = front_end_.now();
+        at->second.since = loop_.now;
         query(client, at->second, false);
     }
     return wait(client);
 }
 
 WorkerId OrderDesk::sequencer_for(Client& client, std::string_view topic) const {
-    ConnectionOrder& order = client.order_;
+    ConnectionOrder& order = client.order;
     if (order.under_way == 0)
-        order.worker = port_.worker_of(cluster::shard_of_topic(topic, port_.layout()));
+        order.worker = loop_.port->worker_of(cluster::shard_of_topic(topic, loop_.port->layout()));
     return order.worker;
 }
 
 void OrderDesk::sent(Client& client, OrderMarks marks, std::string_view topic) {
-    ConnectionOrder& order = client.order_;
+    ConnectionOrder& order = client.order;
     ++order.under_way;
     if (marks.retained) ++order.retained;
-    if (marks.in_turn && order.in_turn++ == 0 && among_others_) order.topic = hash64(topic);
+    if (marks.in_turn && order.in_turn++ == 0) order.topic = hash64(topic);
 }
 
 void OrderDesk::settled(Client& client, OrderMarks marks) {
-    ConnectionOrder& order = client.order_;
+    ConnectionOrder& order = client.order;
     const bool turn_passed = marks.in_turn && --order.in_turn == 0;
     const bool all_retained = marks.retained && --order.retained == 0;
-    if (--order.under_way == 0 && client.detaching_)
-        front_end_.sessions().nothing_under_way(client);
+    if (--order.under_way == 0 && client.session.detaching) sessions_.nothing_under_way(client);
     if (turn_passed || all_retained) resume(client);
 }
 
 void OrderDesk::await_receipt(Client& client, OrderMarks marks, std::string_view topic) {
-    ConnectionOrder& order = client.order_;
+    ConnectionOrder& order = client.order;
     // A request leaves at the end of the turn, so it covers the turn's later messages of its topic.
     const bool shareable = marks.in_turn && !marks.retained;
     if (shareable && order.receipt_turn == turn_ && order.in_turn > 0) return;
-    if (!port_.request_receipt(topic, first_receipt_ + receipts_.size())) return;
+    if (!loop_.port->request_receipt(topic, first_receipt_ + receipts_.size())) return;
     if (shareable) order.receipt_turn = turn_;
-    receipts_.push_back(
-        {{client.slot(), client.generation()}, marks, front_end_.now() + kReceiptWait});
+    receipts_.push_back({client.key(), marks, loop_.now + kReceiptWait});
     sent(client, marks, topic);
 }
 
@@ -119,100 +94,102 @@ void OrderDesk::on_receipt(uint64_t token) {
 
 void OrderDesk::give(AwaitedReceipt& receipt) {
     if (std::exchange(receipt.given, true)) return;
-    if (Client* client = find(receipt.who)) settled(*client, receipt.marks);
+    if (Client* client = loop_.find(receipt.who)) settled(*client, receipt.marks);
 }
 
 void OrderDesk::retained_in_outbox(Client& client) {
-    if (port_.has(cluster::Feature::PublishOrder)) client.order_.outbox_retains = true;
+    if (loop_.port->has(cluster::Feature::PublishOrder)) client.order.outbox_retains = true;
     settled(client, {.retained = true});
 }
 
 void OrderDesk::await_will(Client& client) {
-    client.order_.awaits_will = true;
-    OutboxWait& state = wills_[{client.slot(), client.generation()}];
-    state.since = front_end_.now();
+    client.order.awaits_will = true;
+    OutboxWait& state = wills_[client.key()];
+    state.since = loop_.now;
     query(client, state, true);
 }
 
 void OrderDesk::query(Client& client, OutboxWait& state, bool wills) {
-    state.next_query = front_end_.now() + kQueryAgain;
-    port_.query_outbox({client.shard_, client.ref(), client.publisher(), wills});
+    state.next_query = loop_.now + kQueryAgain;
+    loop_.port->query_outbox({client.session.shard, client.ref(), client.publisher(), wills});
 }
 
 bool OrderDesk::will_allows(Client& client, std::string_view topic) {
-    OutboxWait& state = wills_.at({client.slot(), client.generation()});
+    OutboxWait& state = wills_.at(client.key());
     const bool of_will =
         state.topics.empty() || std::ranges::count(state.topics, hash64(topic)) > 0;
     if (!of_will) {
         state.blocked_since.reset();
-        return front_end_.now() - state.since >= kWillWait;
+        return loop_.now - state.since >= kWillWait;
     }
-    if (!state.blocked_since) state.blocked_since = front_end_.now();
+    if (!state.blocked_since) state.blocked_since = loop_.now;
     return false;
 }
 
 void OrderDesk::on_outbox(const cluster::OutboxReport& report) {
-    const Who who{report.connection.slot, report.connection.generation};
+    const ClientKey who{report.connection.slot, report.connection.generation};
     auto& waits = report.wills ? wills_ : retained_;
     const auto found = waits.find(who);
-    Client* client = find(who);
+    Client* client = loop_.find(who);
     if (found == waits.end() || client == nullptr) return;
     if (!report.done) {
         found->second.topics = report.topics;
     } else {
         waits.erase(found);
-        if (report.wills) client->order_.awaits_will = false;
-        if (!report.wills) client->order_.outbox_retains = false;
+        if (report.wills) client->order.awaits_will = false;
+        if (!report.wills) client->order.outbox_retains = false;
     }
     resume(*client);
 }
 
 bool OrderDesk::delays_takeover(Client& client) {
-    if (!client.order_.has_waited || !client.channel().has_packets_left()) return false;
-    takeovers_.try_emplace({client.slot(), client.generation()}, front_end_.now() + kTakeoverWait);
+    if (!client.order.has_waited || !client.channel().has_packets_left()) return false;
+    takeovers_.try_emplace(client.key(), loop_.now + kTakeoverWait);
     return true;
 }
 
 bool OrderDesk::takeover_pending(const Client& client) const {
-    return takeovers_.contains({client.slot(), client.generation()});
+    return takeovers_.contains(client.key());
 }
 
 bool OrderDesk::watch_will(Client& client, OutboxWait& state) {
-    const LoopTime now = front_end_.now();
+    const LoopTime now = loop_.now;
     if (now >= state.next_query) query(client, state, true);
     if (!state.blocked_since) {
         if (now - state.since >= kWillWait) resume(client);
         return true;
     }
-    if (now - *state.blocked_since < options_.publish_timeout) return true;
+    if (now - *state.blocked_since < loop_.options.publish_timeout) return true;
     // Publishing now could let the will replace the newer message, and QoS 0 cannot be refused.
-    front_end_.note_unanswered();
-    front_end_.log_limit(
-        {"connection closed: the will of the client's earlier connection is not yet published",
-         client.channel().client_id(), "mqtt.publish_timeout"});
+    loop_.note_unanswered();
+    loop_.log_limit(
+        {{"will_wait_timed_out",
+          "connection closed: the will of the client's earlier connection is not yet published"},
+         client.channel().client_id(),
+         "mqtt.publish_timeout"});
     client.channel().disconnect(mqtt::ReasonCode::ImplementationSpecificError,
                                 "an earlier will on this topic is not yet published");
-    front_end_.after_event(client);
+    loop_.after_event(client);
     return false;
 }
 
 bool OrderDesk::watch_retained(Client& client, OutboxWait& state) {
-    const LoopTime now = front_end_.now();
-    if (now - state.since < options_.publish_timeout) {
+    const LoopTime now = loop_.now;
+    if (now - state.since < loop_.options.publish_timeout) {
         if (now >= state.next_query) query(client, state, false);
         return true;
     }
-    client.order_.outbox_retains = false;
+    client.order.outbox_retains = false;
     resume(client);
     return false;
 }
 
 void OrderDesk::tick() {
-    const LoopTime now = front_end_.now();
+    const LoopTime now = loop_.now;
     while (!receipts_.empty() && receipts_.front().until <= now)
         on_receipt(first_receipt_);
-    const auto connected = [this](Who who) {
-        Client* client = find(who);
+    const auto connected = [this](ClientKey who) {
+        Client* client = loop_.find(who);
         const bool open =
             client != nullptr && client->channel().state() == Channel::State::Connected;
         return open ? client : nullptr;
@@ -232,11 +209,14 @@ void OrderDesk::tick() {
         if (client == nullptr) return true;
         if (client->channel().has_packets_left()) {
             if (now < entry.second) return false;
-            front_end_.log_limit({"packets dropped: the session was taken over before their turn",
-                                  client->channel().client_id(), "mqtt.ordered_topics"});
+            loop_.log_limit({{"ordered_packets_dropped",
+                              "packets dropped: the session was taken over while they waited for "
+                              "earlier messages"},
+                             client->channel().client_id(),
+                             "mqtt.ordered_topics"});
         }
         client->channel().let_go(now, mqtt::ReasonCode::SessionTakenOver);
-        front_end_.after_event(*client);
+        loop_.after_event(*client);
         return true;
     });
 }

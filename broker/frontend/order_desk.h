@@ -22,30 +22,29 @@
 #include <utility>
 #include <vector>
 
-#include "broker/frontend/connection_order.h"
-#include "broker/mqtt/host.h"
-#include "cluster/port/loop_port.h"
+#include "broker/frontend/loop_context.h"
 
 namespace quorate::broker {
 
-class Client;
-class FrontEnd;
-struct FrontEndOptions;
+class PublishDesk;
+class SessionDesk;
 
 class OrderDesk {
   public:
     static constexpr LoopTime kReceiptWait{1000};
     static constexpr LoopTime kWillWait{2000};  // of topics other than the will's
     static constexpr LoopTime kTakeoverWait{2000};
+    static constexpr uint32_t kInTurnMax = 4096;
 
-    // `options` outlives the desk, and may change.
-    OrderDesk(FrontEnd& front_end, cluster::LoopPort& port, const FrontEndOptions& options);
+    OrderDesk(LoopContext& loop, SessionDesk& sessions) : loop_(loop), sessions_(sessions) {}
 
     // False: the packet waits, and the channel is resumed when it may be tried again.
-    [[nodiscard]] bool may_publish(Client& client, const mqtt::MessageView& message);
+    [[nodiscard]] bool may_publish(Client& client, const mqtt::MessageView& message,
+                                   const PublishDesk& publishes);
     [[nodiscard]] bool may_subscribe(Client& client);
     // A PUBLISH waits for a leadership transfer; the port's credit resumes it.
-    static void note_wait(Client& client);
+    static void note_wait(Client& client) { client.order.has_waited = true; }
+    static void input_consumed(Client& client) { client.order.has_waited = false; }
 
     // Whether the topic matches mqtt.ordered_topics.
     [[nodiscard]] bool ordered(std::string_view topic) const;
@@ -74,12 +73,10 @@ class OrderDesk {
     void tick();
 
   private:
-    static constexpr uint32_t kInTurnMax = 4096;
     static constexpr LoopTime kQueryAgain{500};
 
-    using Who = std::pair<uint32_t, uint32_t>;  // slot and generation
     struct AwaitedReceipt {
-        Who who;
+        ClientKey who;
         OrderMarks marks;
         LoopTime until{0};
         bool given = false;
@@ -99,19 +96,15 @@ class OrderDesk {
     // False when the wait is over.
     [[nodiscard]] bool watch_will(Client& client, OutboxWait& state);
     [[nodiscard]] bool watch_retained(Client& client, OutboxWait& state);
-    // Null when the connection is gone.
-    [[nodiscard]] Client* find(Who who);
 
-    FrontEnd& front_end_;
-    cluster::LoopPort& port_;
-    const FrontEndOptions& options_;
-    const bool among_others_;
+    LoopContext& loop_;
+    SessionDesk& sessions_;
     uint32_t turn_ = 1;
     std::deque<AwaitedReceipt> receipts_;  // the first has token first_receipt_
     uint64_t first_receipt_ = 1;
-    std::map<Who, OutboxWait> wills_;
-    std::map<Who, OutboxWait> retained_;
-    std::map<Who, LoopTime> takeovers_;  // with their deadlines
+    std::map<ClientKey, OutboxWait> wills_;
+    std::map<ClientKey, OutboxWait> retained_;
+    std::map<ClientKey, LoopTime> takeovers_;  // with their deadlines
 };
 
 }  // namespace quorate::broker

@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
+#include "broker/frontend/loop_context.h"
 #include "broker/mqtt/subscriber_flow.h"
 
 namespace quorate::broker {
@@ -31,34 +30,35 @@ LoopTime PaceAccount::charge(LoopTime now, LoopTime hold) {
 bool PublishPacer::start_hold(Client& client, uint32_t ticket, LoopTime asked) {
     const SubscriberFlow* own = client.channel().flow();
     if (own != nullptr && own->pacer.above_threshold()) return false;
-    const LoopTime now = front_end_.now();
+    const LoopTime now = loop_.now;
     const LoopTime delay = client.pace_account().charge(now, asked);
     if (delay == LoopTime(0)) return false;
-    held_.push({now + delay, client.slot(), client.generation(), ticket, false});
-    metrics_.add<Metric::PublishPaced>();
-    metrics_.add<Metric::PaceDelay>(static_cast<uint64_t>(std::chrono::nanoseconds(delay).count()));
+    held_.push({now + delay, client.slot(), client.key().generation, ticket, false});
+    loop_.metrics.add<Metric::PublishPaced>();
+    loop_.metrics.add<Metric::PaceDelay>(
+        static_cast<uint64_t>(std::chrono::nanoseconds(delay).count()));
     return true;
 }
 
 void PublishPacer::backlogged(Client& client, LoopTime valid) {
-    const LoopTime now = front_end_.now();
+    const LoopTime now = loop_.now;
     PaceAccount& account = client.pace_account();
     account.exempt_until(now + valid);
     if (account.held_until() <= now) return;
     account.end_holds(now);
     // Not from here: the channel may be in the middle of an event.
-    held_.push({now, client.slot(), client.generation(), 0, true});
+    held_.push({now, client.slot(), client.key().generation, 0, true});
 }
 
 void PublishPacer::release() {
-    while (!held_.empty() && held_.top().due <= front_end_.now()) {
+    while (!held_.empty() && held_.top().due <= loop_.now) {
         const Held due = held_.top();
         held_.pop();
-        Client* client = front_end_.client(due.slot);
-        if (client == nullptr || client->generation() != due.generation) continue;
+        Client* client = loop_.find(due);
+        if (client == nullptr) continue;
         due.all ? client->channel().release_answers()
                 : client->channel().release_answer(due.ticket);
-        front_end_.after_event(*client);
+        loop_.after_event(*client);
     }
     if (held_.empty()) held_ = {};
 }

@@ -14,12 +14,11 @@
 #include <vector>
 
 #include "broker/mqtt/limits.h"
-#include "proto/base/metrics.h"
 
 namespace quorate::broker {
 
 class Client;
-class FrontEnd;
+class LoopContext;
 
 // What one publisher has been held for. A subscriber that trickles, or returns under new ids, must
 // not stall it for good: holds above kShortHold add up to kLongHoldsMax in a kPeriod at most.
@@ -48,8 +47,7 @@ class PaceAccount {
 
 class PublishPacer {
   public:
-    PublishPacer(FrontEnd& front_end, MetricsShard& metrics)
-        : front_end_(front_end), metrics_(metrics) {}
+    explicit PublishPacer(LoopContext& loop) : loop_(loop) {}
 
     // True: the channel is to hold the answer to this ticket, and will be told when to send it.
     [[nodiscard]] bool hold(Client& client, uint32_t ticket, uint16_t hold_ms) {
@@ -75,8 +73,7 @@ class PublishPacer {
     [[nodiscard]] bool start_hold(Client& client, uint32_t ticket, LoopTime asked);
     void release();
 
-    FrontEnd& front_end_;
-    MetricsShard& metrics_;
+    LoopContext& loop_;
     std::priority_queue<Held, std::vector<Held>, std::greater<>> held_;
 };
 

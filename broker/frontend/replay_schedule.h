@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "broker/mqtt/host.h"
-#include "cluster/exchange/traffic.h"
+#include "cluster/port/loop_port.h"
 
 namespace quorate::broker {
 

@@ -4,9 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
-#include "cluster/topics/destination.h"
+#include "broker/frontend/node_mode.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/message.h"
 
@@ -18,7 +16,7 @@ constexpr uint32_t kPage = 256;  // messages
 constexpr LoopTime kAnswer{5'000};
 
 ReplaySchedule::Who who_of(const Client& client) {
-    return {client.slot(), client.generation()};
+    return {client.slot(), client.key().generation};
 }
 
 mqtt::MessageView read(const SharedBytes& flat) {
@@ -30,32 +28,18 @@ mqtt::MessageView read(const SharedBytes& flat) {
 }  // namespace
 
 Client* RetainedDesk::client_of(ReplaySchedule::Who who) {
-    Client* client = front_end_.client(who.slot);
-    const bool there =
-        client != nullptr && client->generation() == who.generation && client->attached_;
-    return there ? client : nullptr;
+    Client* client = loop_.find(who);
+    return client != nullptr && client->session.attached ? client : nullptr;
 }
 
 void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id) {
     ReplaySchedule::Replay replay;
     replay.entry = entry;
     replay.subscription_id = subscription_id;
-    if (const auto shard = cluster::shard_of_filter(entry.filter, port_.layout())) {
+    if (const auto shard = cluster::shard_of_filter(entry.filter, loop_.port->layout())) {
         replay.todo.push_back({*shard, {}});
-    } else if (among_others_) {
-        // One at a time, since each may be led elsewhere; take() adds the next.
-        replay.todo.push_back({ShardId(), {}});
-        replay.all_shards = true;
     } else {
-        replay.whole_worker = true;
-        // The lowest shard of each worker: the scan goes on from there over its others.
-        std::vector<bool> seen(port_.workers(), false);
-        for (uint32_t s = 0; s < port_.layout().shards; ++s) {
-            const WorkerId worker = port_.worker_of(ShardId(s));
-            if (seen[worker.value()]) continue;
-            seen[worker.value()] = true;
-            replay.todo.push_back({ShardId(s), {}});
-        }
+        loop_.mode->scan_all_shards(replay);
     }
     add(client, std::move(replay));
 }
@@ -72,7 +56,7 @@ void RetainedDesk::go_on(Client& client, std::string_view filter,
 
 void RetainedDesk::add(Client& client, ReplaySchedule::Replay&& replay) {
     ++begun_;
-    if (schedule_.busy(pages_max_)) ++delayed_;
+    if (schedule_.busy(loop_.options.subscriptions.scans_max)) ++delayed_;
     schedule_.add(who_of(client), std::move(replay));
     ask_next();
 }
@@ -87,7 +71,7 @@ void RetainedDesk::drop(const Client& client) {
 }
 
 void RetainedDesk::ask_next() {
-    while (const auto who = schedule_.next(pages_max_)) {
+    while (const auto who = schedule_.next(loop_.options.subscriptions.scans_max)) {
         Client* client = client_of(*who);
         if (client == nullptr) {
             schedule_.drop(*who);
@@ -95,7 +79,7 @@ void RetainedDesk::ask_next() {
         }
         const ReplaySchedule::Replay& replay = *schedule_.front(*who);
         const uint32_t messages = room(*client, replay.entry);
-        client->replay_waits_ = messages == 0;
+        client->replay.waits = messages == 0;
         if (messages == 0) {
             schedule_.wait(*who);
         } else {
@@ -110,29 +94,18 @@ void RetainedDesk::ask(Client& client, const ReplaySchedule::Replay& replay, uin
     query.filter = replay.entry.filter;
     query.at = replay.todo.back();
     query.whole_worker = replay.whole_worker;
-    if (client.durable_) {
-        query.durable = cluster::RetainedQuery::Durable{
-            client.shard_, client.session_, replay.entry.filter, replay.id, replay.noted, {}};
-        if (!cluster::shard_of_filter(replay.entry.filter, port_.layout())) {
-            pass_empty_shards(query);
+    if (client.session.durable) {
+        query.durable = cluster::RetainedQuery::Durable{client.session.shard, client.session.id,
+                                                        replay.entry.filter,  replay.id,
+                                                        replay.noted,         {}};
+        if (!cluster::shard_of_filter(replay.entry.filter, loop_.port->layout())) {
+            loop_.mode->pass_empty_shards(query);
         }
     } else {
         query.room = room;
     }
     schedule_.ask(who_of(client), query.token);
-    port_.retained(query);
-}
-
-// The last page is asked for also where nothing is retained: its end has to be noted.
-void RetainedDesk::pass_empty_shards(cluster::RetainedQuery& query) {
-    if (among_others_) {  // what others hold is not known here
-        const ShardId next = query.at.shard.next();
-        if (next.value() < port_.layout().shards) query.durable->then = next;
-        return;
-    }
-    const auto filled = port_.next_retained(query.at.shard);
-    if (filled && *filled != query.at.shard) query.at = {*filled, {}};
-    query.durable->then = port_.next_retained(query.at.shard.next());
+    loop_.port->retained(query);
 }
 
 void RetainedDesk::on_page(const cluster::RetainedPage& page) {
@@ -144,7 +117,7 @@ void RetainedDesk::on_page(const cluster::RetainedPage& page) {
             schedule_.drop(who);
         } else {
             const Then then = take(*client, *replay, page);
-            client->replay_waits_ = then == Then::Wait;
+            client->replay.waits = then == Then::Wait;
             schedule_.settle(who, then);
             // Unless CONNECT was answered with it: there is not room for all.
             if (page.then && !schedule_.has(who, page.then->filter))
@@ -158,7 +131,8 @@ void RetainedDesk::on_moved(ShardId shard) {
     bool any = false;
     for (const ReplaySchedule::Page& page : schedule_.under_way()) {
         const Client* client = client_of(page.who);
-        const bool by_session = client != nullptr && client->durable_ && client->shard_ == shard;
+        const bool by_session =
+            client != nullptr && client->session.durable && client->session.shard == shard;
         if (!by_session && page.replay->todo.back().shard != shard) continue;
         schedule_.lost(page.token);
         any = true;
@@ -172,14 +146,14 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
     for (const SharedBytes& flat : page.messages) {
         if (!takes(client, replay.entry, flat.size())) return Then::Wait;
         const std::string_view topic = read(flat).topic;
-        at = {cluster::shard_of_topic(topic, port_.layout()), std::string(topic)};
+        at = {cluster::shard_of_topic(topic, loop_.port->layout()), std::string(topic)};
         offer(client, replay, flat);
     }
     const ShardId following = at.shard.next();
     replay.todo.pop_back();
     if (page.next) {
         replay.todo.push_back(*page.next);
-    } else if (replay.all_shards && following.value() < port_.layout().shards) {
+    } else if (replay.all_shards && following.value() < loop_.port->layout().shards) {
         replay.todo.push_back({following, {}});
     }
     if (page.next && page.noted) replay.noted = *page.next;
@@ -192,27 +166,27 @@ void RetainedDesk::offer(Client& client, const ReplaySchedule::Replay& replay,
     const mqtt::MessageView message = read(flat);
     // [MQTT-3.8.3-3] has no exception for what is retained.
     if (replay.entry.no_local && message.publisher == client.publisher()) return;
-    if (!front_end_.may_receive(client, message.topic)) return;
+    if (!access_.may_deliver(client, message.topic)) return;
     Offer offer;
     offer.message = &message;
     offer.qos = std::min(message.qos, replay.entry.qos);
     offer.retain = true;
     offer.shared = &flat;
     if (replay.subscription_id != 0) offer.subscription_ids = {&replay.subscription_id, 1};
-    client.channel().offer(front_end_.now(), offer);
+    client.channel().offer(loop_.now, offer);
 }
 
 void RetainedDesk::on_room(Client& client) {
     const ReplaySchedule::Replay* replay = schedule_.front(who_of(client));
     if (replay != nullptr && room(client, replay->entry) == 0) return;
-    client.replay_waits_ = false;
+    client.replay.waits = false;
     schedule_.wake(who_of(client));
     ask_next();
 }
 
 void RetainedDesk::give_up_old() {
-    if (front_end_.now() < next_look_) return;
-    next_look_ = front_end_.now() + kAnswer;
+    if (loop_.now < next_look_) return;
+    next_look_ = loop_.now + kAnswer;
     const uint64_t before = std::exchange(old_before_, next_token_);
     for (const ReplaySchedule::Page& page : schedule_.under_way()) {
         if (page.token < before) schedule_.lost(page.token);
@@ -221,7 +195,6 @@ void RetainedDesk::give_up_old() {
 }
 
 void RetainedDesk::sweep() {
-    if (among_others_) give_up_old();
     for (const ReplaySchedule::Who who : schedule_.waiting()) {
         Client* client = client_of(who);
         if (client == nullptr) {
@@ -233,10 +206,10 @@ void RetainedDesk::sweep() {
 }
 
 uint32_t RetainedDesk::room(const Client& client, const SubscribeEntry& entry) const {
-    const ChannelLimits& limits = front_end_.channel_context().limits;
+    const ChannelLimits& limits = loop_.channels.limits;
     if (client.output_bytes() > limits.max_output_bytes / 4) return 0;
-    if (client.durable_ || entry.qos == mqtt::QoS::AtMostOnce) return kPage;
-    const Channel& channel = client.channel_;
+    if (client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) return kPage;
+    const Channel& channel = client.channel();
     const MemoryQueueLimits share = channel.replay_limits();
     const uint32_t most = share.messages_max;
     if (channel.queued_messages() == 0) return std::clamp<uint32_t>(most, 1, kPage);
@@ -249,11 +222,11 @@ uint32_t RetainedDesk::room(const Client& client, const SubscribeEntry& entry) c
 
 bool RetainedDesk::takes(const Client& client, const SubscribeEntry& entry,
                          std::size_t bytes) const {
-    const ChannelLimits& limits = front_end_.channel_context().limits;
-    if (client.durable_ || entry.qos == mqtt::QoS::AtMostOnce) {
+    const ChannelLimits& limits = loop_.channels.limits;
+    if (client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) {
         return client.output_bytes() <= limits.max_output_bytes * 3 / 4;
     }
-    const Channel& channel = client.channel_;
+    const Channel& channel = client.channel();
     const MemoryQueueLimits share = channel.replay_limits();
     return channel.queued_messages() == 0 || (channel.queued_messages() <= share.messages_max &&
                                               channel.queued_bytes() + bytes <= share.bytes_max);

@@ -16,22 +16,14 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/frontend/access_desk.h"
 #include "broker/frontend/replay_schedule.h"
-#include "broker/mqtt/host.h"
-#include "cluster/port/loop_port.h"
 
 namespace quorate::broker {
 
-class Client;
-class FrontEnd;
-
 class RetainedDesk {
   public:
-    RetainedDesk(FrontEnd& front_end, cluster::LoopPort& port, uint32_t pages_max)
-        : front_end_(front_end),
-          port_(port),
-          among_others_(port.owner_distributes()),
-          pages_max_(pages_max) {}
+    RetainedDesk(LoopContext& loop, AccessDesk& access) : loop_(loop), access_(access) {}
 
     // Of a memory session. `entry.qos` is what was granted.
     void begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id);
@@ -46,12 +38,11 @@ class RetainedDesk {
     // After anything that may have made room for a client that waits for it.
     void on_room(Client& client);
     // The same for all of them; also for durable sessions, whose queues other events empty too.
+    void sweep();
     // Pages that have not come for long are asked for again: a link between two other nodes may
     // have lost them, of which nobody here is told.
-    void sweep();
-    void set_pages_max(uint32_t pages_max) { pages_max_ = pages_max; }
+    void give_up_old();
 
-    [[nodiscard]] std::size_t replays() const { return schedule_.replays(); }
     // Since the last call, for the metrics: replays begun, and those of them that found as many
     // pages under way as there may be.
     [[nodiscard]] uint64_t take_begun() { return std::exchange(begun_, 0); }
@@ -62,9 +53,6 @@ class RetainedDesk {
 
     void add(Client& client, ReplaySchedule::Replay&& replay);
     void ask_next();
-    void give_up_old();
-    // Where a scan by a durable session goes on after its shard.
-    void pass_empty_shards(cluster::RetainedQuery& query);
     void ask(Client& client, const ReplaySchedule::Replay& replay, uint32_t room);
     Then take(Client& client, ReplaySchedule::Replay& replay, const cluster::RetainedPage& page);
     void offer(Client& client, const ReplaySchedule::Replay& replay, const SharedBytes& flat);
@@ -75,10 +63,8 @@ class RetainedDesk {
                              std::size_t bytes) const;
     [[nodiscard]] Client* client_of(ReplaySchedule::Who who);
 
-    FrontEnd& front_end_;
-    cluster::LoopPort& port_;
-    const bool among_others_;  // LoopPort::owner_distributes()
-    uint32_t pages_max_;
+    LoopContext& loop_;
+    AccessDesk& access_;
     ReplaySchedule schedule_;
     uint64_t next_token_ = 1;
     uint64_t old_before_ = 1;  // lower tokens were given out before the last look

@@ -14,23 +14,14 @@
 #include <variant>
 #include <vector>
 
-#include "broker/mqtt/channel.h"
-#include "broker/mqtt/host.h"
-#include "cluster/port/loop_port.h"
+#include "broker/frontend/loop_context.h"
 
 namespace quorate::broker {
 
-class Client;
-class FrontEnd;
-
 class SessionDesk {
   public:
-    SessionDesk(FrontEnd& front_end, cluster::LoopPort& port)
-        : front_end_(front_end),
-          port_(port),
-          among_others_(port.owner_distributes()),
-          moved_(among_others_ ? port.layout().shards : 0),
-          heard_(moved_.size()) {}
+    // A session begins and ends in nearly every other handler, which `front_end` leads to.
+    SessionDesk(LoopContext& loop, FrontEnd& front_end) : loop_(loop), front_end_(front_end) {}
 
     void attach(Client& client, const AttachRequest& request);
     void detach(Client& client, DetachHow how, std::optional<uint32_t> new_expiry_seconds,
@@ -64,10 +55,13 @@ class SessionDesk {
     // connections whose last publishes are answered now, or were waited for long enough.
     void tick(LoopTime now);
     // Attaches without an answer for longer than `limit` are refused (G10) and given up; a session
-    // that was attached already is detached when that is known. Among other nodes the connection of
-    // a QoS 2 publish that waits as long is closed, since its client has to send the same again: a
-    // publish that is committed after all is delivered once.
-    void sweep(LoopTime now, LoopTime limit);
+    // that was attached already is detached when that is known. `text` is for the log.
+    void refuse_late_attaches(LoopTime limit, const char* text);
+    // The connection of a QoS 2 publish that waits as long is closed, since its client has to send
+    // the same again: a publish that is committed after all is delivered once.
+    void refuse_late_puts(LoopTime limit);
+    // Once a second: asks again for missing deliveries that have not come since the last call.
+    void sweep();
     [[nodiscard]] std::size_t waiting() const { return operations_.size(); }
     // QoS 2 publishes of durable sessions that are not yet committed.
     [[nodiscard]] std::size_t puts() const { return puts_; }
@@ -90,8 +84,7 @@ class SessionDesk {
         std::vector<MessageNumber> pubrecs;
     };
     struct Operation {
-        uint32_t client = 0;
-        uint32_t generation = 0;
+        ClientKey client;
         ShardId shard;
         LoopTime since{0};
         std::variant<Detaching, Attaching, Putting, Releasing, Acking> kind;
@@ -114,7 +107,6 @@ class SessionDesk {
     };
     static constexpr LoopTime kLeavingMax{2000};
 
-    [[nodiscard]] bool acks_may_wait(Client& client) const;
     void send_staged(bool all);
     [[nodiscard]] uint64_t begin(Client& client, decltype(Operation::kind) kind);
     void attached(Client& client, const cluster::Answer& answer);
@@ -127,32 +119,26 @@ class SessionDesk {
     // Numbers below this one are missing: everything from the first of them on is sent again.
     void want_again(Client& client);
     void want_moved();
-    void refuse_late_puts(const std::vector<uint64_t>& tokens);
-    [[nodiscard]] Client* of(const Operation& operation);
+    void refuse_attach(Client& client, mqtt::ReasonCode reason, const char* text);
 
+    LoopContext& loop_;
     FrontEnd& front_end_;
-    cluster::LoopPort& port_;
-    const bool among_others_;  // LoopPort::owner_distributes()
     uint64_t next_token_ = 1;  // odd: this desk's
     std::size_t puts_ = 0;
     std::unordered_map<uint64_t, Operation> operations_;
     std::map<ShardId, std::deque<Deferred>> deferred_;  // in order for each shard
-    struct Staged {
-        uint32_t client = 0;
-        uint32_t generation = 0;
-    };
-    std::vector<Staged> staged_;
-    std::vector<Staged> unhurried_;  // until the next tick
+    std::vector<ClientKey> staged_;
+    std::vector<ClientKey> unhurried_;  // until the next tick
     std::map<std::pair<ShardId, SessionId>, Leaving> leaving_;
-    std::vector<Staged> gaps_;  // asked again and had nothing since
-    std::vector<bool> moved_;   // by shard, in this turn
+    std::vector<ClientKey> gaps_;  // asked again and had nothing since
+    std::vector<bool> moved_;      // by shard, in this turn
     bool any_moved_ = false;
-    std::vector<Term> heard_;  // by shard: the highest that has sent QoS 0
     // Attaches that are refused at the end of the turn: a channel is not answered from within its
     // own question.
     struct Refused {
-        Staged who;
+        ClientKey who;
         mqtt::ReasonCode reason;
+        const char* text;
     };
     std::vector<Refused> refused_;
     std::vector<uint64_t> given_up_;  // tokens of Attaches, in this turn

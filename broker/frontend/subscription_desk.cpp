@@ -4,11 +4,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/retained_desk.h"
-#include "cluster/topics/destination.h"
+#include "broker/frontend/session_desk.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -45,13 +43,10 @@ uint64_t SubscriptionDesk::next_token() {
 bool SubscriptionDesk::subscribed(const Client& client, const std::string& filter) {
     // The tree searches the subscribers of the filter, which may be many more than a few filters.
     constexpr std::size_t kFewFilters = 32;
-    if (client.filters_.size() > kFewFilters) return local_.find(filter, client.slot()) != nullptr;
-    return std::ranges::find(client.filters_, filter) != client.filters_.end();
-}
-
-Client* SubscriptionDesk::client_of(uint32_t slot, uint32_t generation) {
-    Client* client = front_end_.client(slot);
-    return client != nullptr && client->generation() == generation ? client : nullptr;
+    if (client.subscriptions.filters.size() > kFewFilters)
+        return local_.find(filter, client.slot()) != nullptr;
+    return std::ranges::find(client.subscriptions.filters, filter) !=
+           client.subscriptions.filters.end();
 }
 
 template <typename Entry>
@@ -63,10 +58,9 @@ SubscriptionDesk::Request& SubscriptionDesk::open(uint64_t id, const Client& cli
     for (const Entry& entry : entries)
         naming.last[whole_filter(entry.share_name, entry.filter)] = id;
     Request& request = requests_[id];
-    request.client = client.slot();
-    request.generation = client.generation();
+    request.client = client.key();
     request.packet_id = packet_id;
-    request.since = front_end_.now();
+    request.since = loop_.now;
     request.awaited = 1;  // whoever opened it
     return request;
 }
@@ -75,7 +69,7 @@ SubscriptionDesk::Request SubscriptionDesk::close(uint64_t id) {
     const auto found = requests_.find(id);
     Request request = std::move(found->second);
     requests_.erase(found);
-    const auto naming = naming_.find(request.client);
+    const auto naming = naming_.find(request.client.slot);
     if (--naming->second.open == 0) {
         naming_.erase(naming);
         return request;
@@ -91,7 +85,7 @@ SubscriptionDesk::Request SubscriptionDesk::close(uint64_t id) {
 bool SubscriptionDesk::named_since(uint64_t id, const Request& request,
                                    const SubscribeEntry& entry) const {
     // What a later request named is forgotten when that is over.
-    const auto& last = naming_.at(request.client).last;
+    const auto& last = naming_.at(request.client.slot).last;
     const auto found = last.find(whole_filter(entry.share_name, entry.filter));
     return found == last.end() || found->second != id;
 }
@@ -105,7 +99,7 @@ void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
     request.replays.assign(request.entries.size(), {});
     request.subscription_id = packet.subscription_id;
     request.partly.assign(request.entries.size(), false);
-    request.rules = front_end_.rules_version();
+    request.rules = access_.rules_version();
     start(client, id, request);
 }
 
@@ -128,18 +122,20 @@ bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request)
     request.taken = slice.end;
     if (request.subscribe) judge(client, request, slice);
     // Only their number is limited per client, and long filters can fill the memory.
-    if (request.subscribe && front_end_.overloaded(2)) {
-        front_end_.note_limit(LimitLabel::Memory);
-        log_limit_on(front_end_, client, "subscription refused: memory is short",
-                     "limits.memory_high_water");
+    if (request.subscribe && loop_.overloaded(2)) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);
+        log_limit_on(
+            loop_, client,
+            {"subscription_memory_low", "subscription refused: the broker is low on memory"},
+            "limits.memory_high_water");
         return slice.end == entries.size();  // the codes stay QuotaExceeded
     }
-    if (client.durable_ && request.subscribe) {
+    if (client.session.durable && request.subscribe) {
         subscribe_durable(client, id, request, slice);
-    } else if (client.durable_) {
+    } else if (client.session.durable) {
         unsubscribe_durable(client, id, request, slice);
     }
-    for (std::size_t i = slice.begin; !client.durable_ && i < slice.end; ++i) {
+    for (std::size_t i = slice.begin; !client.session.durable && i < slice.end; ++i) {
         if (request.codes[i] == mqtt::ReasonCode::NotAuthorized) continue;
         if (!request.subscribe) {
             request.codes[i] = unsubscribe_one(client, entries[i]);
@@ -153,7 +149,7 @@ bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request)
 }
 
 void SubscriptionDesk::plan_work() {
-    if (!std::exchange(work_planned_, true)) front_end_.post([this] { work(); });
+    if (!std::exchange(work_planned_, true)) loop_.post([this] { work(); });
 }
 
 void SubscriptionDesk::work() {
@@ -176,12 +172,11 @@ bool SubscriptionDesk::work_on_backlog() {
     last_served_ = next->first;
     // A large request, and those behind it, are late when it stands still, not when it takes long.
     for (const uint64_t waiting : next->second) {
-        if (!requests_.at(next->second.front()).told)
-            requests_.at(waiting).since = front_end_.now();
+        if (!requests_.at(next->second.front()).told) requests_.at(waiting).since = loop_.now;
     }
     const uint64_t id = next->second.front();
     Request& request = requests_.at(id);
-    Client* client = client_of(request.client, request.generation);
+    Client* client = loop_.find(request.client);
     if (client != nullptr && !request.told && !take_slice(*client, id, request)) return true;
     next->second.pop_front();
     if (next->second.empty()) backlog_.erase(next);
@@ -190,16 +185,19 @@ bool SubscriptionDesk::work_on_backlog() {
 }
 
 void SubscriptionDesk::note_refused(Client& client, bool groups) {
-    front_end_.note_limit(groups ? LimitLabel::SharedGroups : LimitLabel::Subscriptions);
-    log_limit_on(front_end_, client, "subscription refused: the client has too many",
+    loop_.metrics.add<Metric::Throttled>(groups ? LimitLabel::SharedGroups
+                                                : LimitLabel::Subscriptions);
+    log_limit_on(loop_, client,
+                 {"subscription_limit_reached",
+                  "subscription refused: the client has too many subscriptions"},
                  groups ? "mqtt.max_shared_groups" : "mqtt.max_subscriptions");
 }
 
 void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& request,
                                          Slice slice) {
     cluster::Subscribe body;
-    body.session = client.session_;
-    body.epoch = client.epoch_;
+    body.session = client.session.id;
+    body.epoch = client.session.epoch;
     body.shared_max = limits_.shared_max;
     std::vector<std::string> filters;
     filters.reserve(slice.end - slice.begin);
@@ -216,7 +214,8 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
     }
     if (filters.empty()) return;
     const uint64_t token = next_token();
-    if (!port_.command(client.shard_, token, body)) return;  // every code stays QuotaExceeded
+    if (!loop_.port->command(client.session.shard, token, body))
+        return;  // every code stays QuotaExceeded
     commands_[token] = std::move(command);
     ++request.awaited;
 }
@@ -224,22 +223,23 @@ void SubscriptionDesk::subscribe_durable(Client& client, uint64_t id, Request& r
 void SubscriptionDesk::subscribe_local(Client& client, uint64_t id, Request& request,
                                        std::size_t index) {
     const SubscribeEntry& entry = request.entries[index];
-    if (client.filters_.size() >= limits_.subscriptions_max && !subscribed(client, entry.filter)) {
+    if (client.subscriptions.filters.size() >= limits_.subscriptions_max &&
+        !subscribed(client, entry.filter)) {
         return note_refused(client, false);
     }
     const auto added =
         local_.add(entry.filter, {client.slot(), request.subscription_id, entry.qos, entry.no_local,
                                   entry.retain_as_published, request.partly[index],
-                                  static_cast<uint32_t>(client.filters_.size())});
+                                  static_cast<uint32_t>(client.subscriptions.filters.size())});
     if (added.is_new) {
-        if (client.filters_.empty()) client.filters_.reserve(1);
-        client.filters_.push_back(entry.filter);
+        if (client.subscriptions.filters.empty()) client.subscriptions.filters.reserve(1);
+        client.subscriptions.filters.push_back(entry.filter);
     }
     if (added.first) {
         const uint64_t token = next_route_++;
         adding_[entry.filter] = token;
         routes_[token].filter = entry.filter;
-        port_.loop_route(entry.filter, true, token);
+        loop_.port->loop_route(entry.filter, true, token);
     }
     // Also a second subscriber waits for the route that the first one asked for.
     if (const auto adding = adding_.find(entry.filter); adding != adding_.end()) {
@@ -260,14 +260,14 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
         return note_refused(client, true);
     }
     const std::string_view group = *cluster::shared_group_of(filter);
-    const ShardId shard = cluster::shard_of_group(group, port_.layout());
+    const ShardId shard = cluster::shard_of_group(group, loop_.port->layout());
     cluster::Route body;
     body.filter = filter;
     body.destination = cluster::Destination::to_connection(client.ref());
     body.best_qos = entry.qos;
     body.serial = RouteSerial(next_serial_++);
     const uint64_t token = next_token();
-    if (!port_.command(shard, token, body)) return;
+    if (!loop_.port->command(shard, token, body)) return;
     request.is_new[index] = known == memberships.end();
     if (known == memberships.end()) {
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
@@ -297,7 +297,7 @@ bool SubscriptionDesk::send(ShardId shard, const Leaving& leaving) {
     body.destination = leaving.member;
     body.remove = true;
     body.serial = leaving.serial;
-    return port_.command(shard, next_token(), body);
+    return loop_.port->command(shard, next_token(), body);
 }
 
 // Who has joined again meanwhile stays: a later serial counts.
@@ -325,10 +325,10 @@ void SubscriptionDesk::unsubscribe(Client& client, const UnsubscribeRequest& pac
 
 void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request& request,
                                            Slice slice) {
-    front_end_.sessions().flush_acks(client);
+    sessions_.flush_acks(client);
     cluster::Unsubscribe body;
-    body.session = client.session_;
-    body.epoch = client.epoch_;
+    body.session = client.session.id;
+    body.epoch = client.session.epoch;
     std::vector<std::string> filters;
     filters.reserve(slice.end - slice.begin);
     CommandOf command{id, std::nullopt};
@@ -340,14 +340,14 @@ void SubscriptionDesk::unsubscribe_durable(Client& client, uint64_t id, Request&
         if (entry.share_name.empty()) retained_.cancel(client, entry.filter);
     }
     const uint64_t token = next_token();
-    if (!port_.command(client.shard_, token, body)) return;
+    if (!loop_.port->command(client.session.shard, token, body)) return;
     commands_[token] = std::move(command);
     ++request.awaited;
 }
 
 // The last filter takes its place.
 void SubscriptionDesk::forget_filter(Client& client, uint32_t place) {
-    std::vector<std::string>& filters = client.filters_;
+    std::vector<std::string>& filters = client.subscriptions.filters;
     if (place + 1 < filters.size()) {
         filters[place] = std::move(filters.back());
         local_.set_place(filters[place], client.slot(), place);
@@ -363,9 +363,9 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
         existed = removed.existed;
         if (existed) forget_filter(client, removed.place);
         if (removed.last) remove_route(entry.filter);
-    } else if (client.extras_ != nullptr) {
+    } else if (client.has_extras()) {
         const std::string filter = whole_filter(entry.share_name, entry.filter);
-        auto& memberships = client.extras_->memberships;
+        auto& memberships = client.extras().memberships;
         const auto found =
             std::ranges::find(memberships, filter, &Client::SharedMembership::filter);
         existed = found != memberships.end();
@@ -387,15 +387,14 @@ void SubscriptionDesk::drop_all(Client& client) {
             arrived(id);
         }
     }
-    for (const std::string& filter : client.filters_) {
+    for (const std::string& filter : client.subscriptions.filters) {
         if (local_.remove(filter, client.slot()).last) remove_route(filter);
     }
-    client.filters_.clear();
-    if (client.extras_ == nullptr) return;
-    for (const auto& membership : client.extras_->memberships) {
+    client.subscriptions.filters.clear();
+    for (const auto& membership : client.memberships()) {
         leave_group(client, membership.filter, membership.shard);
     }
-    client.extras_->memberships.clear();
+    if (client.has_extras()) client.extras().memberships.clear();
 }
 
 bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
@@ -421,7 +420,7 @@ bool SubscriptionDesk::on_answer(uint64_t token, const cluster::Answer& answer) 
             // The shard does not say which of the two a shared one has met: the lower, most likely.
             const bool groups = !request.entries[entry].share_name.empty() &&
                                 limits_.shared_max <= limits_.subscriptions_max;
-            if (Client* client = client_of(request.client, request.generation)) {
+            if (Client* client = loop_.find(request.client)) {
                 note_refused(*client, groups);
             }
         }
@@ -452,7 +451,7 @@ void SubscriptionDesk::on_shown(uint64_t token) {
 // Nobody waits for that; who waited for the route to be made is told when it is.
 void SubscriptionDesk::remove_route(const std::string& filter) {
     adding_.erase(filter);
-    port_.loop_route(filter, false, 0);
+    loop_.port->loop_route(filter, false, 0);
 }
 
 void SubscriptionDesk::arrived(uint64_t id) {
@@ -478,13 +477,15 @@ void SubscriptionDesk::sweep(LoopTime now, LoopTime limit) {
 void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
     request.told = true;
     if (!backlog_.empty()) plan_work();
-    Client* client = client_of(request.client, request.generation);
+    Client* client = loop_.find(request.client);
     if (client == nullptr) return;
-    log_limit_on(front_end_, *client, "subscription change refused: no quorum answered in time",
-                 "mqtt.publish_timeout");
-    if (request.subscribe && !client->durable_) undo_local(*client, id, request);
+    log_limit_on(
+        loop_, *client,
+        {"subscription_no_quorum", "subscription change refused: no quorum answered in time"},
+        "mqtt.publish_timeout");
+    if (request.subscribe && !client->session.durable) undo_local(*client, id, request);
     // The slices that were answered already; on_answer() undoes the one that is not.
-    for (Slice slice; request.subscribe && client->durable_ && slice.end < request.taken;) {
+    for (Slice slice; request.subscribe && client->session.durable && slice.end < request.taken;) {
         slice = slice_from(request, slice.end);
         undo_durable(id, request, slice);
     }
@@ -497,9 +498,9 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
         client->channel().on_unsubscribed(packet_id, codes);
     } else {
         client->channel().disconnect(mqtt::ReasonCode::ImplementationSpecificError,
-                                     "no quorum answers an UNSUBSCRIBE");
+                                     "no quorum confirmed an UNSUBSCRIBE in time");
     }
-    front_end_.after_event(*client);
+    loop_.after_event(*client);
 }
 
 void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& request) {
@@ -512,11 +513,11 @@ void SubscriptionDesk::undo_local(Client& client, uint64_t id, const Request& re
 }
 
 void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice slice) {
-    Client* client = client_of(request.client, request.generation);
-    if (client == nullptr || !client->attached_) return;
+    Client* client = loop_.find(request.client);
+    if (client == nullptr || !client->session.attached) return;
     cluster::Unsubscribe body;
-    body.session = client->session_;
-    body.epoch = client->epoch_;
+    body.session = client->session.id;
+    body.epoch = client->session.epoch;
     std::vector<std::string> filters;
     filters.reserve(slice.end - slice.begin);
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
@@ -526,14 +527,14 @@ void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice s
         filters.push_back(whole_filter(asked.share_name, asked.filter));
         body.filters.push_back(filters.back());
     }
-    front_end_.sessions().flush_acks(*client);
+    sessions_.flush_acks(*client);
     // A lane that is full keeps the subscriptions: they deliver more than was promised.
-    if (!filters.empty()) (void)port_.command(client->shard_, next_token(), body);
+    if (!filters.empty()) (void)loop_.port->command(client->session.shard, next_token(), body);
 }
 
 void SubscriptionDesk::answer(uint64_t id) {
     const Request request = close(id);
-    Client* client = client_of(request.client, request.generation);
+    Client* client = loop_.find(request.client);
     if (client != nullptr) {
         if (request.subscribe) {
             client->channel().on_subscribed(request.packet_id, request.codes);
@@ -542,12 +543,12 @@ void SubscriptionDesk::answer(uint64_t id) {
                    std::ranges::count(request.codes, mqtt::ReasonCode::QuotaExceeded) > 0) {
             // Its UNSUBACK cannot say no.
             client->channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
-                                         "no room for an UNSUBSCRIBE");
+                                         "the broker is too busy to process an UNSUBSCRIBE");
         } else {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
-        if (client->durable_ && client->attached_) note_held(*client, request);
-        front_end_.after_event(*client);
+        if (client->session.durable && client->session.attached) note_held(*client, request);
+        loop_.after_event(*client);
     }
 }
 
@@ -557,13 +558,15 @@ void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
         if (mqtt::is_failure(request.codes[i]) || !entry.share_name.empty()) continue;
         if (entry.retain_handling == mqtt::RetainHandling::Send &&
             !scan_allowed(entry.filter, limits_.scan_levels_min)) {
-            log_limit_on(front_end_, client, "retained messages not sent: the filter is too broad",
-                         "mqtt.retained_scan_min_levels");
+            log_limit_on(
+                loop_, client,
+                {"retained_scan_refused", "retained messages not sent: the filter is too broad"},
+                "mqtt.retained_scan_min_levels");
         }
-        if (client.durable_) {
+        if (client.session.durable) {
             const cluster::ReplayId id = request.replays[i];
             if (id == cluster::ReplayId()) continue;
-            const auto first = cluster::shard_of_filter(entry.filter, port_.layout());
+            const auto first = cluster::shard_of_filter(entry.filter, loop_.port->layout());
             retained_.go_on(client, entry.filter, {id, first.value_or(ShardId()), {}});
             continue;
         }

@@ -22,29 +22,18 @@
 #include <utility>
 #include <vector>
 
+#include "broker/frontend/access_desk.h"
 #include "broker/frontend/local_subscriptions.h"
-#include "broker/mqtt/channel.h"
-#include "broker/mqtt/host.h"
-#include "cluster/port/loop_port.h"
 
 namespace quorate::broker {
 
-class Client;
-class FrontEnd;
 class RetainedDesk;
-
-struct SubscriptionLimits {
-    uint32_t subscriptions_max = 1000;  // of a client
-    uint32_t shared_max = 1000;         // memberships of a client
-    uint32_t scans_max = 16;            // pages of retained messages under way on this loop
-    uint32_t scan_levels_min = 0;       // literal levels before the first wildcard of a scan
-};
 
 class SubscriptionDesk {
   public:
-    SubscriptionDesk(FrontEnd& front_end, cluster::LoopPort& port, LocalSubscriptions& local,
-                     RetainedDesk& retained, const SubscriptionLimits& limits)
-        : front_end_(front_end), port_(port), local_(local), retained_(retained), limits_(limits) {}
+    SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
+                     SessionDesk& sessions, AccessDesk& access)
+        : loop_(loop), local_(local), retained_(retained), sessions_(sessions), access_(access) {}
 
     void subscribe(Client& client, SubscribeRequest&& request);
     void unsubscribe(Client& client, const UnsubscribeRequest& request);
@@ -54,14 +43,11 @@ class SubscriptionDesk {
     // A durable session is here again with these. What access rules have taken away meanwhile ends;
     // the client is told when it subscribes again.
     void resumed(Client& client, const std::vector<cluster::HeldSubscription>& held);
-    // Access rules may have changed: ends what the client may not have any more. False when there
-    // was any of it. More subscriptions than a slice are reviewed over the next turns, and then
-    // this desk calls tell_revoked().
-    [[nodiscard]] bool look_again(Client& client);
+    // Access rules may have changed: ends what the client may not have any more, and disconnects it
+    // if there was any of it. More subscriptions than a slice are reviewed over the next turns.
+    void look_again(Client& client);
     [[nodiscard]] bool reviewing() const { return !reviews_.empty(); }
     [[nodiscard]] std::size_t count_of(const Client& client) const;
-    // Disconnects a client of version 5: no other packet could tell it that a subscription ended.
-    void tell_revoked(Client& client);
 
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_shown(uint64_t token);
@@ -73,14 +59,10 @@ class SubscriptionDesk {
     // the filter again or is gone.
     void sweep(LoopTime now, LoopTime limit);
 
-    // For what is asked from now on.
-    void set_limits(const SubscriptionLimits& limits) { limits_ = limits; }
-
   private:
     // A SUBSCRIBE or UNSUBSCRIBE on its way to its answer.
     struct Request {
-        uint32_t client = 0;
-        uint32_t generation = 0;
+        ClientKey client;
         PacketId packet_id;
         uint32_t subscription_id = 0;
         bool subscribe = true;
@@ -145,6 +127,9 @@ class SubscriptionDesk {
     [[nodiscard]] bool begin_review(Client& client, bool tell);
     // Takes the next slice of it. True when that was the last.
     [[nodiscard]] bool review_slice(Client& client, Review& review);
+    // Disconnects the client: no other packet could tell it that a subscription ended. A durable
+    // session keeps its other subscriptions and its queue, and an allowed will is published.
+    void tell_revoked(Client& client);
     // False when any of them is revoked.
     [[nodiscard]] bool review_local(Client& client, std::span<const std::string> filters);
     [[nodiscard]] bool review_held(Client& client, std::span<const std::string> filters);
@@ -182,14 +167,14 @@ class SubscriptionDesk {
     void replay_retained(Client& client, const Request& request);
     // Of a memory session.
     [[nodiscard]] bool subscribed(const Client& client, const std::string& filter);
-    [[nodiscard]] Client* client_of(uint32_t slot, uint32_t generation);
     [[nodiscard]] uint64_t next_token();
 
-    FrontEnd& front_end_;
-    cluster::LoopPort& port_;
+    LoopContext& loop_;
     LocalSubscriptions& local_;
     RetainedDesk& retained_;
-    SubscriptionLimits limits_;
+    SessionDesk& sessions_;
+    AccessDesk& access_;
+    const SubscriptionLimits& limits_ = loop_.options.subscriptions;
     uint64_t next_token_ = 2;  // even: this desk's
     std::unordered_map<uint64_t, Request> requests_;
     std::unordered_map<uint64_t, CommandOf> commands_;

@@ -2,8 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/frontend/client.h"
-#include "broker/frontend/front_end.h"
+#include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/assert.h"
 #include "proto/mqtt/topic.h"
@@ -22,16 +21,22 @@ SubscribeEntry entry_of(const std::string& whole_filter, mqtt::QoS qos) {
     return entry;
 }
 
+// The only trace if the client resumes its session and does not subscribe again.
+void log_revoked(const Log& log, const Client& client, std::string_view filter) {
+    log.info({"subscription_revoked", "subscription removed: the ACL no longer allows it"},
+             {{"client", client.client_id()}, {"filter", filter}});
+}
+
 }  // namespace
 
 void SubscriptionDesk::judge(Client& client, Request& request, Slice slice) {
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
-        const AccessVerdict verdict = front_end_.access().may_subscribe(client, request.entries[i]);
+        const AccessVerdict verdict = access_.may_subscribe(client, request.entries[i]);
         if (!verdict.allowed) request.codes[i] = mqtt::ReasonCode::NotAuthorized;
         request.partly[i] = verdict.partly;
-        client.partly_ = client.partly_ || verdict.partly;
+        client.subscriptions.partly = client.subscriptions.partly || verdict.partly;
     }
-    front_end_.look_at_time();
+    loop_.look_at_time();
 }
 
 void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSubscription>& held) {
@@ -40,42 +45,38 @@ void SubscriptionDesk::resumed(Client& client, const std::vector<cluster::HeldSu
     (void)begin_review(client, false);
 }
 
-bool SubscriptionDesk::look_again(Client& client) {
-    return begin_review(client, true);
+void SubscriptionDesk::look_again(Client& client) {
+    if (!begin_review(client, true)) tell_revoked(client);
 }
 
 std::size_t SubscriptionDesk::count_of(const Client& client) const {
     const auto held = held_.find(client.slot());
-    return client.filters_.size() + (held != held_.end() ? held->second.size() : 0) +
-           (client.extras_ != nullptr ? client.extras_->memberships.size() : 0);
+    return client.subscriptions.filters.size() + (held != held_.end() ? held->second.size() : 0) +
+           client.memberships().size();
 }
 
 void SubscriptionDesk::tell_revoked(Client& client) {
-    if (client.channel().version() == mqtt::ProtocolVersion::V5) {
-        client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
-                                    "a subscription is not allowed any more");
-    }
-    front_end_.after_event(client);
+    client.channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                "the ACL no longer allows a subscription");
+    loop_.after_event(client);
 }
 
 bool SubscriptionDesk::begin_review(Client& client, bool tell) {
-    if (client.durable_ && front_end_.access().free(client)) return true;
-    Review review{client.filters_, 0, tell, false};
+    if (client.session.durable && access_.free(client)) return true;
+    Review review{client.subscriptions.filters, 0, tell, false};
     if (const auto earlier = reviews_.extract(client.slot())) {
         review.revoked = earlier.mapped().revoked && earlier.mapped().tell;
     }
-    if (client.extras_ != nullptr) {
-        for (const auto& membership : client.extras_->memberships)
-            review.filters.push_back(membership.filter);
-    }
+    for (const auto& membership : client.memberships())
+        review.filters.push_back(membership.filter);
     if (const auto held = held_.find(client.slot()); held != held_.end()) {
         for (const auto& [filter, qos] : held->second)
             review.filters.push_back(filter);
     }
-    const bool was_partly = client.partly_;
-    client.partly_ = false;
+    const bool was_partly = client.subscriptions.partly;
+    client.subscriptions.partly = false;
     if (review_slice(client, review)) return !review.revoked;
-    client.partly_ = client.partly_ || was_partly;
+    client.subscriptions.partly = client.subscriptions.partly || was_partly;
     reviews_.emplace(client.slot(), std::move(review));
     plan_work();
     return true;
@@ -83,7 +84,7 @@ bool SubscriptionDesk::begin_review(Client& client, bool tell) {
 
 void SubscriptionDesk::work_on_review() {
     auto next = reviews_.extract(reviews_.begin());
-    Client* client = front_end_.client(next.key());
+    Client* client = loop_.client(next.key());
     if (client == nullptr) return;
     if (!review_slice(*client, next.mapped())) {
         reviews_.insert(std::move(next));
@@ -97,7 +98,8 @@ bool SubscriptionDesk::review_slice(Client& client, Review& review) {
     const std::size_t end =
         slice_end(review.done, all.size(), [all](std::size_t i) { return all[i].size(); });
     const auto slice = all.subspan(review.done, end - review.done);
-    const bool kept = client.durable_ ? review_held(client, slice) : review_local(client, slice);
+    const bool kept =
+        client.session.durable ? review_held(client, slice) : review_local(client, slice);
     review.revoked = review.revoked || !kept;
     review.done = end;
     return end == all.size();
@@ -119,9 +121,10 @@ bool SubscriptionDesk::review_local(Client& client, std::span<const std::string>
             if (member == memberships.end()) continue;
             entry.qos = member->qos;
         }
-        const AccessVerdict verdict = front_end_.access().may_subscribe(client, entry);
-        client.partly_ = client.partly_ || verdict.partly;
+        const AccessVerdict verdict = access_.may_subscribe(client, entry);
+        client.subscriptions.partly = client.subscriptions.partly || verdict.partly;
         if (!verdict.allowed) {
+            log_revoked(loop_.log, client, filter);
             unsubscribe_one(client, entry);
             kept = false;
         } else if (found != nullptr && verdict.partly != found->partly) {
@@ -141,18 +144,19 @@ bool SubscriptionDesk::review_held(Client& client, std::span<const std::string> 
     if (known == held_.end()) return true;
     auto& held = known->second;
     cluster::Unsubscribe body;
-    body.session = client.session_;
-    body.epoch = client.epoch_;
+    body.session = client.session.id;
+    body.epoch = client.session.epoch;
     for (const std::string& filter : filters) {
         const auto found = held.find(filter);
         if (found == held.end()) continue;
-        if (!front_end_.access().may_subscribe(client, entry_of(filter, found->second)).allowed) {
+        if (!access_.may_subscribe(client, entry_of(filter, found->second)).allowed) {
+            log_revoked(loop_.log, client, filter);
             body.filters.push_back(filter);
         }
     }
     if (body.filters.empty()) return true;
-    front_end_.sessions().flush_acks(client);
-    if (port_.command(client.shard_, next_token(), body)) {
+    sessions_.flush_acks(client);
+    if (loop_.port->command(client.session.shard, next_token(), body)) {
         for (const std::string_view filter : body.filters)
             held.erase(std::string(filter));
     }
@@ -172,8 +176,8 @@ void SubscriptionDesk::note_held(Client& client, const Request& request) {
         }
     }
     // It was on its way to the shard when the rules changed.
-    if (request.subscribe && request.rules != front_end_.rules_version()) {
-        front_end_.look_again(client);
+    if (request.subscribe && request.rules != access_.rules_version()) {
+        look_again(client);
     }
 }
 

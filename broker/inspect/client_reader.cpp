@@ -39,7 +39,7 @@ uint16_t present_hold_ms(const Channel& channel, FrontEnd& loop) {
 
 Client* ClientReader::connected(uint32_t slot) {
     Client* client = front_end_.client(slot);
-    if (client == nullptr || client->connection() == nullptr) return nullptr;
+    if (client == nullptr || client->transport() == nullptr) return nullptr;
     return client->channel().state() == Channel::State::Connected ? client : nullptr;
 }
 
@@ -48,7 +48,7 @@ bool ClientReader::is_wanted(const Client& client, const v1::ClientFilter& only)
     return fits(only.client_id(), who.client_id) && fits(only.user(), who.username) &&
            (only.address().empty() || fits(only.address(), who.peer.host())) &&
            (only.protocol().empty() ||
-            only.protocol() == mqtt::to_string(client.channel_.version()));
+            only.protocol() == mqtt::to_string(client.channel().version()));
 }
 
 uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t from,
@@ -62,7 +62,7 @@ uint32_t ClientReader::read(const v1::ClientPageQuestion& question, uint32_t fro
         const Client* client = connected(from);
         if (client == nullptr) continue;
         const bool alone = !question.client_id().empty();
-        if (alone ? client->channel_.client_id() != question.client_id()
+        if (alone ? client->channel().client_id() != question.client_id()
                   : !is_wanted(*client, question.only())) {
             continue;
         }
@@ -80,7 +80,7 @@ uint32_t ClientReader::disconnect(std::string_view client_id, uint32_t from, v1:
         if (client == nullptr || client->channel().client_id() != client_id) continue;
         out.add_clients()->set_client_id(std::string(client_id));
         client->channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
-                                     "an administrator ended it");
+                                     "disconnected by an administrator");
         front_end_.after_event(*client);
     }
     return from < front_end_.slots() ? from : 0;
@@ -91,9 +91,9 @@ uint32_t ClientReader::subscribed(const v1::ClientFilter& only, uint32_t from,
     const uint32_t end = std::min(front_end_.slots(), from + kSlotsATurn);
     for (bool more = true; more && from < end; ++from) {
         const Client* client = connected(from);
-        if (client == nullptr || client->durable_ || !is_wanted(*client, only)) continue;
+        if (client == nullptr || client->session.durable || !is_wanted(*client, only)) continue;
         v1::Client found;
-        found.set_client_id(std::string(client->channel_.client_id()));
+        found.set_client_id(std::string(client->channel().client_id()));
         add_subscriptions(*client, found);
         more = visit(from, found);
     }
@@ -107,8 +107,8 @@ uint32_t ClientReader::principals(
         const Client* client = connected(from);
         if (client == nullptr) continue;
         v1::Client found;
-        found.set_durable(client->durable_);
-        if (!client->durable_) add_subscriptions(*client, found);
+        found.set_durable(client->session.durable);
+        if (!client->session.durable) add_subscriptions(*client, found);
         more = visit(client->principal(), found);
     }
     return from < front_end_.slots() ? from : 0;
@@ -116,26 +116,26 @@ uint32_t ClientReader::principals(
 
 void ClientReader::fill(const Client& client, v1::Client& out) const {
     const Principal who = client.principal();
-    const Channel& channel = client.channel_;
+    const Channel& channel = client.channel();
     out.set_client_id(std::string(who.client_id));
     out.set_user(std::string(who.username));
     out.set_address(who.peer.text());
-    const std::size_t listener = client.connection_ != nullptr ? client.connection_->listener() : 0;
+    const std::size_t listener = client.transport() != nullptr ? client.transport()->listener() : 0;
     if (listener < listeners_.size()) out.set_listener(listeners_[listener]);
     out.set_protocol(mqtt::to_string(channel.version()));
-    out.set_connected_at(rfc3339(SystemClock().wall() - (front_end_.now() - client.opened_at_)));
-    out.set_durable(client.durable_);
+    out.set_connected_at(rfc3339(SystemClock().wall() - (front_end_.now() - client.opened_at())));
+    out.set_durable(client.session.durable);
     out.set_queued(channel.queued_messages());
     out.set_queued_bytes(channel.queued_bytes());
     out.set_in_flight(static_cast<uint32_t>(channel.inflight_out()));
     out.set_output_bytes(client.output_bytes());
-    const std::size_t shared = client.extras_ != nullptr ? client.extras_->memberships.size() : 0;
-    out.set_subscriptions(static_cast<uint32_t>(client.filters_.size() + shared));
+    out.set_subscriptions(
+        static_cast<uint32_t>(client.subscriptions.filters.size() + client.memberships().size()));
     if (const SubscriberFlow* flow = channel.flow()) {
         out.set_dropped(flow->dropped);
         out.set_evicted(flow->evicted);
     }
-    if (!client.durable_) {
+    if (!client.session.durable) {
         set_queue_limits(channel.queue_limits(), out);
         out.set_pace_delay_ms(present_hold_ms(channel, front_end_));
     }
@@ -147,14 +147,13 @@ void ClientReader::fill(const Client& client, v1::Client& out) const {
 }
 
 void ClientReader::add_subscriptions(const Client& client, v1::Client& out) const {
-    for (const std::string& filter : client.filters_) {
+    for (const std::string& filter : client.subscriptions.filters) {
         const LocalSubscriber* found = front_end_.local().find(filter, client.slot());
         v1::ClientSubscription& added = *out.add_subscribed();
         added.set_filter(filter);
         if (found != nullptr) added.set_qos(static_cast<uint32_t>(found->qos));
     }
-    if (client.extras_ == nullptr) return;
-    for (const auto& membership : client.extras_->memberships) {
+    for (const auto& membership : client.memberships()) {
         v1::ClientSubscription& added = *out.add_subscribed();
         added.set_filter(membership.filter);
         added.set_qos(static_cast<uint32_t>(membership.qos));
@@ -167,16 +166,16 @@ void ClientReader::subscribers(const std::string& topic, std::size_t max, v1::To
     (void)front_end_.local().match(topic, targets, ids);
     for (const LocalTarget& target : targets) {
         const Client* client = front_end_.client(target.client);
-        if (client == nullptr || client->durable_) continue;
+        if (client == nullptr || client->session.durable) continue;
         if (static_cast<std::size_t>(out.subscribers_size()) >= max) {
             out.set_subscribers_more(out.subscribers_more() + 1);
             continue;
         }
-        for (const std::string& filter : client->filters_) {
+        for (const std::string& filter : client->subscriptions.filters) {
             if (!mqtt::filter_matches(filter, topic)) continue;
             const LocalSubscriber* found = front_end_.local().find(filter, target.client);
             v1::TopicSubscriber& added = *out.add_subscribers();
-            added.set_client_id(std::string(client->channel_.client_id()));
+            added.set_client_id(std::string(client->channel().client_id()));
             added.set_filter(filter);
             if (found != nullptr) added.set_qos(static_cast<uint32_t>(found->qos));
         }

@@ -7,7 +7,6 @@
 
 #include "broker/mqtt/limits.h"
 #include "cluster/runtime/node_look.h"
-#include "cluster/sessions/queue_limits.h"
 
 namespace quorate::broker {
 

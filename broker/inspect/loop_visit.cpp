@@ -5,7 +5,8 @@
 namespace quorate::broker {
 
 Error loop_is_busy() {
-    return {ErrorCode::Unavailable, "a loop of this node does not answer in time"};
+    return {ErrorCode::Unavailable,
+            "an event loop of this node did not respond in time; the node may be overloaded"};
 }
 
 Status LoopVisit::read(uint32_t limit, const Turn& turn, v1::ClientPage& page) const {

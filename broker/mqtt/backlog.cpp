@@ -75,7 +75,7 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
         }
         if (limits.policy == QueueFull::Disconnect) {
             drop(cause, AckKind::Dropped, offer.shared_ticket);
-            disconnect(mqtt::ReasonCode::QuotaExceeded, "the queue of the session is full");
+            disconnect(mqtt::ReasonCode::QuotaExceeded, "the session's queue is full");
             return OfferResult::Dropped;
         }
         if (limits.policy == QueueFull::Reject) {

@@ -178,14 +178,15 @@ Channel::Step Channel::take_connected(const mqtt::Frame& frame) {
             on_auth(frame);
             break;
         case PacketType::Connect:  // [MQTT-3.1.0-2]
-            fail(CloseKind::ProtocolError, mqtt::ReasonCode::ProtocolError, "a second CONNECT");
+            fail(CloseKind::ProtocolError, mqtt::ReasonCode::ProtocolError,
+                 "the client sent a second CONNECT");
             break;
         case PacketType::Connack:
         case PacketType::Suback:
         case PacketType::Unsuback:
         case PacketType::Pingresp:
             fail(CloseKind::ProtocolError, mqtt::ReasonCode::ProtocolError,
-                 "a packet that only servers send");
+                 "the client sent a packet type that only servers may send");
             break;
     }
     if (step == Step::Done) {
@@ -273,13 +274,13 @@ void Channel::tick(LoopTime now) {
             case State::WaitingConnect:
             case State::Authenticating:
                 end({CloseKind::ConnectTimeout, mqtt::ReasonCode::MaximumConnectTime,
-                     "no connection in time"},
+                     "the connection was not established in time"},
                     DetachHow::Lost);
                 break;
             case State::Connected:  // [MQTT-3.1.2-22]
                 fail(CloseKind::KeepAliveTimeout, mqtt::ReasonCode::KeepAliveTimeout,
-                     tell_keep_alive_ ? "silent for 1.5 times the server's keep-alive"
-                                      : "silent for 1.5 times the keep-alive");
+                     tell_keep_alive_ ? "no packet received for 1.5 times the server's keep-alive"
+                                      : "no packet received for 1.5 times the keep-alive");
                 break;
             case State::LettingGo:
                 finish_letting_go();

@@ -187,6 +187,7 @@ class Channel {
     [[nodiscard]] mqtt::ProtocolVersion version() const { return version_; }
     // Valid after CONNECT, for as long as the channel lives.
     [[nodiscard]] std::string_view client_id() const { return client_id_; }
+    [[nodiscard]] uint64_t publisher() const { return publisher_; }
     [[nodiscard]] bool durable() const { return durable_; }
     // PUBLISH packets of QoS 1 and 2 that the host called Pending and has not answered.
     [[nodiscard]] uint32_t unanswered_publishes() const;

@@ -80,7 +80,8 @@ mqtt::DecodeResult Channel::check_connect(const mqtt::Connect& connect) const {
     if (connect.client_id.empty() && !v5 &&
         (connect.version == ProtocolVersion::V31 || !connect.clean_start)) {
         // [MQTT-3.1.3-8] of 3.1.1; 3.1 knows no empty client id
-        return {ReasonCode::ClientIdentifierNotValid, "an empty client id needs a clean session"};
+        return {ReasonCode::ClientIdentifierNotValid,
+                "an empty client ID requires a clean session"};
     }
     if (connect.will && connect.will->qos > limits.max_qos) {  // [MQTT-3.2.2-12]
         return {ReasonCode::QosNotSupported, "QoS of the will is not supported"};
@@ -91,7 +92,7 @@ mqtt::DecodeResult Channel::check_connect(const mqtt::Connect& connect) const {
     if (connect.authentication_method &&
         std::ranges::find(limits.auth_methods, *connect.authentication_method) ==
             limits.auth_methods.end()) {  // §4.12
-        return {ReasonCode::BadAuthenticationMethod, "authentication method is not offered"};
+        return {ReasonCode::BadAuthenticationMethod, "the authentication method is not supported"};
     }
     return {};
 }
@@ -133,7 +134,7 @@ void Channel::judge(const AuthOutcome& outcome, const mqtt::Connect* connect) {
         case AuthOutcome::Kind::Accepted:
             break;
         case AuthOutcome::Kind::Refused:
-            refuse_connect({CloseKind::ConnectRefused, outcome.reason, "not authenticated"}, {},
+            refuse_connect({CloseKind::ConnectRefused, outcome.reason, outcome.text}, {},
                            outcome.server_reference);
             return;
         case AuthOutcome::Kind::Continue:
@@ -175,7 +176,6 @@ void Channel::start_attach(const mqtt::Connect& connect, std::string_view identi
     request.session_expiry_seconds = session_expiry_;
     request.keep_alive_seconds = keep_alive_s_;
     request.window = window_size_;
-    request.maximum_packet_size = client_packet_max_;
     request.identity = identity;
     if (connect.will) request.will = will_of(*connect.will, publisher_);
     awaiting_client_ = false;
@@ -198,7 +198,7 @@ void Channel::on_attached(LoopTime now, const AttachOutcome& outcome) {
     if (state_ != State::Attaching) return;
     if (mqtt::is_failure(outcome.reason)) {
         attached_ = false;  // there is nothing to detach from
-        refuse_connect({CloseKind::ConnectRefused, outcome.reason, "the session was refused"},
+        refuse_connect({CloseKind::ConnectRefused, outcome.reason, outcome.text},
                        outcome.reason_string, outcome.server_reference);
         return;
     }
@@ -289,7 +289,7 @@ void Channel::on_auth(const mqtt::Frame& frame) {
         restart ? state_ == State::Connected && !reauthenticating_
                 : awaiting_client_ && auth.reason == ReasonCode::ContinueAuthentication;
     if (!expected) {
-        fail(CloseKind::ProtocolError, ReasonCode::ProtocolError, "AUTH out of turn");
+        fail(CloseKind::ProtocolError, ReasonCode::ProtocolError, "unexpected AUTH packet");
         return;
     }
     awaiting_client_ = false;

@@ -85,7 +85,7 @@ void Channel::on_disconnect(const mqtt::Frame& frame) {
             DetachHow::Disconnected, said.expiry);
     } else {
         end({CloseKind::ClientDisconnectWithWill, said.reason,
-             "client disconnected, the will remains"},
+             "client disconnected with a will message"},
             DetachHow::DisconnectedWithWill, said.expiry);
     }
 }

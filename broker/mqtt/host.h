@@ -96,6 +96,7 @@ struct AuthOutcome {
     std::string identity{};
     // Where else a client that was Refused may go, of version 5; empty: nobody knows.
     std::string server_reference{};
+    const char* text = "authentication failed";  // why it was Refused; static, never sent
 };
 
 struct WillRequest {
@@ -112,7 +113,6 @@ struct AttachRequest {
     uint32_t session_expiry_seconds = 0;  // within session_expiry_max; kExpiryNever: never
     uint16_t keep_alive_seconds = 0;      // what the channel enforces (x 1.5); 0: none
     uint16_t window = 0;                  // QoS 1 and 2 numbers that may be out at once
-    uint32_t maximum_packet_size = 0;     // the client's; the largest it can be when it gave none
     std::string_view identity;            // AuthOutcome::identity: whose session it is (G9)
     std::optional<WillRequest> will;
 };
@@ -125,6 +125,7 @@ struct AttachOutcome {
     std::string_view server_reference;  // with 0x9C and 0x9D; empty: none
     uint64_t dropped = 0;               // messages that limits dropped since its last connection
     std::string_view reason_string;     // for v5 clients that want problem information
+    const char* text = "the session could not be opened";  // of a failure; static, never sent
 };
 
 // A PUBLISH that passed every check of the protocol. `message.qos` and `message.retain` are as

@@ -63,7 +63,8 @@ bool Channel::resolve_topic(const mqtt::PublishView& publish, std::string_view& 
     }
     if (aliases_in_) topic = aliases_in_->get(publish.topic_alias);
     if (!topic.empty()) return true;
-    fail(CloseKind::TopicAliasInvalid, ReasonCode::ProtocolError, "topic alias without a meaning");
+    fail(CloseKind::TopicAliasInvalid, ReasonCode::ProtocolError,
+         "the topic alias is not mapped to a topic");
     return false;
 }
 
@@ -119,7 +120,7 @@ std::optional<Channel::Step> Channel::check_quota(bool repeat) {
         answers_qos1_.size() + std::max(answers_qos2_.size(), received_ ? received_->size() : 0);
     if (open < receive_maximum_) return std::nullopt;
     fail(CloseKind::ReceiveMaximumExceeded, ReasonCode::ReceiveMaximumExceeded,
-         "more than Receive Maximum messages unanswered");
+         "more unacknowledged messages than Receive Maximum");
     return Step::Done;
 }
 
@@ -187,7 +188,7 @@ void Channel::answer_publish(QoS qos, PacketId id, ReasonCode reason) {
     if (failure && version_ != ProtocolVersion::V5) {  // [MQTT-3.3.5-2] of 3.1.1
         fail(reason == ReasonCode::NotAuthorized ? CloseKind::NotAuthorized
                                                  : CloseKind::PublishRefused,
-             reason, "a publish was refused, and version 3 cannot be told");
+             reason, "a PUBLISH was refused, which MQTT 3 cannot report");
         return;
     }
     send_ack(qos == QoS::AtLeastOnce ? PacketType::Puback : PacketType::Pubrec, id, reason);

@@ -117,7 +117,7 @@ std::optional<Channel::Step> Channel::check_operation(PacketId id, std::size_t f
             send_codes(id, std::vector(filters, ReasonCode::PacketIdentifierInUse), answer);
         } else {
             fail(CloseKind::ProtocolError, ReasonCode::PacketIdentifierInUse,
-                 "packet identifier of an unanswered request");
+                 "the packet identifier is in use by a pending request");
         }
         return Step::Done;
     }
@@ -210,7 +210,7 @@ void Channel::send_codes(PacketId id, std::vector<ReasonCode>&& codes, PacketTyp
         send(answer, packet);
     } else {  // the client asked for more answers than it can take; it cannot go on without them
         fail(CloseKind::PacketTooLarge, ReasonCode::ImplementationSpecificError,
-             "the answer is larger than the client's Maximum Packet Size");
+             "SUBACK or UNSUBACK is larger than the client's Maximum Packet Size");
     }
 }
 

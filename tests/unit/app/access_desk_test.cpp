@@ -196,7 +196,7 @@ TEST_CASE("A QoS 2 message that the client may have had is completed without bei
     CHECK(only_ack(rig.command("ack")) == cluster::AckKind::Pubcomp);
 }
 
-TEST_CASE("New rules end subscriptions at once; version 5 is told, version 3 stays", "[G9]") {
+TEST_CASE("New rules end subscriptions at once; whoever loses one is disconnected", "[G9]") {
     FrontEndRig rig;
     const auto told = rig.memory_client("a");
     const auto silent = rig.memory_client("b", kV311);
@@ -208,12 +208,45 @@ TEST_CASE("New rules end subscriptions at once; version 5 is told, version 3 sta
     rig.front_end.set_rules(only("open/#"), 2);
     CHECK(rig.front_end.rules_version() == 2);
     CHECK(told->receive(1).at(0).starts_with("DISCONNECT 0x87"));
+    CHECK(rig.until([&] { return silent->ended(); }));
     rig.front_end.set_rules(usual_rules(), 3);
     keeps->send("PUBLISH t x qos=1 id=5");
     CHECK(keeps->receive(1) == Lines{"PUBACK 5 0x10"});
     keeps->send("PUBLISH open/1 x qos=1 id=6");
     CHECK(keeps->receive(2).size() == 2);
-    CHECK(silent->receive(1).at(0).starts_with("PUBLISH open/1 x"));
+    CHECK(silent->receive(0).empty());
+}
+
+TEST_CASE("A durable version 3 client is disconnected once, and keeps its session and its will",
+          "[G9]") {
+    FrontEndRig rig;
+    cluster::AttachResult held = FrontEndRig::attached(true);
+    held.session_present = true;
+    held.subscriptions = {{"t", {}}, {"open/1", {}}};
+    const auto resume = [&] {
+        auto client = rig.open(kV311);
+        client->send("CONNECT id=d will=open/will:gone");
+        rig.answer(rig.command("attach").token, held);
+        REQUIRE(client->receive(1).at(0).starts_with("CONNACK return=0"));
+        return client;
+    };
+    const auto first = resume();
+    rig.front_end.set_rules(only("open/#"), 2);
+    const FakePort::Sent removed = rig.command("unsubscribe");
+    const cluster::CommandBody filters = removed.body();
+    REQUIRE(std::get<cluster::Unsubscribe>(filters).filters.size() == 1);
+    CHECK(std::get<cluster::Unsubscribe>(filters).filters[0] == "t");
+    const cluster::CommandBody detached = rig.command("detached").body();
+    CHECK(std::get<cluster::Detached>(detached).how == cluster::DetachHow::Lost);
+    CHECK_FALSE(std::get<cluster::Detached>(detached).new_expiry_s.has_value());
+    CHECK(rig.until([&] { return first->ended(); }));
+
+    // Even if the shard still has the subscription, the client is not sent round in a loop.
+    const auto second = resume();
+    (void)rig.command("unsubscribe");
+    second->send("SUBSCRIBE 7 t:1");
+    CHECK(second->receive(1) == Lines{"SUBACK 7 0x80"});
+    CHECK_FALSE(second->ended());
 }
 
 TEST_CASE("A durable session loses what it may not have: when rules change, and when it returns",
@@ -281,8 +314,7 @@ TEST_CASE("What waits for a memory session's window is asked for again when rule
     reader->send("CONNECT clean id=r");
     rig.answer(rig.command("attach").token, FrontEndRig::attached(false));
     REQUIRE(reader->receive(1).size() == 1);
-    rig.subscribe(*reader, "t:1");
-    rig.subscribe(*reader, "open/#:1");
+    rig.subscribe(*reader, "#:1");
     const auto writer = rig.memory_client("w");
     const uint32_t window = rig.front_end.channel_context().limits.max_inflight_out;
     for (uint32_t n = 0; n < window + 2; ++n) {
@@ -292,7 +324,7 @@ TEST_CASE("What waits for a memory session's window is asked for again when rule
         CHECK(writer->receive(1).size() == 1);
     }
     CHECK(reader->receive(window).size() == window);
-    rig.front_end.set_rules(only("open/#"), 2);
+    rig.front_end.set_rules(rules("topic readwrite open/#\n"), 2);  // the subscription stays
     reader->send("PUBACK 2");
     const Lines next = reader->receive(1);
     REQUIRE(next.size() == 1);

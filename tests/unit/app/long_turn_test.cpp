@@ -106,8 +106,7 @@ TEST_CASE("A client that waited already is read on after a large message that le
     client->send("PUBLISH b x qos=1 id=5");
     client->send("PUBLISH b y qos=1 id=6");
     client->send("PUBLISH b z", 50);
-    const Connection* const connection = rig.front_end.client(0)->connection();
-    REQUIRE(rig.until([&] { return connection->reading_paused(); }));
+    REQUIRE(rig.until([&] { return !rig.front_end.client(0)->channel().wants_read(); }));
     REQUIRE(rig.port->publishes.size() == 1);
     const std::string payload(30'000, 'x');
     mqtt::MessageView message;

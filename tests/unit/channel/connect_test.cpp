@@ -46,7 +46,7 @@ TEST_CASE("A second CONNECT ends the connection", "[MQTT-3.1.0-2][MQTT311-3.1.0-
     CHECK(v5.channel->state() == Channel::State::Closed);
     Bench v3;
     v3.connect("CONNECT v311 id=c clean").send("CONNECT v311 id=c clean");
-    CHECK(v3.log() == "detach lost highest=0\nclose 0x82 a second CONNECT");
+    CHECK(v3.log() == "detach lost highest=0\nclose 0x82 the client sent a second CONNECT");
 }
 
 TEST_CASE("A protocol version we do not speak is told so and closed",
@@ -242,8 +242,8 @@ TEST_CASE("CONNACK is within the client's Maximum Packet Size, or is not sent at
 TEST_CASE("An authentication method that is not offered is refused with 0x8C",
           "[MQTT-4.12.0-1][MQTT-4.12.0-4]") {
     CHECK(after("CONNECT v5 id=c method=X") ==
-          "<- CONNACK 0x8C why='authentication method is not offered'\n"
-          "close 0x8C authentication method is not offered");
+          "<- CONNACK 0x8C why='the authentication method is not supported'\n"
+          "close 0x8C the authentication method is not supported");
 }
 
 TEST_CASE("AUTH repeats the method, says 0x18, and CONNACK repeats the method",

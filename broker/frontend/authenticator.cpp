@@ -1,0 +1,473 @@
+#include "broker/frontend/authenticator.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "broker/frontend/access_desk.h"
+#include "broker/hook/auth_hook.h"
+#include "proto/base/assert.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker {
+namespace {
+
+AuthOutcome refused(mqtt::ReasonCode reason, const char* text) {
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Refused;
+    outcome.reason = reason;
+    outcome.text = text;
+    return outcome;
+}
+
+constexpr const char* kOnBanList = "the client is banned: it matches an entry of the ban list";
+constexpr const char* kFailedTooOften =
+    "too many failed authentication attempts; see limits.auth_failure_rate";
+
+AuthResult accepted_by(AuthMethod method) {
+    switch (method) {
+        case AuthMethod::Certificate:
+            return AuthResult::CertificateAccepted;
+        case AuthMethod::ClusterUsers:
+        case AuthMethod::PasswordFile:
+            return AuthResult::PasswordAccepted;
+        case AuthMethod::Jwt:
+            return AuthResult::JwtAccepted;
+        case AuthMethod::Scram:
+            return AuthResult::ScramAccepted;
+        case AuthMethod::Hook:
+            return AuthResult::HookAccepted;
+    }
+    return AuthResult::PasswordAccepted;
+}
+
+AuthResult refused_by(std::optional<AuthMethod> method) {
+    if (!method) return AuthResult::Refused;
+    switch (*method) {
+        case AuthMethod::Certificate:
+            return AuthResult::CertificateRefused;
+        case AuthMethod::ClusterUsers:
+        case AuthMethod::PasswordFile:
+            return AuthResult::PasswordRefused;
+        case AuthMethod::Jwt:
+            return AuthResult::JwtRefused;
+        case AuthMethod::Scram:
+            return AuthResult::ScramRefused;
+        case AuthMethod::Hook:
+            return AuthResult::HookRefused;
+    }
+    return AuthResult::Refused;
+}
+
+// Of a refusal by Admission::admit().
+const char* admission_option(mqtt::ReasonCode reason) {
+    return reason == mqtt::ReasonCode::QuotaExceeded ? "limits.max_connections_per_address"
+                                                     : "limits.connect_rate_per_listener";
+}
+
+}  // namespace
+
+// Nothing that others see may lead to it: whoever knows the name may take the session.
+std::string Authenticator::make_client_id(const Client& client) {
+    return loop_.options.client_ids.make(
+        client.principal().username,
+        fmt::format("auto-{:x}-{:x}-{:016x}", loop_.port->incarnation().value(),
+                    loop_.port->loop().value(), system_seed()));
+}
+
+AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateRequest& request) {
+    if (request.step == AuthenticateRequest::Step::Continue) return end_exchange(client, request);
+    if (request.step == AuthenticateRequest::Step::Reauthenticate) {
+        return begin_exchange(client, request);
+    }
+    if (const uint8_t away = loop_.status.sends_away.load(std::memory_order_relaxed); away != 0) {
+        AuthOutcome outcome = refused(static_cast<mqtt::ReasonCode>(away), "this node is draining");
+        outcome.server_reference = loop_.options.server_reference;
+        return outcome;
+    }
+    const ClientTransport* const transport = client.transport();
+    Attempt attempt = attempt_of(client, request);
+    if (transport != nullptr && transport->too_fast()) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateAddress);
+        return over_limit(attempt, mqtt::ReasonCode::ConnectionRateExceeded,
+                          "limits.connect_rate_per_address");
+    }
+    const auto admitted =
+        transport != nullptr ? admission_.admit(client, *transport) : mqtt::ReasonCode();
+    if (mqtt::is_failure(admitted)) {
+        return over_limit(attempt, admitted, admission_option(admitted));
+    }
+    // What it has shown was judged by what held when its socket was accepted.
+    if (transport != nullptr && was_withdrawn(*transport))
+        return refused(mqtt::ReasonCode::NotAuthorized, "the certificate or PSK was revoked");
+    if (loop_.overloaded(2)) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);
+        return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "limits.memory_high_water");
+    }
+    if (!request.method.empty()) return begin_exchange(client, request);
+    if (on_ban_list(attempt, attempt.username))
+        return refused(mqtt::ReasonCode::Banned, kOnBanList);
+    const TlsPeer* const peer = transport != nullptr ? transport->tls() : nullptr;
+    if (auto proof = AuthChain::proof_of_key(peer))
+        return let_in(client, attempt, std::move(proof));
+    AuthDecision decision;
+    if (loop_.options.auth != nullptr) {
+        Credentials shown;
+        shown.listener = attempt.listener;
+        shown.username = request.username;
+        shown.password = request.password;
+        shown.peer = peer;
+        shown.client_id = request.client_id;
+        shown.now = {SystemClock().wall(), loop_.now};
+        decision = loop_.options.auth->judge(shown);
+    }
+    if (decision.kind == AuthDecision::Kind::Accepted) {
+        return let_in(client, attempt, std::move(decision.proof));
+    }
+    if (decision.kind == AuthDecision::Kind::Unknown && allows_anonymous(attempt.listener)) {
+        return let_in(client, attempt, nullptr);
+    }
+    attempt.method = decision.method;
+    attempt.why = {decision.why};
+    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
+    if (decision.kind == AuthDecision::Kind::Check) {
+        return check_password(client, std::move(attempt), std::move(*decision.check));
+    }
+    if (decision.kind == AuthDecision::Kind::Ask) return ask_hook(client, attempt, request);
+    const bool by_words =
+        decision.kind == AuthDecision::Kind::Refused && decision.method != AuthMethod::Certificate;
+    return turn_away(attempt, by_words ? mqtt::ReasonCode::BadUserNameOrPassword
+                                       : mqtt::ReasonCode::NotAuthorized);
+}
+
+Authenticator::Attempt Authenticator::attempt_of(Client& client,
+                                                 const AuthenticateRequest& request) const {
+    Attempt attempt;
+    attempt.username = request.username.value_or(std::string_view());
+    attempt.client_id = request.client_id;
+    if (const ClientTransport* transport = client.transport()) {
+        attempt.peer = transport->peer();
+        attempt.listener = transport->listener();
+    }
+    attempt.since = loop_.now;
+    attempt.mark = loop_.status.auth_failures.mark_of(AttemptMark::Kind::Password,
+                                                      request.password.value_or(""));
+    return attempt;
+}
+
+AuthOutcome Authenticator::begin_exchange(Client& client, const AuthenticateRequest& request) {
+    Attempt attempt = attempt_of(client, request);
+    attempt.method = AuthMethod::Scram;
+    attempt.mark =
+        loop_.status.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
+    const auto hash = scram_hash(request.method);
+    auto begun = hash ? ScramExchange::begin(*hash, request.data) : std::nullopt;
+    // Since the method was offered the file may have changed.
+    if (!begun || loop_.options.auth == nullptr || !loop_.options.auth->offers(*hash)) {
+        // Nobody is named by it: a stranger could keep a user out.
+        attempt.username.clear();
+        attempt.why = {"the first SCRAM message is malformed or asks for an unsupported feature",
+                       "its first message is malformed, or asks for what is not offered"};
+        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
+    }
+    attempt.username = begun->username();
+    if (on_ban_list(attempt, attempt.username))
+        return refused(mqtt::ReasonCode::Banned, kOnBanList);
+    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Continue;
+    outcome.data = loop_.options.auth->challenge(*begun, attempt.listener);
+    exchanges_.erase(client.slot());
+    exchanges_.emplace(client.slot(), Exchange{std::move(*begun), attempt.client_id});
+    return outcome;
+}
+
+// Who authenticates again must prove to be the user whose session it is.
+AuthOutcome Authenticator::end_exchange(Client& client, const AuthenticateRequest& request) {
+    auto entry = exchanges_.extract(client.slot());
+    ASSERT(!entry.empty(), "a channel passes on an answer to a challenge alone");
+    Exchange& exchange = entry.mapped();
+    Attempt attempt = attempt_of(client, request);
+    attempt.method = AuthMethod::Scram;
+    attempt.client_id = exchange.client_id;
+    attempt.mark =
+        loop_.status.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
+    attempt.username = exchange.scram.username();
+    attempt.why = {"wrong SCRAM proof or no such user",
+                   "its answer is wrong, or there is no such user"};
+    if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
+    const auto answer = exchange.scram.finish(request.data);
+    auto proof = answer ? exchange.scram.take_proof() : nullptr;
+    if (proof == nullptr || loop_.options.auth == nullptr ||
+        !loop_.options.auth->holds(*proof, attempt.listener)) {
+        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
+    }
+    if (client.auth.proof != nullptr && client.auth.proof->username != proof->username) {
+        attempt.why = {"re-authentication as a different user is not allowed",
+                       "it is another user than before"};
+        return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
+    }
+    AuthOutcome outcome = let_in(client, attempt, std::move(proof));
+    outcome.data = *answer;
+    return outcome;
+}
+
+AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
+                                  std::unique_ptr<const Proof> proof) {
+    AuthOutcome outcome;
+    if (proof != nullptr) outcome.identity = proof->username;
+    if (on_ban_list(attempt, outcome.identity))
+        return refused(mqtt::ReasonCode::Banned, kOnBanList);
+    // Who authenticates again is called what it was.
+    if (client.auth.proof == nullptr &&
+        !loop_.options.client_ids.fits(outcome.identity, attempt.client_id)) {
+        loop_.metrics.add<Metric::Auth>(AuthResult::Refused);
+        const char* text = "the user may not use this client ID; see auth.client_ids";
+        log_refusal(attempt,
+                    {text, "its Client Identifier is not its user's; see auth.client_ids"});
+        return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
+    }
+    // Counted only now: or anybody could keep a client out who knows its id.
+    const bool connects = client.auth.proof == nullptr && !attempt.client_id.empty();
+    const uint64_t who = hash64(attempt.client_id, hash64(outcome.identity));
+    if (connects && !loop_.status.connects.take(who, loop_.options.connects,
+                                                loop_.options.connects_period, loop_.now)) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::Flapping);
+        log_refusal(attempt, {"the client connects too often; see limits.flapping_rate",
+                              "it connects too often; see limits.flapping_rate"});
+        return over_limit(attempt, mqtt::ReasonCode::Banned, "limits.flapping_rate");
+    }
+    if (client.auth.proof == nullptr &&
+        !loop_.status.budgets.connect_as(loop_.options.shared, outcome.identity, loop_.now)) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateUser);
+        log_refusal(attempt, {"the user connects too often; see limits.connect_rate_per_user",
+                              "its user connects too often; see limits.connect_rate_per_user"});
+        return over_limit(attempt, mqtt::ReasonCode::ConnectionRateExceeded,
+                          "limits.connect_rate_per_user");
+    }
+    loop_.metrics.add<Metric::Auth>(proof == nullptr ? AuthResult::Anonymous
+                                                     : accepted_by(proof->method));
+    client.auth.proof = std::move(proof);
+    return outcome;
+}
+
+bool Authenticator::on_ban_list(const Attempt& attempt, std::string_view user) {
+    const bool listed =
+        loop_.options.bans != nullptr &&
+        loop_.options.bans->holds(user, attempt.client_id, attempt.peer, SystemClock().wall());
+    if (!listed) return false;
+    loop_.metrics.add<Metric::Auth>(AuthResult::Banned);
+    log_refusal(attempt, {kOnBanList, "it is on the list of bans"});
+    return true;
+}
+
+bool Authenticator::banned(const Attempt& attempt) {
+    if (!loop_.status.auth_failures.banned(attempt.username, attempt.peer, loop_.now, attempt.mark))
+        return false;
+    loop_.metrics.add<Metric::Throttled>(LimitLabel::AuthFailures);
+    over_limit(attempt, mqtt::ReasonCode::Banned, "limits.auth_failure_rate");
+    log_refusal(attempt,
+                {kFailedTooOften, "too many failures before; see limits.auth_failure_rate"});
+    return true;
+}
+
+AuthOutcome Authenticator::turn_away(const Attempt& attempt, mqtt::ReasonCode reason) {
+    loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now, attempt.mark);
+    loop_.metrics.add<Metric::Auth>(refused_by(attempt.method));
+    log_refusal(attempt, attempt.why);
+    return refused(reason, attempt.why.text);
+}
+
+AuthOutcome Authenticator::over_limit(const Attempt& attempt, mqtt::ReasonCode reason,
+                                      const char* option) {
+    loop_.log_limit({{"connect_limit_reached", "connection refused: a limit was reached"},
+                     attempt.client_id.empty() ? attempt.peer.host() : attempt.client_id,
+                     option});
+    return refused(reason, option);
+}
+
+void Authenticator::log_refusal(const Attempt& attempt, Refusal why) const {
+    loop_.log.info({"authentication_refused", "authentication refused"},
+                   {{"user", attempt.username},
+                    {"client", attempt.client_id},
+                    {"peer", attempt.peer.text()},
+                    {"why", why.text}});
+    if (loop_.options.audit == nullptr) return;
+    const uint64_t cause = hash64(attempt.username, hash64(attempt.peer.host(), hash64(why.audit)));
+    if (!loop_.options.audit->due(cause)) return;
+    AuditEntry entry;
+    entry.act = "connect";
+    entry.client = shortened(attempt.client_id);
+    entry.from = attempt.peer.text();
+    entry.on = shortened(attempt.username);  // that it gave
+    entry.result = std::string("refused: ") + why.audit;
+    loop_.options.audit->note(std::move(entry), AuditSide::Client);
+}
+
+AuthOutcome Authenticator::check_password(Client& client, Attempt attempt, PasswordCheck check) {
+    const ClientKey who = client.key();
+    const auto queued_at = SystemClock().now();
+    auto task = [this, who, attempt, queued_at, check = std::move(check),
+                 rehash = loop_.options.rehash,
+                 abandoned = password_checks_.begin(who.slot, loop_.now)]() mutable {
+        if (abandoned->load()) return;
+        // Guesses that were queued before their ban cost nothing, and tell nothing by their time.
+        const auto waited = std::chrono::duration_cast<LoopTime>(SystemClock().now() - queued_at);
+        if (loop_.status.auth_failures.banned(attempt.username, attempt.peer,
+                                              attempt.since + waited, attempt.mark)) {
+            return loop_.post([this, who, attempt = std::move(attempt)] {
+                (void)banned(attempt);  // counts and logs it
+                settle(who, refused(mqtt::ReasonCode::Banned, kFailedTooOften));
+            });
+        }
+        auto proof = check.run();
+        if (proof != nullptr && proof->of_cluster && check.outdated() && rehash) {
+            rehash(proof->username, check.take_password());
+        }
+        loop_.post([this, who, attempt = std::move(attempt), proof = std::move(proof)]() mutable {
+            on_password_checked(who, attempt, std::move(proof));
+        });
+    };
+    if (!loop_.options.passwords->submit(std::move(task), attempt.peer.network_hash(0))) {
+        password_checks_.end(who.slot);
+        loop_.metrics.add<Metric::Auth>(AuthResult::PasswordBusy);
+        loop_.metrics.add<Metric::QueueRefused>(StageLabel::Pool);
+        return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "auth.password_workers");
+    }
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Pending;
+    return outcome;
+}
+
+// The client may be gone; a failure counts all the same, or guessing would cost nothing to who does
+// not wait for the answer. And who sent many guesses at once learns from no more of them than from
+// as many one after the other.
+void Authenticator::on_password_checked(ClientKey who, const Attempt& attempt,
+                                        std::unique_ptr<const Proof> proof) {
+    loop_.metrics.observe<Metric::PasswordCheck>(
+        std::chrono::nanoseconds(loop_.now - attempt.since));
+    Client* const found = loop_.find(who);
+    // The user may have been taken out of the file meanwhile.
+    const bool right = proof != nullptr && loop_.options.auth != nullptr &&
+                       loop_.options.auth->holds(*proof, attempt.listener);
+    if (right && found == nullptr) return;
+    AuthOutcome outcome;
+    if (banned(attempt)) {
+        outcome = refused(mqtt::ReasonCode::Banned, kFailedTooOften);
+    } else if (right) {
+        outcome = let_in(*found, attempt, std::move(proof));
+    } else {
+        outcome = turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword);
+    }
+    settle(who, outcome);
+}
+
+void Authenticator::settle(ClientKey who, const AuthOutcome& outcome) {
+    Client* const found = loop_.find(who);
+    if (found == nullptr) return;
+    password_checks_.end(who.slot);
+    found->channel().on_authenticated(loop_.now, outcome);
+    loop_.after_event(*found);
+}
+
+AuthOutcome Authenticator::ask_hook(Client& client, const Attempt& attempt,
+                                    const AuthenticateRequest& request) {
+    HookClient asked;
+    asked.client_id = attempt.client_id;
+    asked.username = attempt.username;
+    asked.password = SecretText(request.password.value_or(std::string_view()));
+    asked.address = attempt.peer.host();
+    asked.listener = loop_.listener_url(attempt.listener);
+    const TlsPeer* const peer = client.transport() != nullptr ? client.transport()->tls() : nullptr;
+    if (peer != nullptr && peer->verified) {
+        asked.certificate = true;
+        asked.common_name = peer->common_name;
+        asked.fingerprint_sha256 = peer->fingerprint_sha256;
+        asked.dns_names = peer->dns_names;
+        asked.uris = peer->uris;
+        asked.emails = peer->emails;
+    }
+    const ClientKey who = client.key();
+    const bool taken = loop_.options.hook != nullptr &&
+                       loop_.options.hook->ask(asked, [this, who, attempt](HookVerdict got) {
+                           loop_.post([this, who, attempt, verdict = std::move(got)]() mutable {
+                               on_hook_answered(who, attempt, std::move(verdict));
+                           });
+                       });
+    if (!taken) {
+        loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
+        return refused(mqtt::ReasonCode::ServerBusy, "the auth hook is overloaded or unavailable");
+    }
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Pending;
+    return outcome;
+}
+
+void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict) {
+    loop_.metrics.observe<Metric::AuthHook>(std::chrono::nanoseconds(loop_.now - attempt.since));
+    if (!verdict.answered) {
+        // Nobody knows who it is: it failed at nothing.
+        loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
+        const char* text = "the auth hook did not respond";
+        log_refusal(attempt, {text, "the service of auth.hook does not answer"});
+        return settle(who, refused(mqtt::ReasonCode::ServerUnavailable, text));
+    }
+    Client* const found = loop_.find(who);
+    // As with passwords: since the question others may have failed, or the chain have changed.
+    const bool right = verdict.proof != nullptr && loop_.options.auth != nullptr &&
+                       loop_.options.auth->holds(*verdict.proof, attempt.listener);
+    if (right && found == nullptr) return;
+    if (banned(attempt)) {
+        settle(who, refused(mqtt::ReasonCode::Banned, kFailedTooOften));
+    } else if (!right) {
+        settle(who, turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword));
+    } else {
+        settle(who, let_in(*found, attempt, std::move(verdict.proof)));
+    }
+}
+
+void Authenticator::end_expired(Client& client) {
+    if (client.lifecycle.closed || client.auth.proof == nullptr || !client.auth.proof->ends_at)
+        return;
+    if (*client.auth.proof->ends_at > loop_.now) return;
+    client.channel().disconnect(mqtt::ReasonCode::MaximumConnectTime, "the token has expired");
+}
+
+bool Authenticator::was_withdrawn(const ClientTransport& transport) const {
+    const uint16_t listener = transport.listener();
+    const TlsContext* const tls =
+        listener < loop_.options.tls.size() ? loop_.options.tls[listener].get() : nullptr;
+    return tls != nullptr && transport.withdrawn(*tls);
+}
+
+void Authenticator::end_withdrawn() {
+    const AuthChain no_methods{};
+    const AuthChain& chain = loop_.options.auth != nullptr ? *loop_.options.auth : no_methods;
+    const BanList nobody;
+    const BanList& bans = loop_.options.bans != nullptr ? *loop_.options.bans : nobody;
+    const auto now = SystemClock().wall();
+    for (const auto& client : loop_.clients) {
+        if (client == nullptr || client->lifecycle.closed || client->transport() == nullptr)
+            continue;
+        const ClientTransport& transport = *client->transport();
+        const Proof* const proof = client->auth.proof.get();
+        const std::string_view user = proof != nullptr ? proof->username : std::string_view();
+        const uint16_t listener = transport.listener();
+        const bool waits = client->channel().state() < Channel::State::Attaching;  // is judged yet
+        const bool holds =
+            !was_withdrawn(transport) && (proof != nullptr ? chain.holds(*proof, listener)
+                                                           : waits || allows_anonymous(listener));
+        const bool banned = bans.holds(user, client->channel().client_id(), transport.peer(), now);
+        if (holds && !banned) continue;
+        AccessDesk::revoke_will(*client);
+        if (!holds) {
+            client->channel().disconnect(mqtt::ReasonCode::NotAuthorized,
+                                         "the client's credentials were revoked");
+        } else {
+            client->channel().disconnect(mqtt::ReasonCode::AdministrativeAction,
+                                         "the client is banned");
+        }
+    }
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,94 @@
+// Who a client is: what it shows is judged by the chain, its password on the pool.
+//
+// Thread: the loop's; the pool and the auth hook post their results to it. Owner: the front-end.
+// Errors: a refusal is counted, logged and audited. Bounded: one check or exchange per client.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "broker/auth/scram.h"
+#include "broker/frontend/admission.h"
+#include "broker/frontend/password_checks.h"
+
+namespace quorate::broker {
+
+struct HookVerdict;
+
+class Authenticator {
+  public:
+    Authenticator(LoopContext& loop, Admission& admission) : loop_(loop), admission_(admission) {}
+
+    [[nodiscard]] AuthOutcome authenticate(Client& client, const AuthenticateRequest& request);
+    // For a client that is authenticated and gave none.
+    [[nodiscard]] std::string make_client_id(const Client& client);
+    void end_expired(Client& client);
+    // Ends those whose credentials the present chain would not take any more, and who are banned.
+    void end_withdrawn();
+    void on_closed(const Client& client) {
+        password_checks_.on_closed(client.slot(), loop_.now);
+        exchanges_.erase(client.slot());
+    }
+
+  private:
+    struct Exchange {
+        ScramExchange scram;
+        std::string client_id;  // as it was asked for
+    };
+    // Why an attempt is refused. Audit records are a stable format, so their text is kept apart
+    // from that of the log.
+    struct Refusal {
+        const char* text = "";
+        const char* audit = text;
+    };
+    // What became of an attempt to authenticate. `method`: none when no method knew what was shown.
+    struct Attempt {
+        std::string username;  // as the client gave it, like its id
+        std::string client_id;
+        PeerAddress peer;
+        uint16_t listener = 0;
+        std::optional<AuthMethod> method;
+        Refusal why;
+        LoopTime since{0};
+        AttemptMark mark;
+    };
+    // Of a client that shows something now; what became of it is still open.
+    [[nodiscard]] Attempt attempt_of(Client& client, const AuthenticateRequest& request) const;
+    // SCRAM, in CONNECT and AUTH packets.
+    [[nodiscard]] AuthOutcome begin_exchange(Client& client, const AuthenticateRequest& request);
+    [[nodiscard]] AuthOutcome end_exchange(Client& client, const AuthenticateRequest& request);
+    // `proof`: null for an anonymous client. It may be banned nevertheless, or connect too often.
+    [[nodiscard]] AuthOutcome let_in(Client& client, const Attempt& attempt,
+                                     std::unique_ptr<const Proof> proof);
+    // Asked for the name that a client gives, before its password is looked at, and for the one
+    // that it proved.
+    [[nodiscard]] bool on_ban_list(const Attempt& attempt, std::string_view user);
+    [[nodiscard]] bool allows_anonymous(uint16_t listener) const {
+        return listener < loop_.options.anonymous_at.size() && loop_.options.anonymous_at[listener];
+    }
+    // Whether this user of this address failed too often lately.
+    [[nodiscard]] bool banned(const Attempt& attempt);
+    void log_refusal(const Attempt& attempt, Refusal why) const;
+    // Logs that `option` refuses the attempt.
+    AuthOutcome over_limit(const Attempt& attempt, mqtt::ReasonCode reason, const char* option);
+    [[nodiscard]] AuthOutcome turn_away(const Attempt& attempt, mqtt::ReasonCode reason);
+    [[nodiscard]] AuthOutcome check_password(Client& client, Attempt attempt, PasswordCheck check);
+    void on_password_checked(ClientKey who, const Attempt& attempt,
+                             std::unique_ptr<const Proof> proof);
+    [[nodiscard]] AuthOutcome ask_hook(Client& client, const Attempt& attempt,
+                                       const AuthenticateRequest& request);
+    void on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict);
+    // The answer to a client that waited for it; it may be gone.
+    void settle(ClientKey who, const AuthOutcome& outcome);
+    // The certificate or key that it has shown does not count any more.
+    [[nodiscard]] bool was_withdrawn(const ClientTransport& transport) const;
+
+    LoopContext& loop_;
+    Admission& admission_;
+    PasswordChecks password_checks_;
+    std::unordered_map<uint32_t, Exchange> exchanges_;  // by slot, while a client is in SCRAM
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,63 @@
+// What carries the MQTT bytes of one client: a socket (SocketClient), or anything else that
+// delivers them reliably and in order.
+//
+// Its owner calls FrontEnd::open(), on_input(), on_drained() and on_transport_closed(), never from
+// inside a call of this interface. Thread: the loop's.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "broker/mqtt/limits.h"
+#include "broker/net/address.h"
+#include "proto/base/bytes.h"
+
+namespace quorate::broker {
+
+class TlsContext;
+struct TlsPeer;
+struct WillOrigin;
+
+class ClientTransport {
+  public:
+    virtual ~ClientTransport() = default;
+
+    // As in ChannelHost.
+    [[nodiscard]] virtual std::byte* prepare(std::size_t size) = 0;
+    virtual void commit(std::size_t size) = 0;
+    [[nodiscard]] virtual std::size_t output_bytes() const = 0;
+    [[nodiscard]] virtual ByteView unread() const = 0;
+    virtual void await_drain() = 0;
+    [[nodiscard]] virtual bool reads_output(LoopTime /*now*/) const { return true; }
+    // Memory held by unconsumed input and pending output.
+    [[nodiscard]] virtual std::size_t buffered_bytes() const { return output_bytes(); }
+
+    // No input until resume_reading(). If much output is pending, on_drained() must follow.
+    virtual void pause_reading() = 0;
+    // After a pause, and whenever `again` is set, unconsumed input is presented again.
+    virtual void resume_reading(bool again) = 0;
+    // on_transport_closed() follows both. abort() drops pending output.
+    virtual void close_after_flush() = 0;
+    virtual void abort() = 0;
+
+    [[nodiscard]] virtual PeerAddress peer() const = 0;
+    // Selects the listener's authentication chain and limits.
+    [[nodiscard]] virtual uint16_t listener() const = 0;
+    // The peer's address was above its connect rate when it was accepted.
+    [[nodiscard]] virtual bool too_fast() const { return false; }
+    // Null without TLS.
+    [[nodiscard]] virtual const TlsPeer* tls() const { return nullptr; }
+    // The peer's certificate or pre-shared key is not valid under `current`.
+    [[nodiscard]] virtual bool withdrawn(const TlsContext& /*current*/) const { return false; }
+    // Adds the TLS credentials, so that the will can be revoked with them.
+    virtual void add_credentials(WillOrigin& /*origin*/) const {}
+
+    // Hints that a transport may ignore; see net/connection.h.
+    virtual void set_established() {}
+    virtual void probe_when_idle(std::chrono::seconds /*idle*/) {}
+    virtual void gather_input(bool /*on*/) {}
+    [[nodiscard]] virtual bool gathers_input() const { return false; }
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,105 @@
+// The settings of a front-end loop, and the state that all loops of a node share.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/access/ban_list.h"
+#include "broker/access/client_id_rule.h"
+#include "broker/audit/audit_log.h"
+#include "broker/auth/auth_chain.h"
+#include "broker/auth/work_pool.h"
+#include "broker/frontend/auth_failures.h"
+#include "broker/frontend/client_rates.h"
+#include "broker/frontend/memory_queues.h"
+#include "broker/frontend/shared_budgets.h"
+#include "broker/metrics/retained_watch.h"
+#include "broker/net/connect_limiter.h"
+#include "broker/tracing/span_exporter.h"
+#include "broker/tracing/trace_hub.h"
+#include "proto/base/environment.h"
+
+namespace quorate::broker {
+
+class AuthHook;
+class ContentRules;
+class QueueRules;
+
+// What all loops share; read by all, written by the broker's thread.
+struct NodeStatus {
+    std::atomic<uint8_t> overload{0};  // 1: publishers pause, 2: connects refused, 3: shed
+    std::atomic<bool> draining{false};
+    // What CONNECT is refused with while this node serves nobody: a reason code, or 0.
+    std::atomic<uint8_t> sends_away{0};
+    std::atomic<uint64_t> unauthenticated{0};        // sockets without a session, on all loops
+    std::atomic<uint64_t> unauthenticated_bytes{0};  // received there and not yet used
+    AuthFailures auth_failures{system_seed()};
+    ClientRates takeovers;
+    ClientRates connects;
+    SharedBudgets budgets;
+    QueueMemory queue_memory;
+    TraceHub traces;
+    const std::atomic<int64_t>* sessions = nullptr;  // of the whole broker; before the loops run
+    const cluster::UserTally* users = nullptr;       // null: not counted; before the loops run
+};
+
+struct SubscriptionLimits {
+    uint32_t subscriptions_max = 1000;  // of a client
+    uint32_t shared_max = 1000;         // memberships of a client
+    uint32_t scans_max = 16;            // pages of retained messages under way on this loop
+    uint32_t scan_levels_min = 0;       // literal levels before the first wildcard of a scan
+};
+
+struct FrontEndOptions {
+    ChannelLimits limits;
+    SubscriptionLimits subscriptions;
+    std::vector<bool> anonymous_at;         // by listener: clients need no credentials
+    ClientIdRule client_ids;                // which of them are whose
+    std::shared_ptr<const AuthChain> auth;  // null: no method is configured
+    WorkPool* passwords = nullptr;          // where they are checked; not null when `auth` has some
+    std::shared_ptr<const BanList> bans;    // null: nobody is banned
+    AuditLog* audit = nullptr;              // null: none is kept
+    AuthHook* hook = nullptr;               // null: no chain asks it
+    std::shared_ptr<const ContentRules> content;    // null: messages may be what they like
+    std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
+    // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
+    std::function<void(const std::string& user, SecretText password)> rehash;
+    TraceOptions traces;
+    bool stamps = false;  // messages may be given the time of day; not in simulations
+    std::vector<std::string> listener_urls;  // by listener
+    // By listener, as new clients find it; null: no TLS.
+    std::vector<std::shared_ptr<const TlsContext>> tls;
+    std::vector<std::string> ordered_topics;  // filters; see mqtt.ordered_topics
+    bool denied_ends = false;                 // a denied publish ends its client's connection
+    std::string server_reference;             // who else serves clients; empty: nobody knows
+    LoopTime publish_timeout{10'000};
+    LoopTime attach_timeout{15'000};
+    uint64_t unauthenticated_max = 4096;
+    uint64_t unauthenticated_bytes_max = 64U << 20;
+    uint64_t sessions_max = 0;                     // of the whole broker; 0: no limit
+    uint64_t user_sessions_max = 0;                // of one user; 0: no limit
+    uint32_t message_expiry_max_s = kExpiryNever;  // of what may be queued or retained
+    bool expire_qos0 = false;                      // QoS 0 may be queued as well
+    uint64_t retained_bytes_max = 1 << 20;         // of one retained message's payload
+    uint32_t takeovers = 0;                        // so many of a client id ...
+    LoopTime takeover_period{60'000};              // ... in so much time; 0 takeovers: no limit
+    uint32_t connects = 0;                         // the same for its connects
+    LoopTime connects_period{60'000};
+    uint32_t publish_rate = 0;  // messages of one client in a period; 0: no limit
+    LoopTime publish_period{1'000};
+    uint64_t publish_bytes_rate = 0;  // bytes a second of one client; 0: no limit
+    bool publish_rate_ends = false;   // above either the client is told 0x96, else it waits
+    SharedLimits shared;
+    RetainedCounts retained;
+    // For the loop and its listeners:
+    std::chrono::milliseconds write_stall_timeout{30'000};
+    uint32_t handshakes_open_max = 500;
+    ConnectLimits connect_limits;
+    uint32_t reserved_descriptors = 256;
+};
+
+}  // namespace quorate::broker

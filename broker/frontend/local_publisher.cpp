@@ -1,0 +1,136 @@
+#include "broker/frontend/local_publisher.h"
+
+#include <bit>
+#include <chrono>
+
+#include "proto/base/assert.h"
+
+namespace quorate::broker {
+
+PublishVerdict LocalPublisher::publish(Client& from, const InboundPublish& publish) {
+    const std::string_view topic = publish.message.topic;
+    if (publish.message.retain || from.order.in_turn > 0 || holds(topic))
+        return by_owner(&from, publish);
+    return route(from, publish, plan_for(topic));
+}
+
+const RoutePlan& LocalPublisher::plan_for(std::string_view topic) {
+    constexpr uint32_t kSampleMask = 63;
+    const uint64_t before = cache_.matches();
+    if ((++planned_ & kSampleMask) != 0) [[likely]] {
+        const RoutePlan& plan = cache_.plan(topic);
+        if (cache_.matches() != before) loop_.look_at_time();
+        return plan;
+    }
+    const auto started = std::chrono::steady_clock::now();
+    const RoutePlan& plan = cache_.plan(topic);
+    const std::chrono::nanoseconds took = std::chrono::steady_clock::now() - started;
+    loop_.metrics.observe<Metric::Match>(took);
+    loop_.metrics.observe<Metric::RoutingFanout>(
+        uint64_t{plan.local.size() + plan.remote.shards.size() + plan.remote.groups.size() +
+                 static_cast<std::size_t>(std::popcount(plan.remote.loops))});
+    return plan;
+}
+
+PublishVerdict LocalPublisher::route(Client& from, const InboundPublish& publish,
+                                     const RoutePlan& plan) {
+    const mqtt::MessageView& message = publish.message;
+    const bool answered = message.qos != mqtt::QoS::AtMostOnce;
+    if (plan.cut_off || plan.local_cut_off) {
+        loop_.metrics.add<Metric::PublishDropped>(DropReason::Refused);
+        // Success would be a promise to subscribers that were not looked for.
+        if (answered) return {PublishVerdict::Kind::Done, mqtt::ReasonCode::QuotaExceeded};
+    }
+    // Sent straight to a shard, it would overtake the connection's messages at the sequencer.
+    const bool follows = from.order.under_way > 0 && !plan.remote.shards.empty();
+    const bool to_owner = answered && (plan.commits || follows);
+    const bool to_others = plan.remote.loops != 0 || plan.remote.replicated();
+    if (answered && plan.remote.loops != 0 && !loop_.port->loops_ready(plan.remote.loops)) {
+        return {PublishVerdict::Kind::Busy, {}};
+    }
+    cluster::Ticket ticket = 0;
+    if (answered && to_others) ticket = open(&from, publish);
+    uint32_t awaited = 0;
+    // What can be refused comes first: a refused publish has gone nowhere.
+    if (to_owner) {
+        const WorkerId via = parts_.order.sequencer_for(from, message.topic);
+        if (!loop_.port->publish_in_order(via, ticket, message, true)) {
+            close(ticket);
+            return {PublishVerdict::Kind::Busy, {}};
+        }
+        count_in_order(*find(ticket), from, {}, message.topic);
+        ++awaited;
+    } else {
+        bool first = true;
+        for (const cluster::GroupRoute& group : plan.remote.groups) {
+            if (loop_.port->publish_to_group(group, ticket, message)) {
+                if (answered) ++awaited;
+            } else if (first) {
+                close(ticket);
+                return {PublishVerdict::Kind::Busy, {}};
+            } else {
+                // Some groups have it: the client's resend would repeat it there, a refusal not.
+                find(ticket)->code = mqtt::ReasonCode::QuotaExceeded;
+            }
+            first = false;
+        }
+        for (const cluster::ShardRoute& shard : plan.remote.shards) {
+            loop_.port->publish_to_shard(shard.shard, message);
+        }
+    }
+    const auto [receivers, code, hold_ms] = offer_local(plan, message);
+    if (look_due(plan.local.size())) loop_.look_at_time();
+    for (uint64_t loops = plan.remote.loops; loops != 0; loops &= loops - 1) {
+        const LoopId loop(static_cast<uint16_t>(std::countr_zero(loops)));
+        loop_.port->publish_to_loop(loop, ticket, message);
+        if (answered) ++awaited;
+    }
+    if (awaited > 0) {
+        Waiting& waiting = *find(ticket);
+        waiting.awaited = awaited;
+        waiting.receivers = receivers;
+        waiting.hold_ms = hold_ms;
+        if (code != mqtt::ReasonCode::Success) waiting.code = code;
+        return {PublishVerdict::Kind::Pending, {}};
+    }
+    if (ticket != 0) close(ticket);
+    if (receivers > 0 || to_others) {
+        const bool held =
+            code == mqtt::ReasonCode::Success && parts_.pacer.hold(from, publish.ticket, hold_ms);
+        return {PublishVerdict::Kind::Done, code, held};
+    }
+    ++unmatched_;
+    return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NoMatchingSubscribers};
+}
+
+PublishVerdict LocalPublisher::by_owner(Client* from, const InboundPublish& publish) {
+    const bool answered = publish.message.qos != mqtt::QoS::AtMostOnce;
+    const cluster::Ticket ticket = open(answered ? from : nullptr, publish);
+    const mqtt::MessageView& message = publish.message;
+    const bool sent = from == nullptr ? loop_.port->publish_to_owner(ticket, message, false)
+                                      : loop_.port->publish_in_order(
+                                            parts_.order.sequencer_for(*from, message.topic),
+                                            ticket, message, false);
+    if (!sent) {
+        close(ticket);
+        return {PublishVerdict::Kind::Busy, {}};
+    }
+    Waiting& waiting = *find(ticket);
+    if (from != nullptr) count_in_order(waiting, *from, {true, message.retain}, message.topic);
+    waiting.awaited = 1;
+    // Other messages of a connection keep their place by its own count.
+    if (message.retain || from == nullptr) {
+        waiting.held = true;
+        waiting.topic = message.topic;
+        ++held_[waiting.topic];
+    }
+    return {answered ? PublishVerdict::Kind::Pending : PublishVerdict::Kind::Done, {}};
+}
+
+void LocalPublisher::release_topic(const std::string& topic) {
+    const auto held = held_.find(topic);
+    ASSERT(held != held_.end(), "a held topic is in the table");
+    if (--held->second == 0) held_.erase(held);
+}
+
+}  // namespace quorate::broker

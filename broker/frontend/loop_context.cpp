@@ -1,0 +1,40 @@
+#include "broker/frontend/loop_context.h"
+
+#include "broker/frontend/front_end.h"
+
+namespace quorate::broker {
+namespace {
+
+// Tasks of the broker's thread that wait for this loop: a handful at any time.
+constexpr std::size_t kTasksMax = 1024;
+
+}  // namespace
+
+LoopContext::LoopContext(FrontEnd& front_end, ClientTable& table, EventLoop& loop, NodeStatus& node,
+                         MetricsShard& shard, const Log& sink)
+    : clients(table),
+      now(std::chrono::duration_cast<LoopTime>(loop.now())),
+      status(node),
+      metrics(shard),
+      log(sink),
+      tasks(kTasksMax, [&loop] { loop.wakeup(); }),
+      front_end_(front_end),
+      loop_(loop) {}
+
+void LoopContext::after_event(Client& client) {
+    front_end_.after_event(client);
+}
+
+void LoopContext::look_at_time() {
+    constexpr std::chrono::milliseconds kReadingMax{20};
+    channels.enough = channels.enough || loop_.turn_took() > kReadingMax;
+}
+
+bool LoopContext::has_time_for_mail() {
+    constexpr std::chrono::milliseconds kMailMax{20};
+    const std::chrono::nanoseconds took = loop_.turn_took();
+    if (!mail_since_) mail_since_ = took;
+    return took - *mail_since_ <= kMailMax;
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,140 @@
+#include "broker/frontend/node_mode.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/frontend/cluster_publisher.h"
+#include "broker/frontend/front_end.h"
+#include "broker/frontend/local_publisher.h"
+
+namespace quorate::broker {
+namespace {
+
+class StandaloneMode final : public NodeMode {
+  public:
+    explicit StandaloneMode(FrontEnd& front_end)
+        : front_end_(front_end), loop_(front_end.context()) {}
+
+    std::unique_ptr<PublishDesk> make_publisher(const PublishDesk::Parts& parts) override {
+        return std::make_unique<LocalPublisher>(loop_, parts);
+    }
+    // Not while a listener lets anonymous clients in: the session's maker may come back for it.
+    bool adopts_sessions() const override {
+        return std::ranges::count(loop_.options.anonymous_at, true) == 0;
+    }
+    // Alone, a command is sent once.
+    void give_up(std::vector<uint64_t>&& /*tokens*/) override {}
+    bool accepts_qos0(ShardId /*shard*/, Term /*term*/) override { return true; }
+    bool acks_may_wait(Client& /*client*/) const override { return false; }
+
+    void scan_all_shards(ReplaySchedule::Replay& replay) const override {
+        replay.whole_worker = true;
+        // The lowest shard of each worker: the scan goes on from there over its others.
+        std::vector<bool> seen(loop_.port->workers(), false);
+        for (uint32_t s = 0; s < loop_.port->layout().shards; ++s) {
+            const WorkerId worker = loop_.port->worker_of(ShardId(s));
+            if (seen[worker.value()]) continue;
+            seen[worker.value()] = true;
+            replay.todo.push_back({ShardId(s), {}});
+        }
+    }
+    // The last page is asked for also where nothing is retained: its end has to be noted.
+    void pass_empty_shards(cluster::RetainedQuery& query) override {
+        const auto filled = loop_.port->next_retained(query.at.shard);
+        if (filled && *filled != query.at.shard) query.at = {*filled, {}};
+        query.durable->then = loop_.port->next_retained(query.at.shard.next());
+    }
+
+    void tick() override {}
+    // An answer comes as soon as the disk lets it, so only CONNECT has a timeout.
+    void sweep() override {
+        front_end_.sessions().refuse_late_attaches(
+            loop_.options.attach_timeout,
+            "the session was not stored in time; the disk is too slow or stalled");
+    }
+
+  private:
+    FrontEnd& front_end_;
+    LoopContext& loop_;
+};
+
+class ClusterMode final : public NodeMode {
+  public:
+    explicit ClusterMode(FrontEnd& front_end)
+        : front_end_(front_end), loop_(front_end.context()), heard_(loop_.port->layout().shards) {}
+
+    std::unique_ptr<PublishDesk> make_publisher(const PublishDesk::Parts& parts) override {
+        return std::make_unique<ClusterPublisher>(loop_, parts);
+    }
+    // The listeners of other nodes are theirs: its maker may come back there.
+    bool adopts_sessions() const override { return false; }
+    void give_up(std::vector<uint64_t>&& tokens) override {
+        loop_.port->give_up(std::move(tokens));
+    }
+    bool accepts_qos0(ShardId shard, Term term) override {
+        if (term < heard_[shard.value()]) {
+            loop_.port->count_stale_qos0();
+            return false;
+        }
+        heard_[shard.value()] = term;
+        return true;
+    }
+    // Among other nodes an Ack costs as much as the message did: an entry, and a sync on three
+    // disks. Nobody waits for it while what it frees is a small part of window and queue. If this
+    // node dies meanwhile, messages of QoS 1 come again.
+    bool acks_may_wait(Client& client) const override {
+        if (!client.session.acks_staged || client.session.want_again) return false;
+        const auto& limits = loop_.channels.limits;
+        const Client::Extras& extras = client.extras();
+        const std::size_t count = extras.acks.size();
+        const MemoryQueueLimits queue = client.channel().queue_limits();
+        const bool few_bytes = count * extras.largest <= queue.bytes_max / 64 &&
+                               extras.received + limits.max_output_bytes / 2 < extras.granted;
+        // A shared group gives a new member little, and more with each acknowledgement.
+        const bool few = count <= client.channel().credit() / 4 &&
+                         count <= queue.messages_max / 64 &&
+                         count * 2 <= cluster::SharedPresence::kFirstRoom + extras.acks_sent;
+        return few && few_bytes &&
+               std::ranges::all_of(extras.acks, [](const cluster::AckItem& item) {
+                   return item.kind == cluster::AckKind::Puback;
+               });
+    }
+
+    // One at a time, since each may be led elsewhere; RetainedDesk::take() adds the next.
+    void scan_all_shards(ReplaySchedule::Replay& replay) const override {
+        replay.todo.push_back({ShardId(), {}});
+        replay.all_shards = true;
+    }
+    // What other nodes hold is not known here, so no shard is passed.
+    void pass_empty_shards(cluster::RetainedQuery& query) override {
+        const ShardId next = query.at.shard.next();
+        if (next.value() < loop_.port->layout().shards) query.durable->then = next;
+    }
+
+    // Leaders move and time runs out without a parcel for this loop.
+    void tick() override { front_end_.receive(); }
+    // An answer may never come.
+    void sweep() override {
+        const LoopTime limit = loop_.options.publish_timeout;
+        front_end_.sessions().refuse_late_attaches(
+            limit, "no quorum confirmed the session within mqtt.publish_timeout");
+        front_end_.sessions().refuse_late_puts(limit);
+        front_end_.subscriptions().sweep(loop_.now, limit);
+        front_end_.retained().give_up_old();
+    }
+
+  private:
+    FrontEnd& front_end_;
+    LoopContext& loop_;
+    std::vector<Term> heard_;  // by shard: the highest that has sent QoS 0
+};
+
+}  // namespace
+
+std::unique_ptr<NodeMode> NodeMode::make(FrontEnd& front_end) {
+    if (front_end.context().port->owner_distributes())
+        return std::make_unique<ClusterMode>(front_end);
+    return std::make_unique<StandaloneMode>(front_end);
+}
+
+}  // namespace quorate::broker

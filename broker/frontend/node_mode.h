@@ -1,0 +1,41 @@
+// Everything in which the front-end of a standalone node differs from that of a cluster node. One
+// of the two implementations is chosen when the loop gets its port.
+//
+// Thread: the loop's. Owner: the front-end.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "broker/frontend/publish_desk.h"
+#include "broker/frontend/replay_schedule.h"
+
+namespace quorate::broker {
+
+class NodeMode {
+  public:
+    // Requires: the front-end has its port.
+    [[nodiscard]] static std::unique_ptr<NodeMode> make(FrontEnd& front_end);
+    virtual ~NodeMode() = default;
+
+    [[nodiscard]] virtual std::unique_ptr<PublishDesk> make_publisher(
+        const PublishDesk::Parts& parts) = 0;
+    // Whether an authenticated client may take a session that an anonymous one created.
+    [[nodiscard]] virtual bool adopts_sessions() const = 0;
+    // See LoopPort::give_up().
+    virtual void give_up(std::vector<uint64_t>&& tokens) = 0;
+    // False: the QoS 0 message comes from a deposed leader of the shard.
+    [[nodiscard]] virtual bool accepts_qos0(ShardId shard, Term term) = 0;
+    // Whether the client's acknowledgements can wait for the next tick.
+    [[nodiscard]] virtual bool acks_may_wait(Client& client) const = 0;
+    // Where a memory session begins to scan for retained messages that may be in any shard.
+    virtual void scan_all_shards(ReplaySchedule::Replay& replay) const = 0;
+    // Where a scan by a durable session goes on after its shard.
+    virtual void pass_empty_shards(cluster::RetainedQuery& query) = 0;
+    // Ten times a second.
+    virtual void tick() = 0;
+    // Once a second: refuses or repeats the requests whose answers are overdue.
+    virtual void sweep() = 0;
+};
+
+}  // namespace quorate::broker

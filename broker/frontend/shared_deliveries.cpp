@@ -1,0 +1,91 @@
+#include "broker/frontend/shared_deliveries.h"
+
+#include <algorithm>
+
+#include "proto/base/assert.h"
+
+namespace quorate::broker {
+namespace {
+
+// The channel keeps one number for a message of a shared group: the leader's ticket, which has 48
+// bits, and the leader's shard.
+constexpr uint32_t kShardBits = 16;
+constexpr uint64_t kShardMask = (1U << kShardBits) - 1;
+
+uint64_t shared_ticket(const cluster::SharedDelivery& delivery) {
+    ASSERT(delivery.shard.value() <= kShardMask && delivery.ticket >> (64 - kShardBits) == 0,
+           "a shard and a leader's ticket fit into one number");
+    return (delivery.ticket << kShardBits) | delivery.shard.value();
+}
+
+// Null: it is no member.
+const Client::SharedMembership* membership(const Client& client, uint64_t group_hash) {
+    const auto all = client.memberships();
+    const auto found = std::ranges::find(all, group_hash, &Client::SharedMembership::group_hash);
+    return found == all.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
+    Client* found = loop_.find(delivery.connection);
+    const bool there = found != nullptr && found->channel().state() == Channel::State::Connected;
+    // G3: its UNSUBSCRIBE may have overtaken the message.
+    const auto* member = there ? membership(*found, delivery.group_hash) : nullptr;
+    if (member == nullptr) {
+        loop_.port->shared_ack(
+            {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::Unsent, {}});
+        return;
+    }
+    const auto message = mqtt::decode_message(delivery.message.text());
+    ASSERT(message.has_value(), "a message of this process is well formed");
+    const bool answered = delivery.qos != mqtt::QoS::AtMostOnce;
+    if (!access_.may_deliver(*found, message->topic)) {
+        if (answered) shared_settled(shared_ticket(delivery), AckKind::Denied);
+        return;
+    }
+    if (answered && !found->session.durable &&
+        (found->channel().credit() == 0 || found->channel().queued_messages() > 0)) {
+        // Its window is full: another member shall have it.
+        loop_.port->shared_ack(
+            {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
+        no_room_.push_back({found->key(), delivery.shard});
+        return;
+    }
+    const uint64_t ticket = shared_ticket(delivery);
+    Offer offer;
+    offer.message = &*message;
+    offer.qos = delivery.qos;
+    offer.retain = message->retain && member->retain_as_published;
+    offer.shared = &delivery.message;
+    offer.shared_ticket = answered ? ticket : 0;
+    const uint32_t subscription_id = member->subscription_id;
+    if (subscription_id != 0) offer.subscription_ids = {&subscription_id, 1};
+    const OfferResult result = found->channel().offer(loop_.now, offer);
+    const bool dropped = result == OfferResult::Dropped || result == OfferResult::Rejected;
+    if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
+}
+
+void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
+    if (kind == AckKind::Pubrec) return;
+    cluster::SharedAck ack{ShardId(static_cast<uint32_t>(ticket & kShardMask)),
+                           ticket >> kShardBits,
+                           cluster::SharedAck::Kind::Settled,
+                           {}};
+    if (kind == AckKind::Unsent) ack.kind = cluster::SharedAck::Kind::Unsent;
+    if (kind == AckKind::UnackedQos1) ack.kind = cluster::SharedAck::Kind::UnackedQos1;
+    if (kind == AckKind::UnackedQos2) ack.kind = cluster::SharedAck::Kind::UnackedQos2;
+    loop_.port->shared_ack(ack);
+}
+
+void SharedDeliveries::tell_room() {
+    std::erase_if(no_room_, [this](const NoRoom& entry) {
+        Client* found = loop_.find(entry.who);
+        if (found == nullptr) return true;
+        if (found->channel().credit() == 0 || found->channel().queued_messages() > 0) return false;
+        loop_.port->shared_ack({entry.shard, 0, cluster::SharedAck::Kind::Room, found->ref()});
+        return true;
+    });
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,85 @@
+// A client on a socket: binds a Connection to ClientTransport, in the client's own allocation.
+//
+// Thread: the loop's. Owner: the front-end.
+#pragma once
+
+#include "broker/frontend/client.h"
+#include "broker/net/connection.h"
+#include "broker/security/will_rights.h"
+#include "proto/base/assert.h"
+
+namespace quorate::broker {
+
+class SocketTransport final : public ClientTransport {
+  public:
+    explicit SocketTransport(Connection& connection) : connection_(connection) {}
+
+    std::byte* prepare(std::size_t size) override { return connection_.prepare(size); }
+    void commit(std::size_t size) override { connection_.commit(size); }
+    std::size_t output_bytes() const override { return connection_.pending_output(); }
+    ByteView unread() const override { return connection_.unread(); }
+    void await_drain() override {
+        if (!connection_.closing()) connection_.notify_when_writable();
+    }
+    // Output that was only just written cannot have been read yet: the socket tells of progress
+    // when it first refuses bytes, and again whenever it takes some.
+    bool reads_output(LoopTime now) const override {
+        constexpr LoopTime kStalledAfter{2'000};
+        return !connection_.write_blocked() ||
+               now - connection_.last_write_progress() < kStalledAfter;
+    }
+    std::size_t buffered_bytes() const override { return connection_.buffered_bytes(); }
+
+    void pause_reading() override {
+        if (connection_.closing()) return;
+        connection_.pause_reading();
+        // It may all be written at once, and then nobody else would say that it is. Of less
+        // than that it would be told at once, and ask again without end.
+        if (output_bytes() > connection_.loop().options().output_low_water_bytes) await_drain();
+    }
+    void resume_reading(bool again) override {
+        if (connection_.closing()) return;
+        if (again) connection_.pause_reading();
+        if (connection_.reading_paused()) connection_.resume_reading();
+    }
+    void close_after_flush() override { connection_.close_after_flush(); }
+    void abort() override { connection_.abort(); }
+
+    PeerAddress peer() const override { return connection_.peer(); }
+    uint16_t listener() const override { return connection_.listener(); }
+    bool too_fast() const override { return connection_.too_fast(); }
+    const TlsPeer* tls() const override { return connection_.tls(); }
+    bool withdrawn(const TlsContext& now) const override { return connection_.withdrawn(now); }
+    void add_credentials(WillOrigin& origin) const override { origin.connection = &connection_; }
+
+    void set_established() override { connection_.set_established(); }
+    void probe_when_idle(std::chrono::seconds idle) override { connection_.probe_when_idle(idle); }
+    void gather_input(bool on) override { connection_.gather_input(on); }
+    bool gathers_input() const override { return connection_.gathers_input(); }
+
+  private:
+    Connection& connection_;  // dangles once Client::transport() is null
+};
+
+class SocketClient final : public Client {
+  public:
+    SocketClient(FrontEnd& front_end, ClientKey key, Connection& connection)
+        : Client(front_end, key), socket_(connection) {
+        set_transport(&socket_);
+    }
+
+    // The calls of every delivery skip the second virtual dispatch.
+    std::byte* prepare(std::size_t size) override {
+        ASSERT(transport() != nullptr, "a channel writes nothing after its end");
+        return socket_.prepare(size);
+    }
+    void commit(std::size_t size) override { socket_.commit(size); }
+    std::size_t output_bytes() const override {
+        return transport() != nullptr ? socket_.output_bytes() : 0;
+    }
+
+  private:
+    SocketTransport socket_;
+};
+
+}  // namespace quorate::broker
