@@ -25,6 +25,8 @@ RULES = [
                  r"CommandBatch|ShardRunner|GroupHost"),
     ("route", r"PublishDesk|RouteCache|quorate::cluster::Owner|DirectoryTable|Directory::|"
               r"FilterTree|FilterTrie|LocalSubscriptions|NodeLoopPort|WorkerRouter|Exchange|"
+              r"LocalPort|PortBase|WorkerMode|StandaloneWorker|WorkerNodes|WorkerLanes|"
+              r"WorkerServices|RetainedReplayer|LocalPublisher|ClusterPublisher|Admission|"
               r"Outbound|FrontEnd::publish|PublishBatch|GroupBatch|Mailbox"),
     ("parse", r"Connection::(read_socket|deliver|on_events|receive)|Channel::|mqtt::decode|"
               r"scan_frame|AnswerQueue"),

@@ -228,9 +228,9 @@ std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown)
     if (shown.peer == nullptr || !shown.peer->verified) return std::nullopt;
     const std::string_view name = name_of(*shown.peer, certificate_name_);
     if (!is_printable_name(name, kNameBytesMax)) {
-        return refused(
-            AuthMethod::Certificate,
-            "the client certificate does not have exactly one identity of the configured kind");
+        return refused(AuthMethod::Certificate,
+                       "the client certificate does not have exactly one valid identity of the "
+                       "configured kind");
     }
     auto proof = std::make_unique<Proof>();
     proof->username = name;

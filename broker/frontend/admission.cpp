@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/frontend/limit_events.h"
-#include "cluster/worker/leader/user_tally.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 namespace {

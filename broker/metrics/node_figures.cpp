@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/metrics/families.h"
-#include "cluster/meta/replica_id.h"
+#include "cluster/runtime/node_look.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -160,25 +160,18 @@ void NodeFigures::look(cluster::Cluster& cluster, std::chrono::nanoseconds now) 
     if (before.count() != 0 && summary.ok() && summary->leaderless > 0) {
         shard_.add<Metric::RaftLeaderlessTime>(static_cast<uint64_t>((now - before).count()));
     }
-    for (uint16_t number = 0; number < cluster.host().workers(); ++number) {
+    for (uint16_t number = 0; number < cluster.look().workers(); ++number) {
         const WorkerId worker(number);
         if (workers_[worker].asked) continue;
-        Task read = [this, &cluster, worker] { read_replicas(cluster, worker); };
-        workers_[worker].asked = cluster.host().worker(worker).post(read);
+        workers_[worker].asked = cluster.look().post(
+            worker, [this, worker](const auto& groups) { read_replicas(worker, groups); });
     }
 }
 
-void NodeFigures::read_replicas(cluster::Cluster& cluster, WorkerId worker) {
+void NodeFigures::read_replicas(WorkerId worker, const std::vector<const cluster::Group*>& groups) {
     OfWorker fresh;
-    const auto read = [&](GroupId id) {
-        const cluster::Group* group = cluster.host().worker(worker).group(id);
-        if (group == nullptr || group->health() == cluster::GroupHealth::Removed) return;
-        fresh.replicas.emplace(id, figures_of(*group));
-    };
-    read(cluster::kMetaGroup);
-    read(cluster::kWildcardsGroup);
-    for (ShardId shard; shard.value() < cluster.layout().shards; shard = shard.next())
-        read(cluster::group_of(shard));
+    for (const cluster::Group* group : groups)
+        fresh.replicas.emplace(group->id(), figures_of(*group));
     const std::lock_guard lock(mutex_);
     std::swap(workers_[worker], fresh);
 }

@@ -57,7 +57,7 @@ class NodeFigures {
     };
 
     // Thread: that worker.
-    void read_replicas(cluster::Cluster& cluster, WorkerId worker);
+    void read_replicas(WorkerId worker, const std::vector<const cluster::Group*>& groups);
 
     const std::string name_;
     const std::string role_;

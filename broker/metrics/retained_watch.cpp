@@ -1,6 +1,6 @@
 #include "broker/metrics/retained_watch.h"
 
-#include "cluster/worker/leader/user_tally.h"
+#include "cluster/runtime/cluster.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::broker {

@@ -62,7 +62,7 @@ std::function<void(const std::string&, SecretText)> CredentialStore::rehasher() 
 
 // What the data directory is called is known to all nodes of the cluster, and to nobody else.
 AuthSecrets CredentialStore::auth_secrets() const {
-    return {parts_.seed, parts_.cluster.host().engine().cluster_id()};
+    return {parts_.seed, parts_.cluster.disk_name()};
 }
 
 void CredentialStore::watch_token_keys(const Config& config) {

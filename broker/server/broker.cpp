@@ -315,11 +315,11 @@ void Broker::open_inspector() {
     for (const auto& group : listeners_.groups())
         own.listeners.push_back(group.get());
     own.not_ready = [this] { return health_.readiness().reason; };
-    own.disk_full = [this] { return cluster_->host().disk_state() != storage::DiskState::Ample; };
+    own.disk_full = [this] { return cluster_->disk_full(); };
     own.clients = [this] { return loops_.clients(); };
     own.certificates = [this] { return listeners_.certificates(); };
     reconfigurer_->add_orders(own);
-    own.snapshot = [this] { return cluster_->host().flush_now(); };
+    own.snapshot = [this] { return cluster_->flush_now(); };
     own.logger = &node_.logger;
     if (audit_.log() != nullptr) {
         const AuditOptions audit = audit_options(node_.config);

@@ -226,7 +226,7 @@ void Reconfigurer::apply_limits() {
         const std::lock_guard lock(mutex_);
         snapshot_ = {node_.config, parts_.held};
     }
-    parts_.cluster.host().set_disk_marks(disk_marks(node_.config));
+    parts_.cluster.set_disk_marks(disk_marks(node_.config));
     node_.logger.set_level(log_options(node_.config.log).level);
     const auto& listeners = parts_.listeners.groups();
     for (std::size_t i = 0; i < listeners.size(); ++i)

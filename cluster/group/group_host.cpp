@@ -31,7 +31,7 @@ class GroupHost::Impl {
     ~Impl() { stop(); }
 
     Status open();
-    Status add_group(const GroupOptions& options, StateMachine& machine, WorkerId worker);
+    Status add_group(const GroupOptions& options, StateMachine& machine);
     Status start();
     void stop();
     Status flush() { return house_->flush(); }
@@ -161,12 +161,9 @@ void GroupHost::Impl::failed(const Error& error) {
     options_.on_failure(error);
 }
 
-Status GroupHost::Impl::add_group(const GroupOptions& options, StateMachine& machine,
-                                  WorkerId worker) {
+Status GroupHost::Impl::add_group(const GroupOptions& options, StateMachine& machine) {
     ASSERT(!running_, "groups are added before the start");
-    if (worker.value() >= workers_.size()) {
-        return Error{ErrorCode::InvalidArgument, "no such worker"};
-    }
+    const WorkerId worker(static_cast<uint16_t>(options.id.value() % workers()));
     if (!plan_.emplace(options.id, Plan{options, &machine, worker}).second) {
         return Error{ErrorCode::AlreadyExists,
                      "group " + std::to_string(options.id.value()) + " was already added"};
@@ -310,11 +307,7 @@ Result<std::unique_ptr<GroupHost>> GroupHost::open(GroupHostOptions options) {
 }
 
 Status GroupHost::add_group(const GroupOptions& options, StateMachine& machine) {
-    const auto worker = static_cast<uint16_t>(options.id.value() % impl_->workers());
-    return impl_->add_group(options, machine, WorkerId(worker));
-}
-Status GroupHost::add_group(const GroupOptions& options, StateMachine& machine, WorkerId worker) {
-    return impl_->add_group(options, machine, worker);
+    return impl_->add_group(options, machine);
 }
 Status GroupHost::start() {
     return impl_->start();

@@ -74,10 +74,8 @@ class GroupHost {
     // The copies on the disk as it was found by `open`, ascending.
     [[nodiscard]] const std::vector<DiskGroup>& on_disk() const;
 
-    // Before `start`. The group is pinned to `worker`, by default to id mod workers.
+    // Before `start`. The group is pinned to the worker id mod workers.
     [[nodiscard]] Status add_group(const GroupOptions& options, StateMachine& machine);
-    [[nodiscard]] Status add_group(const GroupOptions& options, StateMachine& machine,
-                                   WorkerId worker);
 
     // Recovers all groups, each worker its own at the same time, and begins to serve. Returns when
     // all are loaded. *Errors*: Io. Groups that are not Sound are in `reports`.

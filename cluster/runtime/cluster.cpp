@@ -128,7 +128,7 @@ void Cluster::Impl::make_threads() {
     budgets = std::make_unique<QueueBudgets>(limits, workers);
     for (uint16_t w = 0; w < workers; ++w) {
         routers.push_back(std::make_unique<WorkerRouter>(WorkerRouter::Context{
-            *exchange, *directory, options.layout, WorkerId(w), workers, &retained, retained_in,
+            *exchange, *directory, options.layout, WorkerId(w), &retained, retained_in,
             options.retained_max, users.get(),
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
@@ -517,10 +517,6 @@ void Cluster::set_disk_marks(storage::DiskMarks marks) {
 
 Status Cluster::flush_now() {
     return impl_->host->flush_now();
-}
-
-GroupHost& Cluster::host() {
-    return *impl_->host;
 }
 
 }  // namespace quorate::cluster

@@ -220,7 +220,6 @@ class Cluster {
     void set_disk_marks(storage::DiskMarks marks);
     // As GroupHost::flush_now.
     [[nodiscard]] Status flush_now();
-    [[nodiscard]] GroupHost& host();
 
   private:
     std::unique_ptr<Impl> impl_;

@@ -15,6 +15,7 @@ struct RunnerTable {
     // Null unless GroupRunnerBase::accepts_work.
     [[nodiscard]] GroupRunnerBase* leading(GroupId group) const {
         const auto found = all.find(group);
+        ASSERT(!complete || found != all.end(), "a parcel reached the wrong worker");
         return found != all.end() && found->second->accepts_work() ? found->second : nullptr;
     }
     [[nodiscard]] ShardRunner* leading_shard(ShardId shard) const {
@@ -27,6 +28,7 @@ struct RunnerTable {
     }
 
     std::map<GroupId, GroupRunnerBase*> all;
+    bool complete = false;  // every parcel is from this process, so its group must be here
 };
 
 }  // namespace quorate::cluster

@@ -11,6 +11,7 @@ WorkerRouter::WorkerRouter(const Context& context) : WorkerServices(context) {
         strategy_ = std::make_unique<WorkerNodes>(*this, runners_, *context.others);
     } else {
         strategy_ = std::make_unique<StandaloneWorker>(*this, runners_);
+        runners_.complete = true;
     }
     set_mode(*strategy_);
 }

@@ -48,9 +48,6 @@ class LogText {
 struct LogMessage {
     constexpr LogMessage(LogText event_name, LogText sentence)
         : event(event_name), text(sentence) {}
-    template <size_t N>
-    // NOLINTNEXTLINE(google-explicit-constructor): for callers that name no event.
-    consteval LogMessage(const char (&sentence)[N]) : event("unnamed"), text(sentence) {}
 
     LogText event;
     LogText text;

@@ -58,6 +58,16 @@ class IncludeDirection(Sample):
                         {"cluster/shard/a.h": '#include "storage/rocks_state.h"\n'},
                         "may not include")
 
+    def test_broker_sees_only_the_public_headers_of_cluster(self):
+        for folder in rules.MAY_INCLUDE:
+            if not folder.startswith("broker"):
+                continue
+            reached = {each for each in rules.MAY_INCLUDE[folder] if each.startswith("cluster")}
+            self.assertLessEqual(reached, set(rules.CLUSTER_PUBLIC), folder)
+        self.assert_bad(rules.include_direction,
+                        {"broker/server/a.cpp": '#include "cluster/worker/worker_router.h"\n'},
+                        "may not include")
+
     def test_a_relative_include_and_an_unknown_folder_are_told(self):
         self.assert_bad(rules.include_direction, {"storage/a.h": '#include "b.h"\n'},
                         "by the path from the project's root")

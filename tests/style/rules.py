@@ -15,11 +15,14 @@ import markdown_text
 from tree import CPP, code_only, functions, python_code, types
 
 # The only headers of cluster that broker may include.
-CLUSTER_PUBLIC = ("cluster",)
+CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
+                  "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
+                  "cluster/link/transport.h", "cluster/link/system/bounded_port.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "cluster/shard",
                 "cluster/meta", "cluster/group", "cluster/link/link.h", "cluster/steward",
                 "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
                 "cluster/mutants.h")
+BELOW_WORKER = (*CLUSTER_CORE, "cluster/routes", "cluster/exchange")
 BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin", "broker/audit",
                 "broker/auth", "broker/config", "broker/content", "broker/hook", "broker/mqtt",
                 "broker/net", "broker/queues", "broker/tracing")
@@ -52,10 +55,13 @@ MAY_INCLUDE = {
     "proto/quorate": (),
     "cluster/routes": ("proto/mqtt",),
     "cluster/exchange": (*CLUSTER_CORE, "cluster/routes"),
-    "cluster/port": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange"),
-    "cluster/worker": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange"),
-    "cluster/runtime": (*CLUSTER_CORE, "cluster/routes", "cluster/exchange", "cluster/port",
-                        "cluster/worker"),
+    "cluster/port": BELOW_WORKER,
+    "cluster/worker/publish": BELOW_WORKER,
+    "cluster/worker/services": BELOW_WORKER,
+    "cluster/worker/flow": (*BELOW_WORKER, "cluster/worker/services"),
+    "cluster/worker/leader": (*BELOW_WORKER, "cluster/worker/services", "cluster/worker/flow"),
+    "cluster/worker": BELOW_WORKER,
+    "cluster/runtime": (*BELOW_WORKER, "cluster/port", "cluster/worker"),
     "cluster/control": ("cluster/meta", "cluster/raft", "cluster/lease",
                         "cluster/group/group_ids.h", "cluster/topics/destination.h"),
     "cluster/node": ("storage", "cluster/control", "cluster/group", "cluster/lease",

@@ -7,7 +7,7 @@
 // All copies of a shard's topics pass the same worker of a node, so that one place judges their
 // order, their term and repeats, before any loop sees them.
 //
-// Thread: its worker's. Owner: the WorkerRouter. Errors: none; what is stale is nobody's. Bounded
+// Thread: its worker's. Owner: the WorkerNodes. Errors: none; what is stale is nobody's. Bounded
 // by a window to each node, beyond which copies are dropped, counted, and refused to their
 // publishers. Spec.
 #pragma once
@@ -27,7 +27,7 @@
 
 namespace quorate::cluster {
 
-// What the desk needs of its worker; implemented by WorkerRouter.
+// What the desk needs of its worker; implemented by WorkerNodes.
 class CopyDeskHost {
   public:
     virtual ~CopyDeskHost() = default;

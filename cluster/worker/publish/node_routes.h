@@ -8,7 +8,7 @@
 // taken for made only when its holder has answered, and removed late. Incarnations that end take
 // their routes with them (NodeDown).
 //
-// Pure. Thread: the worker's. Owner: the WorkerRouter. Errors: a route that is refused (its holder
+// Pure. Thread: the worker's. Owner: the WorkerNodes. Errors: a route that is refused (its holder
 // has no room) is asked for again; who waits too long is refused by the time limit. Bounded: one
 // entry a filter that clients of this node have, and kKeptMax that they had lately. Spec: R-4,
 // "Node routes are removed late".

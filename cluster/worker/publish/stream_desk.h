@@ -12,7 +12,7 @@
 // for the next round, in order and up to a bound, beyond which it is dropped and counted; one that
 // is used is renewed at half time. A deposed owner would send it behind what a later one has sent.
 //
-// Thread: its worker's. Owner: the WorkerRouter. Errors: what cannot be taken now is refused, and
+// Thread: its worker's. Owner: the WorkerNodes. Errors: what cannot be taken now is refused, and
 // the loop begins again; an outbox comes again when the leader is known; what a deposed owner still
 // had is answered by nobody. Bounded by what loops may have unanswered. Spec.
 #pragma once
@@ -41,7 +41,7 @@ struct StreamPublish {
     std::optional<OutboxSource> source;
 };
 
-// What the desk needs of its worker; implemented by WorkerRouter.
+// What the desk needs of its worker; implemented by WorkerNodes.
 class StreamDeskHost {
   public:
     virtual ~StreamDeskHost() = default;

@@ -32,7 +32,6 @@ class WorkerServices {
         Directory& directory;
         ShardLayout layout;
         WorkerId worker;
-        uint32_t workers = 1;
         std::atomic<int64_t>* retained = nullptr;        // over all shards; outlives the router
         std::span<std::atomic<uint64_t>> retained_in{};  // the same by shard; empty: nobody asks
         uint64_t retained_max = UINT64_MAX;

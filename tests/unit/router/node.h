@@ -106,7 +106,7 @@ class Node {
 
   private:
     [[nodiscard]] WorkerRouter::Context context(const OtherNodes* among, uint32_t shards) {
-        WorkerRouter::Context out{exchange_, directory_, ShardLayout{shards, 0}, WorkerId(0), 1};
+        WorkerRouter::Context out{exchange_, directory_, ShardLayout{shards, 0}, WorkerId(0)};
         out.others = among;
         return out;
     }

@@ -108,7 +108,7 @@ void Process::make_threads() {
             });
     });
     for (uint16_t w = 0; w < count; ++w) {
-        cluster::WorkerRouter::Context context{exchange_, directory_, layout_, WorkerId(w), count};
+        cluster::WorkerRouter::Context context{exchange_, directory_, layout_, WorkerId(w)};
         context.retained = &retained_;
         context.retained_in = retained_in_;
         context.sessions = &sessions_;

@@ -34,7 +34,7 @@
 #include "cluster/routes/directory.h"
 #include "cluster/steward/group_steward.h"
 #include "cluster/steward/table_lease.h"
-#include "cluster/worker/flow/budget_enforcer.h"
+#include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/leader/wildcards_runner.h"
 #include "cluster/worker/worker_router.h"

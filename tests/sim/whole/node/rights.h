@@ -1,5 +1,6 @@
-// The access rules of the cluster on one node, followed as Broker::follow_rights does it: some time
-// after `meta` has them the loops are given them, and when all are through `meta` is told.
+// The access rules of the cluster on one node, followed as Reconfigurer::follow_rights does it:
+// some time after `meta` has them the loops are given them, and when all are through `meta` is told
+//
 //
 // *Thread*: one. *Owner*: Process.
 #pragma once
@@ -9,7 +10,7 @@
 
 #include "broker/security/will_rights.h"
 #include "cluster/node/meta_runner.h"
-#include "cluster/worker/leader/will_judge.h"
+#include "cluster/worker/services/will_judge.h"
 #include "tests/sim/whole/node/loops.h"
 #include "tests/sim/whole/stage.h"
 

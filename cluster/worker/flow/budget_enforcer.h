@@ -1,4 +1,0 @@
-// The simulator includes this path.
-#pragma once
-
-#include "cluster/worker/budget_enforcer.h"
