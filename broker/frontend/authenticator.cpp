@@ -128,7 +128,7 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
         return let_in(client, attempt, nullptr);
     }
     attempt.method = decision.method;
-    attempt.why = {decision.why};
+    attempt.why = decision.why;
     if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
     if (decision.kind == AuthDecision::Kind::Check) {
         return check_password(client, std::move(attempt), std::move(*decision.check));
@@ -166,8 +166,7 @@ AuthOutcome Authenticator::begin_exchange(Client& client, const AuthenticateRequ
     if (!begun || loop_.options.auth == nullptr || !loop_.options.auth->offers(*hash)) {
         // Nobody is named by it: a stranger could keep a user out.
         attempt.username.clear();
-        attempt.why = {"the first SCRAM message is malformed or asks for an unsupported feature",
-                       "its first message is malformed, or asks for what is not offered"};
+        attempt.why = "the first SCRAM message is malformed or asks for an unsupported feature";
         return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
     }
     attempt.username = begun->username();
@@ -193,8 +192,7 @@ AuthOutcome Authenticator::end_exchange(Client& client, const AuthenticateReques
     attempt.mark =
         loop_.status.auth_failures.mark_of(AttemptMark::Kind::ClientId, attempt.client_id);
     attempt.username = exchange.scram.username();
-    attempt.why = {"wrong SCRAM proof or no such user",
-                   "its answer is wrong, or there is no such user"};
+    attempt.why = "wrong SCRAM proof or no such user";
     if (banned(attempt)) return refused(mqtt::ReasonCode::Banned, kFailedTooOften);
     const auto answer = exchange.scram.finish(request.data);
     auto proof = answer ? exchange.scram.take_proof() : nullptr;
@@ -203,8 +201,7 @@ AuthOutcome Authenticator::end_exchange(Client& client, const AuthenticateReques
         return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
     }
     if (client.auth.proof != nullptr && client.auth.proof->username != proof->username) {
-        attempt.why = {"re-authentication as a different user is not allowed",
-                       "it is another user than before"};
+        attempt.why = "re-authentication as a different user is not allowed";
         return turn_away(attempt, mqtt::ReasonCode::NotAuthorized);
     }
     AuthOutcome outcome = let_in(client, attempt, std::move(proof));
@@ -223,8 +220,7 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
         !loop_.options.client_ids.fits(outcome.identity, attempt.client_id)) {
         loop_.metrics.add<Metric::Auth>(AuthResult::Refused);
         const char* text = "the user may not use this client ID; see auth.client_ids";
-        log_refusal(attempt,
-                    {text, "its Client Identifier is not its user's; see auth.client_ids"});
+        log_refusal(attempt, text);
         return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
     }
     // Counted only now: or anybody could keep a client out who knows its id.
@@ -233,15 +229,13 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
     if (connects && !loop_.status.connects.take(who, loop_.options.connects,
                                                 loop_.options.connects_period, loop_.now)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::Flapping);
-        log_refusal(attempt, {"the client connects too often; see limits.flapping_rate",
-                              "it connects too often; see limits.flapping_rate"});
+        log_refusal(attempt, "the client connects too often; see limits.flapping_rate");
         return over_limit(attempt, mqtt::ReasonCode::Banned, "limits.flapping_rate");
     }
     if (client.auth.proof == nullptr &&
         !loop_.status.budgets.connect_as(loop_.options.shared, outcome.identity, loop_.now)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateUser);
-        log_refusal(attempt, {"the user connects too often; see limits.connect_rate_per_user",
-                              "its user connects too often; see limits.connect_rate_per_user"});
+        log_refusal(attempt, "the user connects too often; see limits.connect_rate_per_user");
         return over_limit(attempt, mqtt::ReasonCode::ConnectionRateExceeded,
                           "limits.connect_rate_per_user");
     }
@@ -257,7 +251,7 @@ bool Authenticator::on_ban_list(const Attempt& attempt, std::string_view user) {
         loop_.options.bans->holds(user, attempt.client_id, attempt.peer, SystemClock().wall());
     if (!listed) return false;
     loop_.metrics.add<Metric::Auth>(AuthResult::Banned);
-    log_refusal(attempt, {kOnBanList, "it is on the list of bans"});
+    log_refusal(attempt, kOnBanList);
     return true;
 }
 
@@ -266,8 +260,7 @@ bool Authenticator::banned(const Attempt& attempt) {
         return false;
     loop_.metrics.add<Metric::Throttled>(LimitLabel::AuthFailures);
     over_limit(attempt, mqtt::ReasonCode::Banned, "limits.auth_failure_rate");
-    log_refusal(attempt,
-                {kFailedTooOften, "too many failures before; see limits.auth_failure_rate"});
+    log_refusal(attempt, kFailedTooOften);
     return true;
 }
 
@@ -275,7 +268,7 @@ AuthOutcome Authenticator::turn_away(const Attempt& attempt, mqtt::ReasonCode re
     loop_.status.auth_failures.failed(attempt.username, attempt.peer, loop_.now, attempt.mark);
     loop_.metrics.add<Metric::Auth>(refused_by(attempt.method));
     log_refusal(attempt, attempt.why);
-    return refused(reason, attempt.why.text);
+    return refused(reason, attempt.why);
 }
 
 AuthOutcome Authenticator::over_limit(const Attempt& attempt, mqtt::ReasonCode reason,
@@ -286,21 +279,21 @@ AuthOutcome Authenticator::over_limit(const Attempt& attempt, mqtt::ReasonCode r
     return refused(reason, option);
 }
 
-void Authenticator::log_refusal(const Attempt& attempt, Refusal why) const {
+void Authenticator::log_refusal(const Attempt& attempt, const char* why) const {
     loop_.log.info({"authentication_refused", "authentication refused"},
                    {{"user", attempt.username},
                     {"client", attempt.client_id},
                     {"peer", attempt.peer.text()},
-                    {"why", why.text}});
+                    {"why", why}});
     if (loop_.options.audit == nullptr) return;
-    const uint64_t cause = hash64(attempt.username, hash64(attempt.peer.host(), hash64(why.audit)));
+    const uint64_t cause = hash64(attempt.username, hash64(attempt.peer.host(), hash64(why)));
     if (!loop_.options.audit->due(cause)) return;
     AuditEntry entry;
     entry.act = "connect";
     entry.client = shortened(attempt.client_id);
     entry.from = attempt.peer.text();
     entry.on = shortened(attempt.username);  // that it gave
-    entry.result = std::string("refused: ") + why.audit;
+    entry.result = std::string("refused: ") + why;
     loop_.options.audit->note(std::move(entry), AuditSide::Client);
 }
 
@@ -409,7 +402,7 @@ void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, Hook
         // Nobody knows who it is: it failed at nothing.
         loop_.metrics.add<Metric::Auth>(AuthResult::HookUnavailable);
         const char* text = "the auth hook did not respond";
-        log_refusal(attempt, {text, "the service of auth.hook does not answer"});
+        log_refusal(attempt, text);
         return settle(who, refused(mqtt::ReasonCode::ServerUnavailable, text));
     }
     Client* const found = loop_.find(who);

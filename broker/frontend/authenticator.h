@@ -37,12 +37,6 @@ class Authenticator {
         ScramExchange scram;
         std::string client_id;  // as it was asked for
     };
-    // Why an attempt is refused. Audit records are a stable format, so their text is kept apart
-    // from that of the log.
-    struct Refusal {
-        const char* text = "";
-        const char* audit = text;
-    };
     // What became of an attempt to authenticate. `method`: none when no method knew what was shown.
     struct Attempt {
         std::string username;  // as the client gave it, like its id
@@ -50,7 +44,7 @@ class Authenticator {
         PeerAddress peer;
         uint16_t listener = 0;
         std::optional<AuthMethod> method;
-        Refusal why;
+        const char* why = "";
         LoopTime since{0};
         AttemptMark mark;
     };
@@ -70,7 +64,7 @@ class Authenticator {
     }
     // Whether this user of this address failed too often lately.
     [[nodiscard]] bool banned(const Attempt& attempt);
-    void log_refusal(const Attempt& attempt, Refusal why) const;
+    void log_refusal(const Attempt& attempt, const char* why) const;
     // Logs that `option` refuses the attempt.
     AuthOutcome over_limit(const Attempt& attempt, mqtt::ReasonCode reason, const char* option);
     [[nodiscard]] AuthOutcome turn_away(const Attempt& attempt, mqtt::ReasonCode reason);

@@ -120,15 +120,16 @@ LogMessage end_message(const CloseCause& cause) {
         (unreported && cause.reason == ImplementationSpecificError))
         return {"client_no_quorum", "connection closed: no quorum"};
     if (unreported) return {"client_publish_refused", "connection closed: a PUBLISH was refused"};
-    if (text.starts_with("the ACL"))
+    if (text.starts_with("the ACL") ||
+        (cause.reason == NotAuthorized && text.starts_with("a PUBLISH")))
         return {"client_acl_denied", "connection closed: denied by the ACL"};
     if (text.starts_with("a content rule"))
         return {"client_content_rejected", "connection refused: rejected by a content rule"};
-    if (text.starts_with("the client is banned") || cause.reason == Banned)
+    if (text.starts_with("the client is banned"))
         return {"client_banned", "connection closed: the client is banned"};
     if (cause.kind == CloseKind::ConnectTimeout || cause.kind == CloseKind::KeepAliveTimeout)
         return {"client_timed_out", "connection closed: the client timed out"};
-    switch (cause.reason) {
+    switch (cause.kind == CloseKind::PacketTooLarge ? PacketTooLarge : cause.reason) {
         case BadUserNameOrPassword:
         case BadAuthenticationMethod:
             return {"client_bad_credentials", "connection refused: bad credentials"};
@@ -137,6 +138,7 @@ LogMessage end_message(const CloseCause& cause) {
             return {"client_not_authorized", "connection closed: not authorized"};
         case ClientIdentifierNotValid:
             return {"client_id_rejected", "connection refused: the client ID is not accepted"};
+        case Banned:  // for a while, by a rate limit
         case QuotaExceeded:
         case ConnectionRateExceeded:
         case MessageRateTooHigh:
@@ -169,9 +171,11 @@ bool is_routine(const CloseCause& cause) {
 void log_end(LoopContext& loop, Client& client, const CloseCause& cause) {
     const bool by_server = cause.kind == CloseKind::ServerDisconnect;
     // A limit has a line of its own, once per episode.
-    const bool by_limit = log_closing_limit(loop, client, cause) ||
-                          (by_server && (cause.reason == mqtt::ReasonCode::QuotaExceeded ||
-                                         cause.reason == mqtt::ReasonCode::MessageRateTooHigh));
+    const bool by_limit =
+        log_closing_limit(loop, client, cause) ||
+        (by_server && !std::string_view(cause.text).starts_with("the broker is too busy") &&
+         (cause.reason == mqtt::ReasonCode::QuotaExceeded ||
+          cause.reason == mqtt::ReasonCode::MessageRateTooHigh));
     const bool routine = is_routine(cause);
     if ((routine || by_limit) && !loop.log.debug_enabled()) return;
     const auto write = routine || by_limit ? &Log::debug : by_server ? &Log::info : &Log::warn;

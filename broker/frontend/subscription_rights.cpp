@@ -150,15 +150,16 @@ bool SubscriptionDesk::review_held(Client& client, std::span<const std::string> 
         const auto found = held.find(filter);
         if (found == held.end()) continue;
         if (!access_.may_subscribe(client, entry_of(filter, found->second)).allowed) {
-            log_revoked(loop_.log, client, filter);
             body.filters.push_back(filter);
         }
     }
     if (body.filters.empty()) return true;
     sessions_.flush_acks(client);
     if (loop_.port->command(client.session.shard, next_token(), body)) {
-        for (const std::string_view filter : body.filters)
+        for (const std::string_view filter : body.filters) {
+            log_revoked(loop_.log, client, filter);
             held.erase(std::string(filter));
+        }
     }
     return false;
 }

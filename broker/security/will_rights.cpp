@@ -56,29 +56,15 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
     return rules.decide(who, topic, publish_kind(will.qos, will.retain || author.retain)).allowed;
 }
 
-// Why a will is not published.
-struct Denial {
-    const char* audit;  // part of the audit log's format
-    const char* text;
-};
-constexpr Denial kAuthorUnknown{"who left it is not known", "the will's author cannot be decoded"};
-constexpr Denial kAuthorBanned{"who left it is banned", "the client is banned"};
-constexpr Denial kAuthorDeleted{"who left it is no user any more", "the user was deleted"};
-constexpr Denial kPasswordChanged{"its password has changed", "the user's password has changed"};
-constexpr Denial kRevoked{"its certificate was revoked", "the client certificate was revoked"};
-constexpr Denial kPskRemoved{"its shared key was withdrawn", "the pre-shared key was removed"};
-constexpr Denial kJwtKeyRemoved{"the key of its token was withdrawn", "the JWT key was removed"};
-constexpr Denial kAclDenied{"denied by access rules", "denied by the ACL"};
-
-// Null: it is published.
-const Denial* fault(const WillRights::Known& known, const WillAuthor& author,
-                    const mqtt::MessageView& will) {
+// Why a will is not published. Null: it is.
+const char* fault(const WillRights::Known& known, const WillAuthor& author,
+                  const mqtt::MessageView& will) {
     const bool banned =
         known.bans != nullptr &&
         known.bans->holds(author.username, author.client_id, author.peer, SystemClock().wall());
-    if (banned) return &kAuthorBanned;
+    if (banned) return "the client is banned";
     const auto revokes = [&](const auto& tls) { return tls->revokes_marked(author.certificate); };
-    if (std::ranges::any_of(known.tls, revokes)) return &kRevoked;
+    if (std::ranges::any_of(known.tls, revokes)) return "the client certificate was revoked";
     // Without a delay its own node has watched over it until now, and that one's files may be
     // newer.
     const auto withdrawn = [&](const auto& has) {
@@ -97,22 +83,22 @@ const Denial* fault(const WillRights::Known& known, const WillAuthor& author,
         const PasswordUser* user = then.users != nullptr ? user_of(*then.users, author) : nullptr;
         return user != nullptr && user->hash.mark() == author.mark;
     };
-    if (author.key != 0 && withdrawn(shared_key)) return &kPskRemoved;
+    if (author.key != 0 && withdrawn(shared_key)) return "the pre-shared key was removed";
     const AuthChain nobody{};
     const AuthChain& users = known.users != nullptr ? *known.users : nobody;
     std::span<const std::string> groups = author.groups;
     if (author.basis == Basis::TokenKey) {
-        if (!known.awaits_keys && withdrawn(token_key)) return &kJwtKeyRemoved;
+        if (!known.awaits_keys && withdrawn(token_key)) return "the JWT key was removed";
     } else if (author.basis != Basis::Other) {
         const PasswordUser* const user = user_of(users, author);
-        if (user == nullptr) return &kAuthorDeleted;
+        if (user == nullptr) return "the user was deleted";
         const bool changed = author.basis == Basis::ClusterUser
                                  ? !password(known)
                                  : author.basis == Basis::FileUser && withdrawn(password);
-        if (changed) return &kPasswordChanged;
+        if (changed) return "the user's password has changed";
         groups = user->groups;
     }
-    return rules_allow(known, author, groups, will) ? nullptr : &kAclDenied;
+    return rules_allow(known, author, groups, will) ? nullptr : "denied by access rules";
 }
 
 }  // namespace
@@ -166,7 +152,8 @@ std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
     }
     if (known == nullptr) return std::nullopt;
     const auto author = read_author(will.author);
-    const Denial* const why = author ? fault(*known, *author, will) : &kAuthorUnknown;
+    const char* const why =
+        author ? fault(*known, *author, will) : "the will's author cannot be decoded";
     if (why == nullptr) return true;
     denied_.fetch_add(1, std::memory_order_relaxed);
     AuditEntry entry;
@@ -177,9 +164,9 @@ std::optional<bool> WillRights::judge(const mqtt::MessageView& will) const {
         entry.from = author->peer.text();
     }
     entry.on = shortened(will.topic);
-    entry.result = why->audit;
+    entry.result = why;
     log_.info({"will_denied", "will message is no longer authorized; dropping it"},
-              {{"client", entry.client}, {"topic", will.topic}, {"why", why->text}});
+              {{"client", entry.client}, {"topic", will.topic}, {"why", why}});
     const uint64_t cause = hash64(entry.on, hash64(entry.client, hash64(entry.act)));
     if (known->audit != nullptr && known->audit->due(cause))
         known->audit->note(std::move(entry), AuditSide::Client);

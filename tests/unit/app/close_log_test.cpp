@@ -87,6 +87,18 @@ TEST_CASE("The log names an ACL denial") {
     check_close_line(rig, "client_acl_denied", "0x87 (Not authorized)", "will topic");
 }
 
+TEST_CASE("The log names an ACL denial that disconnects an MQTT 3 publisher") {
+    FrontEndOptions options = FrontEndRig::anonymous();
+    options.denied_ends = true;
+    FrontEndRig rig(options);
+    auto parsed = parse_access_rules({"rules:\n  - {allow: all, topic: t}\n", "acl", {}});
+    REQUIRE(parsed.ok());
+    rig.front_end.set_rules(std::make_shared<const AccessRules>(std::move(parsed).value()), 2);
+    const auto client = rig.memory_client("c", mqtt::ProtocolVersion::V311);
+    client->send("PUBLISH closed x qos=1 id=1");
+    check_close_line(rig, "client_acl_denied", "0x87 (", "PUBLISH");
+}
+
 TEST_CASE("The log names the limit that refused a connection") {
     FrontEndOptions options = FrontEndRig::anonymous();
     options.shared.address_connections_max = 1;
