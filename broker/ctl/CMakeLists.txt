@@ -1,13 +1,17 @@
 # quoratectl: the administration tool. All but main() is a library, for the unit tests.
 quorate_library(quorate_ctl
-    SOURCES acl.cpp admin_client.cpp audit/verify.cpp backup.cpp checks.cpp command_line.cpp contexts.cpp manual.cpp
-            operate/broker_stream.cpp operate/messages.cpp operate/nodes.cpp operate/shards.cpp operate/verbs.cpp
-            operate/verbs_upkeep.cpp upkeep/about.cpp upkeep/changes.cpp upkeep/json_path.cpp upkeep/looks.cpp
-            upkeep/programs.cpp upkeep/replies.cpp
-            cluster_checks.cpp durations.cpp operate/away_sessions.cpp operate/flow_rows.cpp
-            output.cpp run.cpp users.cpp waiting.cpp watch/bundle.cpp watch/clients.cpp
-            watch/settings.cpp watch/top.cpp watch/topics.cpp watch/tracing.cpp
+    SOURCES admin_client.cpp broker_stream.cpp certificates.cpp checks.cpp command.cpp command_line.cpp
+            contexts.cpp durations.cpp files.cpp json_path.cpp manual.cpp output.cpp programs.cpp
+            progress.cpp replies.cpp shards.cpp text.cpp waiting.cpp
+            commands/acl.cpp commands/api.cpp commands/audit.cpp commands/backup.cpp
+            commands/cert.cpp commands/check.cpp commands/client.cpp commands/cluster.cpp
+            commands/config.cpp commands/context.cpp commands/debug.cpp commands/listener.cpp
+            commands/metrics.cpp commands/node.cpp commands/publish.cpp commands/queue.cpp
+            commands/raft.cpp commands/retained.cpp commands/session.cpp commands/token.cpp
+            commands/topic.cpp commands/trace.cpp commands/user.cpp
     DEPS quorate_base quorate_audit_chain quorate_backup_file quorate_mqtt
-    PRIVATE_DEPS quorate_wire fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json
-                 quorate_yaml OpenSSL::SSL)
-quorate_executable(quoratectl SOURCES main.cpp DEPS quorate_ctl)
+         nlohmann_json::nlohmann_json
+    PRIVATE_DEPS quorate_wire fmt::fmt quorate_yaml OpenSSL::SSL)
+quorate_executable(quoratectl SOURCES main.cpp DEPS quorate_ctl fmt::fmt)
+# gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug 105651).
+target_compile_options(quorate_ctl PUBLIC $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)

@@ -1,26 +1,54 @@
 #include "broker/ctl/admin_client.h"
 
 #include <algorithm>
-#include <fstream>
-#include <sstream>
+#include <array>
+#include <chrono>
 #include <utility>
 
 #include <grpc/support/log.h>
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
-#include <quorate/v1/admin.grpc.pb.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+#include <quorate/v1/admin.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/ctl/files.h"
+#include "broker/ctl/progress.h"
+#include "broker/ctl/text.h"
 
 namespace quorate::ctl {
 namespace {
 
 constexpr int kAnswerBytesMax = 64 << 20;  // logs or metrics of many nodes
 
+// How the errors begin that gRPC itself makes.
+const std::vector<std::string> kTransportErrors = split(
+    "failed to connect to all addresses|connections to all backends failing|DNS resolution "
+    "failed|empty address list|Socket closed|Connection reset by peer|Broken "
+    "pipe|recvmsg:|sendmsg:|Stream removed|Cancelling all calls|Deadline Exceeded",
+    '|');
+constexpr std::array<std::pair<std::string_view, const char*>, 11> kTransportCauses{{
+    {"Connection refused", "connection refused"},
+    {"No such file", "the socket does not exist"},
+    {"Permission denied", "permission denied"},
+    {"No route to host", "no route to the host"},
+    {"is unreachable", "the network is unreachable"},
+    {"DNS resolution", "the host name cannot be resolved"},
+    {"Peer name", "its certificate is for another name (see --server-name)"},
+    {"andshake", "the TLS handshake failed"},
+    {"http1.x", "it is an HTTP port"},
+    {"Deadline Exceeded", "timed out"},
+    {"timed out", "timed out"},
+}};
+constexpr const char* kChooseServer =
+    "choose a node's admin.listen address with --server, QUORATECTL_SERVER or `quoratectl context "
+    "use`";
+
 std::string file_text(const std::string& path) {
     if (path.empty()) return {};
-    std::ifstream in(path, std::ios::binary);
-    std::ostringstream text;
-    text << in.rdbuf();
-    return text.str();
+    const Answer<std::string> text = read_input(path, kAnswerBytesMax);
+    return std::holds_alternative<Refusal>(text) ? "" : std::get<std::string>(text);
 }
 
 ExitCode exit_code_of(grpc::StatusCode code) {
@@ -44,314 +72,165 @@ ExitCode exit_code_of(grpc::StatusCode code) {
     }
 }
 
-NodeView view_of(const v1::Node& from) {
-    return {from.id(),      from.name(),        from.address(),     from.state(),
-            from.running(), from.incarnation(), from.replicas(),    from.leads(),
-            from.note(),    from.replaced_by(), from.unreachable(), from.stale()};
-}
+// One call to one server.
+struct Exchange {
+    std::shared_ptr<grpc::Channel> channel;
+    const std::string& token;
+    std::chrono::system_clock::time_point deadline;
+    bool answered = false;
 
-GroupView view_of(const v1::Group& from) {
-    const auto nodes = [](const auto& some) {
-        return std::vector<uint32_t>(some.begin(), some.end());
-    };
-    return {from.id(),
-            from.name(),
-            from.leader(),
-            nodes(from.voters()),
-            nodes(from.learners()),
-            nodes(from.wanted()),
-            from.moving(),
-            from.voters_wanted(),
-            from.stale()};
-}
-
-}  // namespace
-
-class AdminClient::Impl {
-  public:
-    explicit Impl(Endpoint endpoint) : endpoint_(std::move(endpoint)) {
-        gpr_set_log_function([](gpr_log_func_args*) {});
-        token_ = endpoint_.token.empty() ? file_text(endpoint_.token_file) : endpoint_.token;
-        token_.resize(std::min(token_.find_first_of("\r\n"), token_.size()));
-        if (endpoint_.tls_ca.empty()) {
-            credentials_ = grpc::InsecureChannelCredentials();
-            return;
-        }
-        grpc::SslCredentialsOptions options;
-        options.pem_root_certs = file_text(endpoint_.tls_ca);
-        options.pem_private_key = file_text(endpoint_.tls_key);
-        options.pem_cert_chain = file_text(endpoint_.tls_cert);
-        credentials_ = grpc::SslCredentials(options);
-    }
-
-    // Calls `ask(stub, context)` at one server after the other, until one can be reached.
-    template <typename Ask>
-    grpc::Status ask_one(std::chrono::milliseconds limit, const Ask& ask) {
-        const auto deadline = std::chrono::system_clock::now() + limit;
-        grpc::Status status(grpc::StatusCode::UNAVAILABLE, "no server is named");
-        for (std::size_t tries = 0; tries < endpoint_.servers.size(); ++tries) {
-            grpc::ClientContext context;
-            context.set_deadline(deadline);
-            if (!token_.empty()) context.AddMetadata("authorization", "Bearer " + token_);
-            status = ask(stub(endpoint_.servers[at_]), context);
-            if (status.error_code() != grpc::StatusCode::UNAVAILABLE) break;
-            status = {status.error_code(), endpoint_.servers[at_] + ": " + status.error_message()};
-            at_ = (at_ + 1) % endpoint_.servers.size();
-        }
-        return status;
-    }
-
-    // To the server that is being asked. style-exempt(shared_ptr): what gRPC hands out.
-    [[nodiscard]] const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
-
-  private:
-    v1::Admin::Stub& stub(const std::string& server) {
-        if (server == connected_) return *stub_;
-        grpc::ChannelArguments arguments;
-        arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-        arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
-        if (!endpoint_.server_name.empty()) {
-            arguments.SetSslTargetNameOverride(endpoint_.server_name);
-        }
-        channel_ = grpc::CreateCustomChannel(server, credentials_, arguments);
-        stub_ = v1::Admin::NewStub(channel_);
-        connected_ = server;
-        return *stub_;
-    }
-
-    const Endpoint endpoint_;
-    std::string token_;
-    // style-exempt(shared_ptr): what gRPC hands out.
-    std::shared_ptr<grpc::ChannelCredentials> credentials_;
-    std::shared_ptr<grpc::Channel> channel_;
-    std::unique_ptr<v1::Admin::Stub> stub_;
-    std::string connected_;
-    std::size_t at_ = 0;
-};
-
-AdminClient::AdminClient(Endpoint endpoint) : impl_(std::make_unique<Impl>(std::move(endpoint))) {}
-AdminClient::~AdminClient() = default;
-
-std::optional<Refusal> AdminClient::ask(std::chrono::milliseconds limit, const Ask& ask) {
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub&, grpc::ClientContext& context) {
-            return ask(impl_->channel(), context);
-        });
-    if (status.ok()) return std::nullopt;
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED && status.error_message().empty())
-        return Refusal{ExitCode::Failure, "the server is an older version without this method"};
-    return Refusal{exit_code_of(status.error_code()), status.error_message()};
-}
-
-std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
-                                         google::protobuf::Message& reply) {
-    using google::protobuf::Message;
-    std::string path =
-        (what.method.starts_with("Health.") ? "/grpc.health.v1." : "/quorate.v1.") + what.method;
-    path[path.rfind('.')] = '/';
-    return ask(what.limit, [&](const auto& channel, grpc::ClientContext& context) {
+    grpc::Status run(const AdminClient::Call& what, const google::protobuf::Message& request,
+                     google::protobuf::Message& reply) {
+        using google::protobuf::Message;
+        std::string path =
+            (what.method.starts_with("Health.") ? "/grpc.health.v1." : "/quorate.v1.") +
+            what.method;
+        path[path.rfind('.')] = '/';
+        grpc::ClientContext context;
+        context.set_deadline(deadline);
+        if (!token.empty()) context.AddMetadata("authorization", "Bearer " + token);
         grpc::CompletionQueue queue;
-        const auto done = [&queue] {
+        const auto done = [&] {
             void* tag = nullptr;
             bool ok = false;
-            return queue.Next(&tag, &ok) && ok;
+            constexpr std::chrono::milliseconds kTick{250};
+            while (queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kTick) ==
+                   grpc::CompletionQueue::TIMEOUT) {
+                if (what.progress != nullptr) what.progress->tick();
+            }
+            return ok;
         };
         const auto stream = grpc::TemplatedGenericStub<Message, Message>(channel).PrepareCall(
             &context, path, &queue);
         stream->StartCall(nullptr);
-        bool answered = false;
+        bool stopped = false;
         if (done()) {
             stream->WriteLast(request, {}, nullptr);
             done();  // what has gone wrong is told by Finish()
             for (stream->Read(&reply, nullptr); done(); stream->Read(&reply, nullptr)) {
                 answered = true;
-                if (what.each && !what.each()) context.TryCancel();
+                stopped = stopped || (what.each && !what.each());
+                if (stopped) context.TryCancel();
             }
         }
         grpc::Status status;
         stream->Finish(&status, nullptr);
         done();
+        return stopped ? grpc::Status(grpc::StatusCode::CANCELLED, "cannot write the output")
+                       : status;
+    }
+
+    // Of a server that has rejected a method as unknown. Every version has ClusterStatus.
+    std::string why_unknown(const std::string& server, const std::string& method) {
+        v1::ClusterStatusReply reply;
+        const grpc::Status status = run({"Admin.ClusterStatus"}, v1::ClusterStatusRequest(), reply);
+        if (status.error_code() != grpc::StatusCode::UNIMPLEMENTED)
+            return fmt::format("{} runs an older version without {}; upgrade it", server, method);
+        return fmt::format("{} is not an admin port (it may be cluster.listen); {}", server,
+                           kChooseServer);
+    }
+};
+
+}  // namespace
+
+std::string plain_reason(const std::string& text) {
+    std::size_t at = std::string::npos;
+    for (const std::string_view begin : kTransportErrors)
+        at = std::min(at, text.find(begin));
+    if (at == std::string::npos) return text;
+    for (const auto& [part, cause] : kTransportCauses) {
+        if (text.find(part, at) != std::string::npos) return text.substr(0, at) + cause;
+    }
+    return text.substr(0, at) + "the connection was closed";
+}
+
+AdminClient::AdminClient(Endpoint endpoint, std::chrono::milliseconds timeout)
+    : endpoint_(std::move(endpoint)), timeout_(timeout) {
+    gpr_set_log_function([](gpr_log_func_args*) {});
+}
+
+std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
+    if (server == connected_) return channel_;
+    // Files are read once, because they may be pipes.
+    if (!credentials_) {
+        token_ = endpoint_.token.empty() ? file_text(endpoint_.token_file) : endpoint_.token;
+        token_.resize(std::min(token_.find_first_of("\r\n"), token_.size()));
+        credentials_ =
+            endpoint_.tls_ca.empty()
+                ? grpc::InsecureChannelCredentials()
+                : grpc::SslCredentials({file_text(endpoint_.tls_ca), file_text(endpoint_.tls_key),
+                                        file_text(endpoint_.tls_cert)});
+    }
+    grpc::ChannelArguments arguments;
+    arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+    arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
+    if (!endpoint_.server_name.empty()) arguments.SetSslTargetNameOverride(endpoint_.server_name);
+    connected_ = server;
+    return channel_ = grpc::CreateCustomChannel(server, credentials_, arguments);
+}
+
+std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
+                                         google::protobuf::Message& reply) {
+    const auto deadline =
+        std::chrono::system_clock::now() + (what.limit.count() == 0 ? timeout_ : what.limit);
+    std::vector<std::string> unreachable;
+    std::optional<Refusal> unavailable;  // the answer of a server that was reached
+    for (std::size_t tries = 0; tries < endpoint_.servers.size(); ++tries) {
+        const std::string& server = endpoint_.servers[at_];
+        Exchange exchange{connect(server), token_, deadline};
+        const grpc::Status status = exchange.run(what, request, reply);
+        if (status.ok()) return std::nullopt;
+        const grpc::StatusCode code = status.error_code();
+        const std::string text = status.error_message();
+        if (code == grpc::StatusCode::UNIMPLEMENTED && text.empty())
+            return Refusal{ExitCode::Failure, exchange.why_unknown(server, what.method)};
+        const bool from_grpc = std::ranges::any_of(
+            kTransportErrors, [&text](std::string_view begin) { return text.starts_with(begin); });
+        const std::string reason =
+            text.empty() ? server + " failed the request without a reason" : plain_reason(text);
+        if (!from_grpc && code != grpc::StatusCode::UNAVAILABLE)
+            return Refusal{exit_code_of(code), reason};
+        const bool connected = exchange.channel->GetState(false) == GRPC_CHANNEL_READY;
+        if (code == grpc::StatusCode::DEADLINE_EXCEEDED && connected)
+            return Refusal{ExitCode::Unavailable,
+                           server + " did not answer in time; check the node, or raise --timeout"};
         // Another server would tell the same again.
-        const bool broken = answered && status.error_code() == grpc::StatusCode::UNAVAILABLE;
-        return broken ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, status.error_message())
-                      : status;
-    });
+        const bool broken = exchange.answered && !(what.resume && what.resume());
+        if (broken ||
+            (code != grpc::StatusCode::UNAVAILABLE && code != grpc::StatusCode::DEADLINE_EXCEEDED))
+            return Refusal{exit_code_of(code), server + ": " + reason};
+        if (from_grpc || !connected) {
+            unreachable.push_back(server + ": " + reason);
+        } else {
+            unavailable = {ExitCode::Unavailable, server + ": " + reason};
+        }
+        if (code == grpc::StatusCode::DEADLINE_EXCEEDED) break;
+        at_ = (at_ + 1) % endpoint_.servers.size();
+    }
+    if (unavailable) return unavailable;
+    return Refusal{
+        ExitCode::Unavailable,
+        fmt::format(
+            "cannot reach the admin API at {}. Check that the node is running and {}, or {}",
+            fmt::join(unreachable, "; "),
+            endpoint_.tls_ca.empty() ? "does not need TLS (--tls-ca)"
+                                     : "that --tls-ca and --tls-cert fit its admin.tls",
+            kChooseServer)};
 }
 
-Answer<ClusterView> AdminClient::cluster_status(std::chrono::milliseconds limit) {
-    v1::ClusterStatusReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.ClusterStatus(&context, {}, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    return ClusterView{reply.cluster_id(),
-                       reply.answered_by(),
-                       reply.not_ready(),
-                       reply.shards(),
-                       reply.replication_factor(),
-                       reply.meta_leader(),
-                       reply.groups_leaderless(),
-                       reply.groups_moving(),
-                       reply.nodes_running(),
-                       reply.nodes(),
-                       reply.feature_level(),
-                       {reply.nodes_unreachable().begin(), reply.nodes_unreachable().end()},
-                       reply.stale(),
-                       reply.groups_without_quorum(),
-                       reply.groups_under_replicated()};
+std::optional<Refusal> AdminClient::call(const Call& what, google::protobuf::Message& reply) {
+    return call(what, v1::ClusterStatusRequest(), reply);
 }
 
-Answer<std::vector<NodeView>> AdminClient::nodes(std::chrono::milliseconds limit) {
+std::string AdminClient::node_name(uint32_t id) {
     v1::NodeListReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.NodeList(&context, {}, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    std::vector<NodeView> out;
-    for (const v1::Node& node : reply.nodes())
-        out.push_back(view_of(node));
-    return out;
-}
-
-Answer<std::vector<GroupView>> AdminClient::groups(std::chrono::milliseconds limit) {
-    v1::GroupListReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.GroupList(&context, {}, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    std::vector<GroupView> out;
-    for (const v1::Group& group : reply.groups())
-        out.push_back(view_of(group));
-    return out;
-}
-
-Answer<NodeView> AdminClient::order(const Request& request, std::chrono::milliseconds limit) {
-    v1::NodeOrderRequest order;
-    order.set_node(request.name);
-    order.set_note(request.note);
-    order.set_force(request.force);
-    order.set_dry_run(request.dry_run);
-    v1::NodeOrderReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            switch (request.verb) {
-                case Verb::NodeDrain:
-                    return stub.NodeDrain(&context, order, &reply);
-                case Verb::NodeUndrain:
-                    return stub.NodeUndrain(&context, order, &reply);
-                case Verb::NodeDecommission:
-                    return stub.NodeDecommission(&context, order, &reply);
-                case Verb::NodeForget:
-                    return stub.NodeForget(&context, order, &reply);
-                default:
-                    break;
-            }
-            return grpc::Status(grpc::StatusCode::INTERNAL, "not an order for a node");
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    return view_of(reply.node());
-}
-
-Answer<std::vector<UserView>> AdminClient::users(std::chrono::milliseconds limit) {
-    v1::UserListReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.UserList(&context, {}, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    std::vector<UserView> out;
-    for (const v1::User& user : reply.users())
-        out.push_back({user.name(), user.groups()});
-    return out;
-}
-
-std::optional<Refusal> AdminClient::put_user(const Request& asked, const std::string& line) {
-    v1::UserPutRequest request;
-    request.set_line(line);
-    request.set_dry_run(asked.dry_run);
-    v1::UserReply reply;
-    return call({"Admin.UserPut", asked.timeout}, request, reply);
-}
-
-std::optional<Refusal> AdminClient::remove_user(const Request& asked) {
-    v1::UserRemoveRequest request;
-    request.set_name(asked.name);
-    request.set_dry_run(asked.dry_run);
-    v1::UserReply reply;
-    return call({"Admin.UserRemove", asked.timeout}, request, reply);
-}
-
-Answer<std::vector<RuleListView>> AdminClient::rule_lists(std::chrono::milliseconds limit) {
-    v1::AclListReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.AclList(&context, {}, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    std::vector<RuleListView> out;
-    for (const v1::AclSummary& list : reply.lists())
-        out.push_back({list.name(), list.bytes()});
-    return out;
-}
-
-Answer<std::string> AdminClient::rules(const std::string& name, std::chrono::milliseconds limit) {
-    v1::AclGetRequest request;
-    request.set_name(name);
-    v1::AclGetReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.AclGet(&context, request, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    return reply.text();
-}
-
-Answer<AclImpact> AdminClient::change_rules(const Request& asked,
-                                            const std::optional<std::string>& text) {
-    const auto send = [&](const char* method, auto request) -> Answer<AclImpact> {
-        request.set_name(asked.name);
-        request.set_dry_run(asked.dry_run);
-        v1::AclReply reply;
-        if (auto refusal = call({method, asked.timeout}, request, reply)) return *refusal;
-        return AclImpact{reply.subscriptions_ended(), reply.clients_affected(),
-                         reply.counted_all()};
-    };
-    if (!text) return send("Admin.AclRemove", v1::AclRemoveRequest());
-    v1::AclPutRequest put;
-    put.set_text(*text);
-    return send("Admin.AclPut", put);
-}
-
-Answer<AclVerdict> AdminClient::test_rules(const std::vector<std::string>& words,
-                                           std::chrono::milliseconds limit) {
-    v1::AclTestRequest request;
-    for (const std::string& word : words)
-        request.add_words(word);
-    v1::AclTestReply reply;
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            return stub.AclTest(&context, request, &reply);
-        });
-    if (!status.ok()) return Refusal{exit_code_of(status.error_code()), status.error_message()};
-    return AclVerdict{reply.allowed(), reply.reason()};
-}
-
-std::optional<Refusal> AdminClient::backup(const std::function<bool(std::string_view)>& sink,
-                                           std::chrono::milliseconds limit) {
-    const grpc::Status status =
-        impl_->ask_one(limit, [&](v1::Admin::Stub& stub, grpc::ClientContext& context) {
-            const auto reader = stub.BackupCreate(&context, {});
-            v1::BackupPiece piece;
-            while (reader->Read(&piece)) {
-                if (!sink(piece.bytes())) context.TryCancel();
-            }
-            return reader->Finish();
-        });
-    if (status.ok()) return std::nullopt;
-    return Refusal{exit_code_of(status.error_code()), status.error_message()};
+    if (!node_names_.contains(id) &&
+        !call({"Admin.NodeList", std::chrono::seconds(2)}, v1::NodeListRequest(), reply)) {
+        // A replacement has the name of the node that it replaces.
+        for (const v1::Node& node : reply.nodes())
+            node_names_[node.id()] = node.name() + (node.replaced_by() != 0 ? "(replaced)" : "");
+    }
+    return node_names_.try_emplace(id, std::to_string(id)).first->second;
 }
 
 }  // namespace quorate::ctl

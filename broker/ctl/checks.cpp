@@ -1,47 +1,32 @@
 #include "broker/ctl/checks.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
+#include <quorate/v1/admin.pb.h>
+
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "broker/ctl/output.h"
+#include "broker/ctl/text.h"
 
 namespace quorate::ctl {
 namespace {
 
-const char* plural(std::size_t count) {
-    return count == 1 ? "" : "s";
-}
-
-bool is_missing(const NodeView& node) {
-    return !node.running && node.state != "gone";
+bool is_missing(const v1::Node& node) {
+    return !node.running() && node.state() != "gone";
 }
 
 }  // namespace
 
 const char* to_string(CheckStatus status) {
-    switch (status) {
-        case CheckStatus::Ok:
-            return "OK";
-        case CheckStatus::Warning:
-            return "WARNING";
-        case CheckStatus::Critical:
-            return "CRITICAL";
-        case CheckStatus::Unknown:
-            return "UNKNOWN";
-    }
-    return "UNKNOWN";
+    constexpr std::array kStatusNames{"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+    return kStatusNames[static_cast<std::size_t>(status)];
 }
 
-Bounds bounds_of(const Request& request) {
-    Bounds normal;
-    if (request.verb == Verb::CheckConnection) normal = {1, 5};
-    if (request.verb == Verb::CheckLeader) normal = {1, 1};
-    if (request.verb == Verb::CheckQuorum) normal = {1, 0};
-    if (request.verb == Verb::CheckReplicas) normal = {1, 1};
-    if (request.verb == Verb::CheckLatency) normal = {0.25, 1};
-    if (request.verb == Verb::CheckLag) normal = {1000, 50'000};
-    if (request.verb == Verb::CheckDisk) normal = {80, 90};
-    if (request.verb == Verb::CheckCertificates) normal = {14, 3};
+Bounds bounds_of(const Request& request, Bounds normal) {
     return {request.warn.value_or(normal.warn), request.critical.value_or(normal.critical)};
 }
 
@@ -55,59 +40,59 @@ CheckResult check_connection(std::chrono::milliseconds took, Bounds bounds) {
     return {judged(seconds, bounds), fmt::format("answered after {} ms", took.count()), seconds};
 }
 
-CheckResult check_leader(const std::vector<GroupView>& groups, Bounds bounds) {
+CheckResult check_leader(const GroupList& groups, Bounds bounds) {
     const auto without =
-        static_cast<std::size_t>(std::ranges::count(groups, 0U, &GroupView::leader));
+        static_cast<std::size_t>(std::ranges::count(groups, 0U, &v1::Group::leader));
     if (without == 0)
-        return {CheckStatus::Ok, fmt::format("all {} groups are led", groups.size()), 0};
-    const std::string& first = std::ranges::find(groups, 0U, &GroupView::leader)->name;
-    return {judged(static_cast<double>(without), bounds),
-            fmt::format("{} group{} without a known leader, {} among them", without,
-                        plural(without), first),
-            static_cast<double>(without)};
+        return {CheckStatus::Ok, fmt::format("all {} groups have a leader", groups.size()), 0};
+    const std::string& first = std::ranges::find(groups, 0U, &v1::Group::leader)->name();
+    return {
+        judged(static_cast<double>(without), bounds),
+        fmt::format("{} without a known leader, including {}", counted(without, "group"), first),
+        static_cast<double>(without)};
 }
 
-CheckResult check_quorum(const std::vector<GroupView>& groups, const std::vector<NodeView>& nodes,
-                         Bounds bounds) {
+CheckResult check_quorum(const GroupList& groups, const NodeList& nodes, Bounds bounds) {
     if (groups.empty())
         return {CheckStatus::Unknown, "the cluster has no groups yet", std::nullopt};
     std::set<uint32_t> running;
-    for (const NodeView& node : nodes) {
-        if (node.running) running.insert(node.id);
+    for (const v1::Node& node : nodes) {
+        if (node.running()) running.insert(node.id());
     }
-    const auto spare = [&running](const GroupView& group) {
+    const auto spare = [&running](const v1::Group& group) {
         const auto up = std::ranges::count_if(
-            group.voters, [&running](uint32_t node) { return running.contains(node); });
-        return static_cast<long>(up) - static_cast<long>(group.voters.size() / 2 + 1);
+            group.voters(), [&running](uint32_t node) { return running.contains(node); });
+        return static_cast<long>(up) - static_cast<long>(group.voters_size() / 2 + 1);
     };
-    const GroupView& worst = *std::ranges::min_element(groups, {}, spare);
+    const v1::Group& worst = *std::ranges::min_element(groups, {}, spare);
     const long left = spare(worst);
     const auto value = static_cast<double>(left);
     const CheckStatus status = value < bounds.critical ? CheckStatus::Critical
                                : value < bounds.warn   ? CheckStatus::Warning
                                                        : CheckStatus::Ok;
-    if (left < 0) return {status, fmt::format("{} has no majority that runs", worst.name), value};
+    if (left < 0) return {status, fmt::format("group {} has lost its quorum", worst.name()), value};
     return {status,
-            left == 0 ? fmt::format("the next node that fails may stop {}", worst.name)
-                      : fmt::format("{} more node{} may fail", left,
-                                    plural(static_cast<std::size_t>(left))),
+            left == 0 ? fmt::format("no redundancy: group {} can lose its quorum if one node fails",
+                                    worst.name())
+                      : counted(static_cast<uint64_t>(left), "more node") + " may fail",
             value};
 }
 
-CheckResult check_replicas(const std::vector<GroupView>& groups, const std::vector<NodeView>& nodes,
+CheckResult check_replicas(const GroupList& groups, const NodeList& nodes,
                            const std::set<std::pair<uint32_t, uint32_t>>& working, Bounds bounds) {
     if (groups.empty())
         return {CheckStatus::Unknown, "the cluster has no groups yet", std::nullopt};
     std::size_t lacking = 0;
     std::string first;
-    for (const GroupView& group : groups) {
+    for (const v1::Group& group : groups) {
         const auto has =
-            static_cast<std::size_t>(std::ranges::count_if(group.voters, [&](uint32_t node) {
-                return working.contains({group.id, node});
+            static_cast<std::size_t>(std::ranges::count_if(group.voters(), [&](uint32_t node) {
+                return working.contains({group.id(), node});
             }));
-        const std::size_t needs = std::max<std::size_t>(group.wanted.size(), group.voters_wanted);
+        const std::size_t needs = std::max<std::size_t>(
+            static_cast<std::size_t>(group.wanted_size()), group.voters_wanted());
         if (has >= needs) continue;
-        if (lacking++ == 0) first = fmt::format("{} has {} of {}", group.name, has, needs);
+        if (lacking++ == 0) first = fmt::format("{} has {} of {}", group.name(), has, needs);
     }
     const auto value = static_cast<double>(lacking);
     CheckResult out{CheckStatus::Ok,
@@ -120,31 +105,53 @@ CheckResult check_replicas(const std::vector<GroupView>& groups, const std::vect
     return out;
 }
 
-std::vector<GroupView> without_stopped(std::vector<GroupView> groups,
-                                       const std::set<std::pair<uint32_t, uint32_t>>& stopped) {
-    for (GroupView& group : groups) {
+GroupList without_stopped(GroupList groups,
+                          const std::set<std::pair<uint32_t, uint32_t>>& stopped) {
+    for (v1::Group& group : groups) {
         std::ranges::replace_if(
-            group.voters,
+            *group.mutable_voters(),
             [&](uint32_t node) {
-                return stopped.contains({group.id, node});
+                return stopped.contains({group.id(), node});
             },
             0U);
     }
     return groups;
 }
 
-CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes) {
+CheckResult with_evidence(CheckResult result, const NodeList& nodes) {
     std::vector<std::string> names;
-    for (const NodeView& node : nodes) {
+    for (const v1::Node& node : nodes) {
         if (is_missing(node))
-            names.push_back(node.name + (node.replaced_by != 0 ? " (replaced)" : ""));
+            names.push_back(node.name() + (node.replaced_by() != 0 ? " (replaced)" : ""));
     }
     if (!names.empty()) result.text += fmt::format("; unreachable: {}", fmt::join(names, ", "));
-    if (std::ranges::any_of(nodes, &NodeView::stale)) {
+    if (std::ranges::any_of(nodes, &v1::Node::stale)) {
         result.text += fmt::format("; stale: {}", kStaleReason);
         if (result.status == CheckStatus::Ok) result.status = CheckStatus::Unknown;
     }
     return result;
+}
+
+std::string shown(const CheckResult& result, const Output& form) {
+    if (form == OutputForm::Prometheus) {
+        const auto gauge = [&form](const char* name, const char* help, double value) {
+            return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0}{{check=\"{2}\"}} {3}\n", name,
+                               help, form.check, value);
+        };
+        return gauge("quorate_check_status", "0 ok, 1 warning, 2 critical, 3 unknown.",
+                     static_cast<int>(result.status)) +
+               (result.value
+                    ? gauge("quorate_check_value",
+                            "The value that the check compared with its thresholds.", *result.value)
+                    : "");
+    }
+    std::string line = fmt::format("{} - {}", to_string(result.status), result.text);
+    if (form == OutputForm::Nagios && result.value)
+        line += fmt::format(" | {}={:f}", form.check, *result.value);
+    const Json json{{"status", to_string(result.status)},
+                    {"text", result.text},
+                    {"value", result.value ? Json(*result.value) : Json()}};
+    return shown_json(json, {{}, {{line}}, {to_string(result.status)}}, form, false);
 }
 
 }  // namespace quorate::ctl

@@ -31,29 +31,30 @@ struct Bounds {
     double critical = 0;
 };
 // What the command line says, or what suits the check.
-[[nodiscard]] Bounds bounds_of(const Request& request);
+[[nodiscard]] Bounds bounds_of(const Request& request, Bounds normal);
 
 // Bad from the bounds on.
 [[nodiscard]] CheckStatus judged(double value, Bounds bounds);
 // A node answered after so long.
 [[nodiscard]] CheckResult check_connection(std::chrono::milliseconds took, Bounds bounds);
 // Bad from so many groups without a leader on.
-[[nodiscard]] CheckResult check_leader(const std::vector<GroupView>& groups, Bounds bounds);
+[[nodiscard]] CheckResult check_leader(const GroupList& groups, Bounds bounds);
 // How many more nodes may fail, whichever they are, until some group has no majority that runs. Bad
 // when these are fewer; below 0 a group stands still now.
-[[nodiscard]] CheckResult check_quorum(const std::vector<GroupView>& groups,
-                                       const std::vector<NodeView>& nodes, Bounds bounds);
+[[nodiscard]] CheckResult check_quorum(const GroupList& groups, const NodeList& nodes,
+                                       Bounds bounds);
 // Bad from so many groups on that have fewer working voters than they should; critical when a
 // member is not running. `working`: the replicas that report being a leader or a follower, as group
 // id and node.
-[[nodiscard]] CheckResult check_replicas(const std::vector<GroupView>& groups,
-                                         const std::vector<NodeView>& nodes,
+[[nodiscard]] CheckResult check_replicas(const GroupList& groups, const NodeList& nodes,
                                          const std::set<std::pair<uint32_t, uint32_t>>& working,
                                          Bounds bounds);
 // The groups with node 0 in place of each voter whose replica has stopped, as group id and node.
-[[nodiscard]] std::vector<GroupView> without_stopped(
-    std::vector<GroupView> groups, const std::set<std::pair<uint32_t, uint32_t>>& stopped);
+[[nodiscard]] GroupList without_stopped(GroupList groups,
+                                        const std::set<std::pair<uint32_t, uint32_t>>& stopped);
 // Adds the members that are not running to the text. A stale view is named too, and is never Ok.
-[[nodiscard]] CheckResult with_evidence(CheckResult result, const std::vector<NodeView>& nodes);
+[[nodiscard]] CheckResult with_evidence(CheckResult result, const NodeList& nodes);
+// One line for people, as monitoring systems take it.
+[[nodiscard]] std::string shown(const CheckResult& result, const Output& form);
 
 }  // namespace quorate::ctl

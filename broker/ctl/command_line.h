@@ -25,7 +25,4 @@ struct ExitNow {
     const std::vector<std::string>& arguments, const std::string& version,
     const Contexts& contexts = {});
 
-// It cannot be taken back.
-[[nodiscard]] bool destroys(Verb verb);
-
 }  // namespace quorate::ctl

@@ -14,10 +14,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "broker/ctl/files.h"
+
 namespace quorate::ctl {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 Error cannot(const std::string& path, const std::string& why) {
     return {ErrorCode::InvalidArgument, path + ": " + why};
@@ -26,12 +26,6 @@ Error cannot(const std::string& path, const std::string& why) {
 std::string environment(const char* name) {
     const char* value = std::getenv(name);
     return value != nullptr ? value : "";
-}
-
-Json json_of(const Endpoint& from) {
-    return {{"servers", from.servers},         {"tls_cert", from.tls_cert},
-            {"tls_key", from.tls_key},         {"tls_ca", from.tls_ca},
-            {"server_name", from.server_name}, {"token_file", from.token_file}};
 }
 
 // Throws what nlohmann-json throws; read_contexts() catches it.
@@ -46,17 +40,13 @@ Endpoint endpoint_of(const Json& from) {
     return out;
 }
 
-bool write_all(int file, const std::string& text) {
-    for (std::size_t done = 0; done < text.size();) {
-        const ssize_t wrote = ::write(file, text.data() + done, text.size() - done);
-        if (wrote < 0 && errno == EINTR) continue;
-        if (wrote <= 0) return false;
-        done += static_cast<std::size_t>(wrote);
-    }
-    return ::fsync(file) == 0;
-}
-
 }  // namespace
+
+Json json_of(const Endpoint& from) {
+    return {{"servers", from.servers},         {"tls_cert", from.tls_cert},
+            {"tls_key", from.tls_key},         {"tls_ca", from.tls_ca},
+            {"server_name", from.server_name}, {"token_file", from.token_file}};
+}
 
 std::string contexts_path() {
     if (std::string named = environment("QUORATECTL_CONFIG"); !named.empty()) return named;
@@ -82,14 +72,15 @@ Result<Contexts> read_contexts(const std::string& path) {
         for (const auto& [name, endpoint] : json.at("contexts").items())
             out.by_name.emplace(name, endpoint_of(endpoint));
     } catch (const Json::exception& failure) {
-        return cannot(
-            path, std::string("expected contexts as quoratectl writes them: ") + failure.what());
+        return cannot(path,
+                      std::string("invalid contexts file; repair or delete it: ") + failure.what());
     }
     return out;
 }
 
 Status write_contexts(const std::string& path, const Contexts& contexts) {
-    if (path.empty()) return cannot("QUORATECTL_CONFIG", "expected a file, as there is no HOME");
+    if (path.empty())
+        return cannot("QUORATECTL_CONFIG", "set this variable to a file, because HOME is not set");
     Json all = Json::object();
     for (const auto& [name, endpoint] : contexts.by_name)
         all[name] = json_of(endpoint);
@@ -102,7 +93,8 @@ Status write_contexts(const std::string& path, const Contexts& contexts) {
     const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0) return cannot(temporary, std::strerror(errno));
     const bool written =
-        write_all(file, json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n");
+        write_all(file, json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n") &&
+        ::fsync(file) == 0;
     const int failure = errno;
     ::close(file);
     if (!written) return cannot(temporary, std::strerror(failure));

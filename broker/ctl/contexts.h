@@ -10,7 +10,7 @@
 #include <map>
 #include <string>
 
-#include "broker/ctl/request.h"
+#include "broker/ctl/output.h"
 #include "proto/base/result.h"
 
 namespace quorate::ctl {
@@ -19,6 +19,8 @@ struct Contexts {
     std::string current;  // empty: none
     std::map<std::string, Endpoint> by_name;
 };
+
+[[nodiscard]] Json json_of(const Endpoint& from);
 
 // QUORATECTL_CONFIG, or quorate/contexts.json below XDG_CONFIG_HOME or ~/.config; empty: there is
 // no home.

@@ -10,9 +10,13 @@
 
 namespace quorate::ctl {
 
-// `90s`, `15m`, `12h`, `30d` in seconds; at least 1. The unit is required.
+// In seconds: `30s`, `1h30m`, `1.5d`, `250ms`, or a plain number of seconds.
+[[nodiscard]] std::optional<double> parse_duration(std::string_view text);
+// The same, rounded to whole seconds; at least 1.
 [[nodiscard]] std::optional<uint32_t> parse_seconds(std::string_view text);
 // Rounded down to the largest unit that leaves at least 2: `119s`, `2m`, `47h`, `31d`.
 [[nodiscard]] std::string rounded_duration(uint64_t seconds);
+// From `now` to a time as the service writes it; negative for the past.
+[[nodiscard]] std::optional<int64_t> seconds_until(const std::string& rfc3339, int64_t now);
 
 }  // namespace quorate::ctl

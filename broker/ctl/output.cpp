@@ -1,39 +1,32 @@
-// Long, because it is the one place that knows JSON and YAML, for every answer.
 #include "broker/ctl/output.h"
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <cstdint>
+#include <ctime>
+#include <map>
 #include <span>
 
 #include <google/protobuf/message.h>
+#include <quorate/v1/admin.pb.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
-#include <openssl/evp.h>
 #include <yaml-cpp/yaml.h>
+
+#include "broker/ctl/durations.h"
+#include "broker/ctl/replies.h"
+#include "broker/ctl/text.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
 namespace {
 
-using Json = nlohmann::ordered_json;
 using Row = std::vector<std::string>;
 
-// An answer in all its forms.
-struct Shown {
-    Json json;
-    Row titles;
-    std::vector<Row> rows;
-    std::vector<std::string> names{};
-};
-
-std::string json_text(const Json& json) {
-    return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
-}
-
-std::string json_line(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+std::string json_text(const Json& json, int indent = -1) {
+    return json.dump(indent, ' ', false, Json::error_handler_t::replace);
 }
 
 void emit(YAML::Emitter& out, const Json& json) {
@@ -62,19 +55,33 @@ std::string yaml_text(const Json& json) {
     return std::string(out.c_str()) + "\n";
 }
 
+// Programs get the exact text, unless it has an ASCII control character that could end a line.
+std::string printable(const std::string& text, const Output& form) {
+    const bool exact = !form.for_people() && !form.terminal && !mqtt::traits_of(text).control &&
+                       mqtt::valid_utf8(text);
+    return exact ? text : escaped(text);
+}
+
+// A spreadsheet would evaluate it.
+bool is_formula(const std::string& cell) {
+    const std::size_t first = cell.find_first_not_of(' ');
+    if (first == std::string::npos || cell.find_first_of("=+-@") != first) return false;
+    if (!cell.starts_with('-')) return true;
+    double number = 0;
+    const char* const end = cell.data() + cell.size();
+    return cell != "-" && std::from_chars(cell.data(), end, number).ptr != end;
+}
+
 // RFC 4180.
 std::string csv_text(const std::vector<Row>& rows) {
     std::string out;
-    for (const Row& row : rows) {
-        std::string line;
-        for (const std::string& cell : row) {
-            if (!line.empty()) line += ',';
-            std::string quoted = "\"";
-            for (const char c : cell)
-                quoted.append(c == '"' ? 2 : 1, c);
-            line += cell.find_first_of(",\"\r\n") == std::string::npos ? cell : quoted + "\"";
+    for (Row row : rows) {
+        for (std::string& cell : row) {
+            if (is_formula(cell)) cell.insert(0, 1, '\'');
+            if (cell.find_first_of(",\"") != std::string::npos)
+                cell = "\"" + replaced(cell, '"', "\"\"") + "\"";
         }
-        out += line + "\r\n";
+        out += fmt::format("{}\r\n", fmt::join(row, ","));
     }
     return out;
 }
@@ -95,15 +102,6 @@ std::string table(const std::vector<Row>& rows) {
         line.erase(line.find_last_not_of(' ') + 1);
         out += line + "\n";
     }
-    return out;
-}
-
-std::string base64(const std::string& bytes) {
-    std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-    EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                    reinterpret_cast<const unsigned char*>(bytes.data()),
-                    static_cast<int>(bytes.size()));
-    out.pop_back();
     return out;
 }
 
@@ -157,12 +155,8 @@ Json json_of(const google::protobuf::Message& message) {
     return out;
 }
 
-std::string yes_or_no(bool is) {
-    return is ? "yes" : "no";
-}
-
 std::string cell_of(const Json& value) {
-    if (value.is_boolean()) return yes_or_no(value.get<bool>());
+    if (value.is_boolean()) return value.get<bool>() ? "yes" : "no";
     std::string out;
     if (value.is_array()) {
         for (const Json& each : value)
@@ -173,403 +167,271 @@ std::string cell_of(const Json& value) {
     return out.empty() ? "-" : out;
 }
 
-std::string in_words(std::string field) {
+// The headings for people that differ from the field's name.
+const std::map<std::string, const char*> kHeadings{{"away_seconds", "away"},
+                                                   {"bytes", "size"},
+                                                   {"connected_at", "age"},
+                                                   {"disk_bytes", "disk size"},
+                                                   {"disk_used_bytes", "disk used"},
+                                                   {"expiry_seconds", "session expiry"},
+                                                   {"log_bytes", "log size"},
+                                                   {"log_bytes_before", "log size before"},
+                                                   {"memory_bytes", "memory"},
+                                                   {"not_after", "expires"},
+                                                   {"output_bytes", "unsent"},
+                                                   {"pace_delay_ms", "pacing"},
+                                                   {"queue_bytes_max", "bytes limit"},
+                                                   {"queue_messages_max", "limit"},
+                                                   {"queue_policy", "policy"},
+                                                   {"queued_ms", "cpu wait"},
+                                                   {"retained_bytes", "retained"},
+                                                   {"seconds_left", "expires in"},
+                                                   {"system_ms", "system time"},
+                                                   {"until", "expires"},
+                                                   {"uptime_seconds", "uptime"},
+                                                   {"user_ms", "user time"}};
+
+bool is_one_of(std::string_view field, std::initializer_list<std::string_view> fields) {
+    return std::ranges::find(fields, field) != fields.end();
+}
+
+// A node's own entry has its name beside the ID.
+bool is_own_id(const std::string& field, const Json& entry) {
+    return field == "node" && entry.contains("running");
+}
+
+std::string label_of(std::string field, const Json& entry, const Output& form) {
+    if (form.for_people() && is_own_id(field, entry)) return "id";
+    if (form.for_people() && kHeadings.contains(field)) return kHeadings.at(field);
     std::ranges::replace(field, '_', ' ');
     return field;
 }
 
-std::string title_of(const std::string& field) {
-    std::string out = in_words(field);
+std::string title_of(const std::string& field, const Json& entry, const Output& form) {
+    std::string out = label_of(field, entry, form);
     for (char& c : out)
         c = static_cast<char>(std::toupper(c));
     return out;
 }
 
+std::string number_cell(const std::string& field, uint64_t number, const Json& entry,
+                        const Output& form) {
+    if (is_one_of(field, {"node", "leader", "answered_by", "replaced_by"}) &&
+        !is_own_id(field, entry))
+        return form.node(static_cast<uint32_t>(number));
+    if (number == 0 && field == "seconds_left") {
+        // The expiry of a connected session has not started to run.
+        return entry.value("node", 0U) != 0 || entry.value("state", "") == "expired" ? "-"
+                                                                                     : "never";
+    }
+    if (number == 0 &&
+        is_one_of(field, {"away_seconds", "retained_bytes", "disk_bytes", "incarnation"}))
+        return "-";
+    if (number == 0 && field == "pace_delay_ms") return "no";
+    if (number == UINT32_MAX && field == "expiry_seconds") return "never";
+    if (field.find("seconds") != std::string::npos) return rounded_duration(number);
+    if (field.find("bytes") != std::string::npos) return human_bytes(number);
+    return std::to_string(number) + (field.ends_with("_ms") ? "ms" : "");
+}
+
+// For people with node names and units, otherwise raw.
+std::string cell_of(const std::string& field, const Json& entry, const Output& form) {
+    const Json& value = entry.at(field);
+    std::string raw = cell_of(value);
+    if (!form.for_people()) return raw;
+    // Without a policy the session is not durable, or an older node does not report its limits.
+    if (entry.value("queue_policy", "?").empty() && (raw == "0" || raw == "no") &&
+        is_one_of(field,
+                  {"queue_messages_max", "queue_bytes_max", "dropped", "evicted", "pace_delay_ms"}))
+        return "-";
+    if (value.is_number_unsigned()) return number_cell(field, value.get<uint64_t>(), entry, form);
+    if (value.is_number_float()) return fmt::format("{}", value.get<double>());
+    if (value.is_array() && is_one_of(field, {"nodes", "voters", "learners", "wanted"}))
+        return node_list(value.get<std::vector<uint32_t>>(), form);
+    if (field == "connected_at" && raw != "-") return age_text(raw);
+    if (!is_one_of(field, {"until", "not_after"})) return raw;
+    const auto left = seconds_until(raw, std::time(nullptr));
+    if (!left) return raw == "-" ? "never" : raw;
+    return raw + (*left < 0 ? " (expired)"
+                            : " (in " + rounded_duration(static_cast<uint64_t>(*left)) + ")");
+}
+
 std::string bare(const Json& value) {
-    return value.is_string() ? value.get<std::string>() : json_line(value);
+    return value.is_string() ? value.get<std::string>() : json_text(value);
 }
 
 // A line for each value that the path leads to.
-std::string picked(const Json& json, std::span<const PathStep> path) {
-    using Kind = PathStep::Kind;
-    if (path.empty()) return one_line(bare(json)) + "\n";
+std::string picked(const Json& json, std::span<const PathStep> path, const Output& form) {
+    if (path.empty()) return printable(bare(json), form) + "\n";
     const PathStep& step = path.front();
-    if (step.kind == Kind::Field)
-        return json.contains(step.field) ? picked(json.at(step.field), path.subspan(1)) : "";
+    if (step.kind == PathStep::Kind::Field)
+        return json.contains(step.field) ? picked(json.at(step.field), path.subspan(1), form) : "";
     if (!json.is_array()) return "";
     std::string out;
     int64_t at = step.index < 0 ? -static_cast<int64_t>(json.size()) : 0;
     for (const Json& each : json) {
-        if (step.kind == Kind::Index && at++ != step.index) continue;
-        if (step.kind == Kind::Where &&
+        if (step.kind == PathStep::Kind::Index && at++ != step.index) continue;
+        if (step.kind == PathStep::Kind::Where &&
             !(each.contains(step.field) && bare(each.at(step.field)) == step.value))
             continue;
-        out += picked(each, path.subspan(1));
+        out += picked(each, path.subspan(1), form);
     }
     return out;
 }
 
 // A column for every field of the list that the rows were made of.
-void widen(Shown& shown) {
-    for (const Json& list : shown.json) {
+void widen(const Json& json, Rows& shown, const Output& form) {
+    for (const Json& list : json) {
         if (!list.is_array() || list.empty() || list.size() != shown.rows.size()) continue;
         shown.titles.clear();
         shown.rows.clear();
         for (const auto& field : list.front().items())
-            shown.titles.push_back(title_of(field.key()));
+            shown.titles.push_back(title_of(field.key(), list.front(), form));
         for (const Json& entry : list) {
             Row& row = shown.rows.emplace_back();
-            for (const Json& value : entry)
-                row.push_back(one_line(cell_of(value)));
+            for (const auto& field : entry.items())
+                row.push_back(cell_of(field.key(), entry, form));
         }
         return;
     }
 }
 
-std::string text(Shown shown, const Output& form, bool headers) {
-    if (form == OutputForm::Json) return json_text(shown.json);
-    if (form == OutputForm::Yaml) return yaml_text(shown.json);
-    if (form == OutputForm::Path) return picked(shown.json, form.path);
-    if (form == OutputForm::Wide && !shown.titles.empty()) widen(shown);
+}  // namespace
+
+std::string shown_json(const Json& json, Rows rows, const Output& form, bool headers) {
+    if (form == OutputForm::Json) return json_text(json, 2) + "\n";
+    if (form == OutputForm::Yaml) return yaml_text(json);
+    if (form == OutputForm::Path) return picked(json, form.path, form);
+    if (form == OutputForm::Wide && !rows.titles.empty()) widen(json, rows, form);
     if (form == OutputForm::Name) {
         std::string out;
-        for (const std::string& name : shown.names)
-            out += name + "\n";
+        for (const std::string& name : rows.names) {
+            // Escaped, it would be the name of something else.
+            if (printable(name, form) == name) {
+                out += name + "\n";
+            } else {
+                remark("left out " + name + ", which has control characters; use -o json");
+            }
+        }
         return out;
     }
-    if (headers && !shown.titles.empty()) shown.rows.insert(shown.rows.begin(), shown.titles);
-    return form == OutputForm::Csv ? csv_text(shown.rows) : table(shown.rows);
+    for (Row& row : rows.rows) {
+        for (std::string& cell : row)
+            cell = printable(cell, form);
+    }
+    if (rows.sort && form.for_people()) {
+        std::ranges::sort(rows.rows, [](const Row& left, const Row& right) {
+            return std::ranges::lexicographical_compare(left, right, natural_less);
+        });
+    }
+    if (headers && !rows.titles.empty()) rows.rows.insert(rows.rows.begin(), rows.titles);
+    return form == OutputForm::Csv ? csv_text(rows.rows) : table(rows.rows);
 }
 
-std::string in_stream(Shown shown, const Output& form) {
-    if (form == OutputForm::Json) return json_line(shown.json) + "\n";
-    return (form == OutputForm::Yaml ? "---\n" : "") + text(std::move(shown), form, false);
+std::string streamed_json(const Json& json, Rows rows, const Output& form) {
+    if (form == OutputForm::Json) return json_text(json) + "\n";
+    return (form == OutputForm::Yaml ? "---\n" : "") +
+           shown_json(json, std::move(rows), form, false);
 }
 
-Rows fields_in(const Json& object) {
+Rows fields_in(const Json& object, const Output& form) {
     Rows out;
-    for (const auto& [field, value] : object.items())
-        out.rows.push_back({in_words(field), cell_of(value)});
-    out.names.push_back(one_line(cell_of(object.front())));
+    for (const auto& field : object.items())
+        out.rows.push_back(
+            {label_of(field.key(), object, form), cell_of(field.key(), object, form)});
+    out.names.push_back(cell_of(object.front()));
     return out;
 }
 
-Json json_of(const NodeView& node) {
-    return {{"id", node.id},
-            {"name", node.name},
-            {"address", node.address},
-            {"state", node.state},
-            {"running", node.running},
-            {"incarnation", node.incarnation},
-            {"replicas", node.replicas},
-            {"leads", node.leads},
-            {"note", node.note},
-            {"replaced_by", node.replaced_by},
-            {"unreachable", node.unreachable},
-            {"stale", node.stale}};
+std::string node_list(const std::vector<uint32_t>& nodes, const Output& form,
+                      const char* separator) {
+    std::string out;
+    for (const uint32_t node : nodes)
+        out += (out.empty() ? "" : separator) + form.node(node);
+    return out.empty() ? "-" : out;
 }
 
-Json json_of(const GroupView& group) {
-    return {{"id", group.id},
-            {"name", group.name},
-            {"leader", group.leader},
-            {"voters", group.voters},
-            {"learners", group.learners},
-            {"wanted", group.wanted},
-            {"moving", group.moving},
-            {"voters_wanted", group.voters_wanted},
-            {"stale", group.stale}};
-}
-
-Json json_of(const ClusterView& cluster) {
-    return {{"cluster_id", cluster.cluster_id},
-            {"answered_by", cluster.answered_by},
-            {"ready", cluster.not_ready.empty()},
-            {"not_ready", cluster.not_ready},
-            {"nodes", cluster.nodes},
-            {"nodes_running", cluster.running},
-            {"shards", cluster.shards},
-            {"replication_factor", cluster.replication_factor},
-            {"feature_level", cluster.feature_level},
-            {"meta_leader", cluster.meta_leader},
-            {"groups_leaderless", cluster.leaderless},
-            {"groups_moving", cluster.moving},
-            {"nodes_unreachable", cluster.unreachable},
-            {"groups_without_quorum", cluster.without_quorum},
-            {"groups_under_replicated", cluster.under_replicated},
-            {"stale", cluster.stale}};
-}
-
-// It has left, and a member or a later node has its name.
-bool superseded(const NodeView& node, const std::vector<NodeView>& nodes) {
-    return node.state == "gone" && std::ranges::any_of(nodes, [&node](const NodeView& other) {
-               return other.name == node.name && (other.state != "gone" || other.id > node.id);
-           });
-}
-
-}  // namespace
-
-std::string one_line(std::string text) {
-    std::ranges::replace_if(
-        text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }, ' ');
+std::string with_node_names(std::string text, const Output& form) {
+    constexpr std::string_view kWord = "node ";
+    for (std::size_t at = 0; (at = text.find(kWord, at)) != std::string::npos;) {
+        at += kWord.size();
+        const std::size_t end = std::min(text.find_first_of(" :,;)", at), text.size());
+        uint32_t id = 0;
+        const auto read = std::from_chars(text.data() + at, text.data() + end, id);
+        if (id != 0 && read.ptr == text.data() + end) text.replace(at, end - at, form.node(id));
+    }
     return text;
 }
 
-Rows columns_of(const google::protobuf::Message& answer, const std::vector<std::string>& fields) {
-    Rows out;
-    for (const std::string& field : fields)
-        out.titles.push_back(title_of(field));
-    const Json all = json_of(answer);
-    for (const Json& entry : all.front()) {
+std::string size_text(uint64_t bytes, const Output& form) {
+    return form.for_people() ? human_bytes(bytes) : fmt::format("{} bytes", bytes);
+}
+
+std::string age_text(const std::string& rfc3339) {
+    const auto until = seconds_until(rfc3339, std::time(nullptr));
+    return until ? rounded_duration(static_cast<uint64_t>(std::max<int64_t>(-*until, 0))) : "";
+}
+
+Rows columns_of(const google::protobuf::Message& answer, const std::vector<std::string>& fields,
+                const Output& form) {
+    const google::protobuf::FieldDescriptor* list = nullptr;
+    for (int at = 0; list == nullptr || !list->is_repeated(); ++at)
+        list = answer.GetDescriptor()->field(at);
+    const int count = answer.GetReflection()->FieldSize(answer, list);
+    Rows out{{}, {}, {}, true};
+    Json entry = Json::object();
+    for (int at = 0; at < count; ++at) {
+        entry = json_of(answer, list, at);
         Row& row = out.rows.emplace_back();
         for (const std::string& field : fields)
-            row.push_back(cell_of(entry.at(field)));
-        out.names.push_back(one_line(row.front()));
+            row.push_back(cell_of(field, entry, form));
+        out.names.push_back(cell_of(entry.at(fields.front())));
     }
+    for (const std::string& field : fields)
+        out.titles.push_back(title_of(field, entry, form));
     return out;
 }
 
-Rows fields_of(const google::protobuf::Message& answer) {
-    return fields_in(json_of(answer));
+Rows fields_of(const google::protobuf::Message& answer, const Output& form) {
+    return fields_in(json_of(answer), form);
 }
 
 std::string streamed(const google::protobuf::Message& answer, const std::string& line,
                      const Output& form) {
-    return in_stream(
-        {form.whole() ? json_of(answer) : Json(), {}, {{one_line(line)}}, {one_line(line)}}, form);
+    return streamed_json(form.whole() ? json_of(answer) : Json(),
+                         {{}, {{line}}, {printable(line, form)}}, form);
 }
 
 std::string shown(const google::protobuf::Message& answer, Rows rows, const Output& form,
                   bool headers) {
-    for (Row& row : rows.rows)
-        std::ranges::transform(row, row.begin(), one_line);
     const bool whole = form.whole() || form == OutputForm::Wide;
-    return text({whole ? json_of(answer) : Json(), std::move(rows.titles), std::move(rows.rows),
-                 std::move(rows.names)},
-                form, headers);
+    return shown_json(whole ? json_of(answer) : Json(), std::move(rows), form, headers);
 }
 
-std::vector<std::vector<std::string>> problems_of(const ClusterView& cluster) {
+std::vector<std::vector<std::string>> problems_of(const v1::ClusterStatusReply& cluster) {
     std::vector<Row> out;
-    if (!cluster.unreachable.empty()) {
+    if (!cluster.nodes_unreachable().empty()) {
         out.push_back(
-            {"unreachable", one_line(fmt::format("{}", fmt::join(cluster.unreachable, ", ")))});
+            {"unreachable", fmt::format("{}", fmt::join(cluster.nodes_unreachable(), ", "))});
     }
-    if (cluster.without_quorum > 0)
-        out.push_back({"no quorum", fmt::format("{} groups", cluster.without_quorum)});
-    if (cluster.under_replicated > 0)
-        out.push_back({"lack replicas", fmt::format("{} groups", cluster.under_replicated)});
-    if (cluster.stale) out.push_back({"stale", kStaleReason});
+    if (cluster.groups_without_quorum() > 0)
+        out.push_back({"no quorum", fmt::format("{} groups", cluster.groups_without_quorum())});
+    if (cluster.groups_under_replicated() > 0)
+        out.push_back(
+            {"under-replicated", fmt::format("{} groups", cluster.groups_under_replicated())});
+    if (cluster.stale()) out.push_back({"stale", kStaleReason});
     return out;
 }
 
-std::string shown(const ClusterView& cluster, const Output& form) {
-    const std::string meta = cluster.meta_leader == 0
-                                 ? "no known leader"
-                                 : fmt::format("led by node {}", cluster.meta_leader);
-    Shown out{json_of(cluster),
-              {},
-              {{"cluster", cluster.cluster_id},
-               {"answered by", fmt::format("node {}", cluster.answered_by)},
-               {"ready", cluster.not_ready.empty() ? "yes" : "no: " + cluster.not_ready},
-               {"nodes", fmt::format("{} of {} running", cluster.running, cluster.nodes)},
-               {"shards", fmt::format("{}, {} copies of each at most", cluster.shards,
-                                      cluster.replication_factor)},
-               {"features", fmt::format("level {}", cluster.feature_level)},
-               {"meta", meta},
-               {"groups", fmt::format("{} without a known leader, {} moving", cluster.leaderless,
-                                      cluster.moving)}},
-              {cluster.cluster_id}};
-    if (form != OutputForm::Csv) {
-        for (Row& row : problems_of(cluster))
-            out.rows.push_back(std::move(row));
-    }
-    return text(std::move(out), form, false);
-}
-
-std::string shown(const std::vector<NodeView>& nodes, const Output& form, bool headers) {
-    Shown out{{{"nodes", Json::array()}},
-              {"ID", "NAME", "STATE", "RUNNING", "REPLICAS", "LEADS", "ADDRESS", "NOTE"},
-              {}};
-    for (const NodeView& node : nodes) {
-        out.json["nodes"].push_back(json_of(node));
-        out.names.push_back(node.name);
-        const bool for_people = form == OutputForm::Table;
-        if (for_people && superseded(node, nodes)) continue;
-        std::string note = one_line(node.note);
-        if (for_people && node.unreachable)
-            note.insert(0, note.empty() ? "unreachable" : "unreachable; ");
-        out.rows.push_back({std::to_string(node.id), node.name, node.state, yes_or_no(node.running),
-                            std::to_string(node.replicas), std::to_string(node.leads), node.address,
-                            note});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const std::vector<GroupView>& groups, const Output& form, bool headers) {
-    Shown out{{{"groups", Json::array()}},
-              {"ID", "NAME", "LEADER", "VOTERS", "LEARNERS", "MOVES TO"},
-              {}};
-    const auto nodes = [](const std::vector<uint32_t>& some) {
-        return some.empty() ? "-" : fmt::format("{}", fmt::join(some, " "));
-    };
-    for (const GroupView& group : groups) {
-        out.json["groups"].push_back(json_of(group));
-        out.names.push_back(group.name);
-        out.rows.push_back({std::to_string(group.id), group.name,
-                            group.leader == 0 ? "none" : std::to_string(group.leader),
-                            nodes(group.voters), nodes(group.learners),
-                            group.moving ? nodes(group.wanted) : ""});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const Contexts& contexts, const Output& form, bool headers) {
-    Shown out{{{"current", contexts.current}, {"contexts", Json::array()}},
-              {"CURRENT", "NAME", "SERVERS", "TLS"},
-              {}};
-    for (const auto& [name, endpoint] : contexts.by_name) {
-        const std::string servers = fmt::format("{}", fmt::join(endpoint.servers, ","));
-        out.json["contexts"].push_back({{"name", name},
-                                        {"servers", endpoint.servers},
-                                        {"tls_cert", endpoint.tls_cert},
-                                        {"tls_key", endpoint.tls_key},
-                                        {"tls_ca", endpoint.tls_ca},
-                                        {"server_name", endpoint.server_name}});
-        out.names.push_back(name);
-        out.rows.push_back({name == contexts.current ? "*" : "", name, servers,
-                            yes_or_no(!endpoint.tls_ca.empty())});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const std::vector<UserView>& users, const Output& form, bool headers) {
-    Shown out{{{"users", Json::array()}}, {"NAME", "GROUPS"}, {}};
-    for (const UserView& user : users) {
-        out.json["users"].push_back({{"name", user.name}, {"groups", user.groups}});
-        out.names.push_back(user.name);
-        out.rows.push_back({user.name, user.groups});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const std::vector<RuleListView>& lists, const Output& form, bool headers) {
-    Shown out{{{"lists", Json::array()}}, {"NAME", "BYTES"}, {}};
-    for (const RuleListView& list : lists) {
-        out.json["lists"].push_back({{"name", list.name}, {"bytes", list.bytes}});
-        out.names.push_back(list.name);
-        out.rows.push_back({list.name, std::to_string(list.bytes)});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const std::vector<SettingView>& settings, const Output& form, bool headers) {
-    Shown out{{{"settings", Json::array()}}, {"OPTION", "NODES", "VALUE"}, {}};
-    for (const SettingView& each : settings) {
-        out.json["settings"].push_back(
-            {{"option", each.option}, {"value", each.value}, {"nodes", each.nodes}});
-        out.names.push_back(each.option);
-        out.rows.push_back(
-            {each.option, fmt::format("{}", fmt::join(each.nodes, ",")), one_line(each.value)});
-    }
-    return text(std::move(out), form, headers);
-}
-
-std::string shown(const Endpoint& endpoint, const Output& form) {
-    const Json json{{"servers", endpoint.servers},         {"tls_cert", endpoint.tls_cert},
-                    {"tls_key", endpoint.tls_key},         {"tls_ca", endpoint.tls_ca},
-                    {"server_name", endpoint.server_name}, {"token_file", endpoint.token_file}};
-    return text({json, {}, fields_in(json).rows, endpoint.servers}, form, false);
-}
-
-std::string shown(const AclVerdict& verdict, const Output& form) {
-    return text({{{"allowed", verdict.allowed}, {"reason", verdict.reason}},
-                 {},
-                 {{verdict.reason}},
-                 {verdict.allowed ? "allowed" : "denied"}},
-                form, false);
-}
-
-std::string shown(const NodeView& node, const Output& form) {
-    const std::string line =
-        node.id == 0 ? "the node is forgotten"
-                     : fmt::format("node {} ({}) is {}, holds {} replicas and leads {} groups",
-                                   node.id, node.name, node.state, node.replicas, node.leads);
-    return text({{{"node", node.id == 0 ? Json() : json_of(node)}}, {}, {{line}}, {node.name}},
-                form, false);
-}
-
-// Nothing where the backup itself went to standard output.
-std::string shown(const BackupView& backup, const Output& form) {
-    if (backup.file.empty()) return "";
-    return text({{{"file", backup.file},
-                  {"cluster_id", backup.cluster_id},
-                  {"made", backup.made},
-                  {"version", backup.version},
-                  {"shards", backup.shards},
-                  {"groups", backup.groups},
-                  {"bytes", backup.bytes}},
-                 {},
-                 {{"file", backup.file},
-                  {"cluster", backup.cluster_id},
-                  {"made", backup.made + " by version " + backup.version},
-                  {"holds", fmt::format("{} shards, {} bytes", backup.shards, backup.bytes)}},
-                 {backup.file}},
-                form, false);
-}
-
-std::string shown(const AuditView& log, const Output& form) {
-    return text(
-        {{{"lines", log.lines},
-          {"first", log.first},
-          {"last", log.last},
-          {"torn", log.torn},
-          {"since", log.since},
-          {"until", log.until},
-          {"hash", log.hash}},
-         {},
-         {{"lines", fmt::format("{} to {}, each follows the one before", log.first, log.last)},
-          {"torn", fmt::format("{} cut off by crashes", log.torn)},
-          {"from", log.since + " to " + log.until},
-          {"hash", log.hash}},
-         {log.hash}},
-        form, false);
-}
-
-std::string shown_version(const std::string& version, const Output& form) {
-    return text({{{"version", version}}, {}, {{"quoratectl " + version}}, {version}}, form, false);
-}
-
-std::string shown(const mqtt::Message& message, const Output& form) {
-    const Json json{{"topic", message.topic},
-                    {"qos", static_cast<unsigned>(message.qos)},
-                    {"retain", message.retain},
-                    {"payload", base64(message.payload)}};
-    const std::string topic = one_line(message.topic);
-    return in_stream({json, {}, {{topic, one_line(message.payload)}}, {topic}}, form);
-}
-
-std::string shown(const CheckResult& result, const Output& form) {
-    if (form == OutputForm::Prometheus) {
-        const auto gauge = [&form](const char* name, const char* help, double value) {
-            return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0}{{check=\"{2}\"}} {3}\n", name,
-                               help, form.check, value);
-        };
-        return gauge("quorate_check_status", "0 ok, 1 warning, 2 critical, 3 unknown.",
-                     static_cast<int>(result.status)) +
-               (result.value ? gauge("quorate_check_value", "What was judged.", *result.value)
-                             : "");
-    }
-    std::string line = fmt::format("{} - {}", to_string(result.status), result.text);
-    if (form == OutputForm::Nagios && result.value)
-        line += fmt::format(" | {}={:f}", form.check, *result.value);
-    return text({{{"status", to_string(result.status)},
-                  {"text", result.text},
-                  {"value", result.value ? Json(*result.value) : Json()}},
-                 {},
-                 {{line}},
-                 {to_string(result.status)}},
-                form, false);
+std::string cluster_summary(const v1::ClusterStatusReply& cluster) {
+    std::string line =
+        fmt::format("{} of {} nodes running, {} groups without a known leader, {} moving{}",
+                    cluster.nodes_running(), cluster.nodes(), cluster.groups_leaderless(),
+                    cluster.groups_moving(),
+                    cluster.not_ready().empty() ? "" : "; not ready: " + cluster.not_ready());
+    for (const Row& problem : problems_of(cluster))
+        line += fmt::format("; {}: {}", problem.front(), problem.back());
+    return line;
 }
 
 }  // namespace quorate::ctl

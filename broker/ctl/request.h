@@ -1,15 +1,17 @@
-// What quoratectl is asked to do: the verbs, and everything that an answer depends on.
+// What quoratectl is asked to do: the command, and everything that an answer depends on.
 //
 // Plain values. Thread: main. Errors: none. Spec: interfaces (quoratectl); operations §2.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
-#include "broker/ctl/upkeep/json_path.h"
+#include "broker/ctl/json_path.h"
 
 namespace quorate::ctl {
 
@@ -25,120 +27,13 @@ enum class ExitCode : uint8_t {
     Partial = 7,  // some node did not answer
 };
 
-enum class Verb : uint8_t {
-    ClusterStatus,
-    ClusterWait,
-    NodeList,
-    NodeDrain,
-    NodeUndrain,
-    NodeDecommission,
-    NodeForget,
-    RaftGroups,
-    UserList,
-    UserPut,
-    UserRemove,
-    AclList,
-    AclGet,
-    AclPut,
-    AclRemove,
-    AclTest,
-    ClientList,
-    ClientShow,
-    ClientDisconnect,
-    SessionList,
-    SessionShow,
-    SessionDelete,
-    QueueList,
-    QueueShow,
-    QueuePurge,
-    SubscriptionList,
-    SubscriptionMatch,
-    RetainedList,
-    RetainedGet,
-    RetainedDelete,
-    TopicExplain,
-    TraceTail,
-    Top,
-    DebugBundle,
-    ConfigList,
-    BackupCreate,
-    BackupVerify,
-    AuditVerify,
-    CheckConnection,
-    CheckLeader,
-    CheckQuorum,
-    CheckReplicas,
-    CheckLag,
-    CheckDisk,
-    CheckCertificates,
-    ClusterHealth,
-    ClusterTopology,
-    ClusterVersion,
-    NodeShow,
-    RaftStatus,
-    RaftTransfer,
-    RaftHash,
-    ClientBan,
-    ClientUnban,
-    ClientBans,
-    ListenerList,
-    TlsShow,
-    TlsReload,
-    ConfigReload,
-    ConfigGet,
-    ConfigDiff,
-    LimitsShow,
-    BackupRestore,
-    Publish,
-    Subscribe,
-    Version,
-    ContextAdd,
-    ContextUse,
-    ContextList,
-    ContextDelete,
-    ContextShow,
-    ContextTest,
-    ClusterMembers,
-    NodeAdd,
-    NodeRestartSafe,
-    NodeLogs,
-    NodeLogLevel,
-    NodeConfig,
-    RaftSnapshot,
-    ClientWatch,
-    SubscriptionShow,
-    TopicList,
-    QueuePeek,
-    ListenerShow,
-    ListenerEnable,
-    ListenerDisable,
-    TlsExpiry,
-    RoleList,
-    RoleShow,
-    TokenIssue,
-    TokenRevoke,
-    TokenList,
-    ConfigSet,
-    ConfigUnset,
-    ConfigApply,
-    ConfigExport,
-    ConfigValidate,
-    LimitsSet,
-    TraceStart,
-    TraceStop,
-    EventsWatch,
-    MetricsShow,
-    AuditTail,
-    CheckLatency,
-    DebugProfile,
-    DebugDump,
-    BenchPublish,
-    BenchSubscribe,
-    BenchConnect,
-    Explain,
-    ApiList,
-    ApiCall,
+struct Refusal {
+    ExitCode code = ExitCode::Failure;
+    std::string text;
 };
+
+template <typename T>
+using Answer = std::variant<T, Refusal>;
 
 enum class OutputForm : uint8_t { Table, Json, Yaml, Csv, Name, Wide, Nagios, Prometheus, Path };
 
@@ -151,10 +46,26 @@ struct Output {
     [[nodiscard]] bool whole() const {
         return form == OutputForm::Json || form == OutputForm::Yaml || form == OutputForm::Path;
     }
+    // These formats have node names, units and sorted rows; the others have raw values.
+    [[nodiscard]] bool for_people() const {
+        return form == OutputForm::Table || form == OutputForm::Wide;
+    }
+    // Standard error is for people, whatever the format of standard output.
+    [[nodiscard]] Output for_errors() const {
+        Output out;
+        out.node_name = node_name;
+        return out;
+    }
+    [[nodiscard]] std::string node(uint32_t id) const {
+        if (!for_people()) return std::to_string(id);
+        return id == 0 ? "-" : node_name(id);
+    }
 
     OutputForm form;
     JsonPath path;
-    std::string check;  // its name, for Nagios and Prometheus
+    std::string check;      // its name, for Nagios and Prometheus
+    bool terminal = false;  // standard output is one
+    std::function<std::string(uint32_t)> node_name = [](uint32_t id) { return std::to_string(id); };
 };
 
 struct Endpoint {
@@ -167,15 +78,6 @@ struct Endpoint {
     std::string token;        // in its place; no context remembers it
 
     bool operator==(const Endpoint&) const = default;
-};
-
-// What `cluster wait` waits for.
-struct Goal {
-    enum class Kind : uint8_t { Healthy, Settled, Nodes, Leader, Members, Version };
-
-    Kind kind = Kind::Healthy;
-    uint32_t nodes = 0;
-    std::string version{};
 };
 
 // Which clients are listed; texts may hold * for any characters.
@@ -208,14 +110,23 @@ struct MqttRequest {
     uint64_t count = 0;  // messages to wait for; 0: all that come in time
 };
 
+class AdminClient;
+struct Request;
+// Runs a command and prints its result. The caller prints a Refusal.
+using Handler = std::function<Answer<ExitCode>(AdminClient&, const Request&)>;
+
 struct Request {
-    Verb verb = Verb::ClusterStatus;
+    std::string command;  // "node drain"
+    Handler handler = nullptr;
+    bool destroys = false;  // it cannot be taken back
+    std::string context;
     Endpoint endpoint;
     Output output;
     std::chrono::milliseconds timeout{10'000};  // of one question, or of all that waits
-    std::string name;  // of a node, or its id; of a user, a context, a list, a file
+    std::string name;  // of a node, or its id; of a user, a context, a list
     std::string note;
     std::string node;         // that alone is asked, or that is to lead
+    std::string file;         // to read or write; "-": standard input or output
     std::string config_file;  // of a server
     std::string version;      // of this program
     uint32_t seconds = 0;     // of a ban, a token, a trace or a measurement; 0: not said
@@ -224,7 +135,6 @@ struct Request {
     uint32_t lines = 50;      // of a log
     MqttRequest mqtt;
     std::vector<std::string> words;  // of a question; names of files
-    Goal goal;
     ClientQuery clients;
     bool force = false;
     bool wait = false;        // until the order is carried out
@@ -235,10 +145,12 @@ struct Request {
     bool of_clients = false;  // of the audit logs: theirs
     bool quiet = false;
     bool headers = true;
-    bool differing = false;                          // of options: not the same on all nodes
-    bool once = false;                               // of a live view: one look
-    std::optional<std::chrono::milliseconds> watch;  // ask again and again, so far apart
-    std::optional<double> warn;                      // bounds of a check; none: its own
+    bool differing = false;  // of options: not the same on all nodes
+    bool all = false;        // of options: also those that are specific to a node
+    bool once = false;       // of a live view: one look
+    std::optional<std::chrono::milliseconds> watch;    // ask again and again, so far apart
+    std::optional<std::chrono::milliseconds> refresh;  // the same for `top`, which repeats itself
+    std::optional<double> warn;                        // bounds of a check; none: its own
     std::optional<double> critical;
 };
 

@@ -35,7 +35,7 @@ TEST_CASE("contexts are kept in a file that only their user reads", "[ctl]") {
     std::ofstream(path) << "{\"current\": 1}";
     const auto damaged = read_contexts(path);
     REQUIRE_FALSE(damaged.ok());
-    CHECK(damaged.error().message.starts_with(path + ": expected contexts"));
+    CHECK(damaged.error().message.starts_with(path + ": invalid contexts file"));
     CHECK_FALSE(write_contexts("/dev/null/contexts.json", before).ok());
 }
 

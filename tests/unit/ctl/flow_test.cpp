@@ -3,7 +3,6 @@
 
 #include "broker/ctl/command_line.h"
 #include "broker/ctl/durations.h"
-#include "broker/ctl/operate/flow_rows.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::ctl {
@@ -14,13 +13,18 @@ bool is_usage_error(const std::vector<std::string>& arguments) {
     return std::holds_alternative<ExitNow>(out) && std::get<ExitNow>(out).code == ExitCode::Usage;
 }
 
-TEST_CASE("a duration is a positive decimal number with one unit", "[ctl]") {
+TEST_CASE("a duration is numbers with units, or plain seconds", "[ctl]") {
     CHECK(parse_seconds("90s") == 90U);
     CHECK(parse_seconds("15m") == 900U);
     CHECK(parse_seconds("12h") == 43'200U);
     CHECK(parse_seconds("030d") == 2'592'000U);
     CHECK(parse_seconds("49710d") == 4'294'944'000U);
-    for (const char* text : {"", "d", "30", "0d", "-1d", "1M", "1ms", "1.5h", "1 d", "49711d"})
+    CHECK(parse_seconds("30") == 30U);
+    CHECK(parse_seconds("1h30m") == 5400U);
+    CHECK(parse_seconds("1.5h") == 5400U);
+    CHECK(parse_duration("1s250ms") == 1.25);
+    for (const char* text :
+         {"", "d", "1h30", "0d", "-1d", "1M", "1ms", "inf", ".", "1 d", "49711d"})
         CHECK_FALSE(parse_seconds(text));
 }
 
@@ -32,17 +36,6 @@ TEST_CASE("a duration is shown in the largest unit that leaves at least 2", "[ct
     CHECK(rounded_duration(2'678'405) == "31d");
 }
 
-TEST_CASE("a queue on an older node is listed without the figures that it lacks", "[ctl]") {
-    using Row = std::vector<std::string>;
-    Rows table{{"QUEUED", "QUEUE MESSAGES MAX", "QUEUE POLICY", "DROPPED", "PACE DELAY MS"},
-               {{"7", "400", "pace", "25", "120"}, {"9", "0", "-", "0", "0"}},
-               {}};
-    make_readable(table);
-    CHECK(table.titles == Row{"QUEUED", "LIMIT", "POLICY", "DROPPED", "PACING"});
-    CHECK(table.rows[0] == Row{"7", "400", "pace", "25", "120ms"});
-    CHECK(table.rows[1] == Row{"9", "-", "-", "-", "-"});
-}
-
 TEST_CASE("session delete takes either a client or a time away", "[ctl]") {
     const auto out = parse_command_line({"session", "delete", "--away-for", "30d"}, "1.2.3");
     REQUIRE(std::holds_alternative<Request>(out));
@@ -50,7 +43,7 @@ TEST_CASE("session delete takes either a client or a time away", "[ctl]") {
     CHECK(is_usage_error({"session", "delete", "--yes"}));
     CHECK(is_usage_error({"session", "delete", "--away-for", "0s"}));
     CHECK(is_usage_error({"session", "delete", "c", "--away-for", "30d"}));
-    CHECK(is_usage_error({"session", "delete", "c", "--user", "u"}));
+    CHECK(is_usage_error({"session", "delete", "--away-for", "30"}));
     for (const char* selector : {"--user", "--client"})
         CHECK(is_usage_error({"session", "delete", "--away-for", "30d", selector, "", "--yes"}));
 }

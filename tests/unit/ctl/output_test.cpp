@@ -1,72 +1,135 @@
 #include "broker/ctl/output.h"
 
+#include <quorate/v1/admin.pb.h>
+#include <quorate/v1/shards.pb.h>
+
+#include "broker/ctl/commands/commands.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::ctl {
 namespace {
 
-const NodeView kNode{3, "n3", "h:7400", "draining", true, 12884901889, 10, 0, "a\nnote", 0};
-
-TEST_CASE("nodes are a table whose columns are as wide as they need", "[ctl]") {
-    NodeView gone{11, "n11", "", "gone", false, 0, 0, 0, "", 12};
-    CHECK(shown({kNode, gone}, OutputForm::Table, true) ==
-          "ID  NAME  STATE     RUNNING  REPLICAS  LEADS  ADDRESS  NOTE\n"
-          "3   n3    draining  yes      10        0      h:7400   a note\n"
-          "11  n11   gone      no       0         0\n");
-    CHECK(shown({gone}, OutputForm::Table, false) == "11  n11  gone  no  0  0\n");
+Output named(OutputForm form) {
+    Output out(form);
+    out.node_name = [](uint32_t id) { return "n" + std::to_string(id); };
+    return out;
 }
 
-TEST_CASE("the JSON of a node has stable names", "[ctl]") {
-    CHECK(shown(kNode, OutputForm::Json) ==
-          "{\n"
-          "  \"node\": {\n"
-          "    \"id\": 3,\n"
-          "    \"name\": \"n3\",\n"
-          "    \"address\": \"h:7400\",\n"
-          "    \"state\": \"draining\",\n"
-          "    \"running\": true,\n"
-          "    \"incarnation\": 12884901889,\n"
-          "    \"replicas\": 10,\n"
-          "    \"leads\": 0,\n"
-          "    \"note\": \"a\\nnote\",\n"
-          "    \"replaced_by\": 0,\n"
-          "    \"unreachable\": false,\n"
-          "    \"stale\": false\n"
-          "  }\n"
-          "}\n");
-    CHECK(shown(NodeView(), OutputForm::Json) == "{\n  \"node\": null\n}\n");
-    CHECK(shown(std::vector<NodeView>(), OutputForm::Json, true) == "{\n  \"nodes\": []\n}\n");
-    CHECK(shown(NodeView(), OutputForm::Table) == "the node is forgotten\n");
+std::string listed_as(const google::protobuf::Message& reply,
+                      const std::vector<std::string>& columns, const Output& form) {
+    return shown(reply, columns_of(reply, columns, form), form, true);
 }
 
-TEST_CASE("what is listed is also YAML, CSV and names", "[ctl]") {
-    const std::vector<GroupView> groups{{16, "shard-0", 2, {1, 2, 3}, {}, {1, 2, 3}, false},
-                                        {17, "shard-1", 0, {1, 2}, {4}, {1, 4}, true}};
-    CHECK(shown(groups, OutputForm::Table, true) ==
-          "ID  NAME     LEADER  VOTERS  LEARNERS  MOVES TO\n"
-          "16  shard-0  2       1 2 3   -\n"
-          "17  shard-1  none    1 2     4         1 4\n");
-    CHECK(shown(groups, OutputForm::Name, true) == "shard-0\nshard-1\n");
-    CHECK(shown(std::vector<GroupView>(), OutputForm::Name, true).empty());
-    CHECK(shown({kNode}, OutputForm::Yaml, true) ==
+v1::NodeListReply two_nodes() {
+    v1::NodeListReply out;
+    v1::Node& node = *out.add_nodes();
+    node.set_id(3);
+    node.set_name("n3");
+    node.set_running(true);
+    node.set_incarnation(12884901889);
+    node.set_note("a\nnote");
+    v1::Node& gone = *out.add_nodes();
+    gone.set_id(11);
+    gone.set_name("n11");
+    gone.set_state("gone");
+    gone.set_replaced_by(12);
+    return out;
+}
+
+v1::SessionListReply sessions_of(const std::vector<std::string>& client_ids) {
+    v1::SessionListReply out;
+    for (const std::string& id : client_ids)
+        out.add_sessions()->set_client_id(id);
+    return out;
+}
+
+TEST_CASE("the JSON and YAML of a node have stable names", "[ctl]") {
+    v1::NodeListReply reply = two_nodes();
+    reply.mutable_nodes()->RemoveLast();
+    CHECK(shown(reply, {}, OutputForm::Yaml, true) ==
           "nodes:\n"
           "  - id: 3\n"
           "    name: \"n3\"\n"
-          "    address: \"h:7400\"\n"
-          "    state: \"draining\"\n"
+          "    address: \"\"\n"
+          "    state: \"\"\n"
           "    running: true\n"
           "    incarnation: 12884901889\n"
-          "    replicas: 10\n"
+          "    replicas: 0\n"
           "    leads: 0\n"
           "    note: \"a\\nnote\"\n"
           "    replaced_by: 0\n"
           "    unreachable: false\n"
           "    stale: false\n");
-    NodeView node = kNode;
-    node.note = "a \"b\", c";
-    CHECK(shown({node}, OutputForm::Csv, true) ==
-          "ID,NAME,STATE,RUNNING,REPLICAS,LEADS,ADDRESS,NOTE\r\n"
-          "3,n3,draining,yes,10,0,h:7400,\"a \"\"b\"\", c\"\r\n");
+    CHECK(shown(v1::NodeOrderReply(), {}, OutputForm::Json, true) == "{\n  \"node\": null\n}\n");
+    CHECK(shown(v1::NodeListReply(), {}, OutputForm::Json, true) == "{\n  \"nodes\": []\n}\n");
+}
+
+TEST_CASE("a table is sorted and has names and units, while CSV stays raw", "[ctl]") {
+    v1::SessionListReply reply = sessions_of({"c10", "c9", "c11"});
+    reply.mutable_sessions(0)->set_node(2);
+    reply.mutable_sessions(0)->set_queued_bytes(1536);
+    reply.mutable_sessions(2)->set_seconds_left(604'800);
+    const std::vector<std::string> columns{"client_id", "node", "seconds_left", "queued_bytes"};
+    CHECK(listed_as(reply, columns, named(OutputForm::Table)) ==
+          "CLIENT ID  NODE  EXPIRES IN  QUEUED BYTES\n"
+          "c9         -     never       0B\n"
+          "c10        n2    -           1.5KiB\n"
+          "c11        -     7d          0B\n");
+    CHECK(listed_as(reply, columns, named(OutputForm::Csv)) ==
+          "CLIENT ID,NODE,SECONDS LEFT,QUEUED "
+          "BYTES\r\nc10,2,0,1536\r\nc9,0,0,0\r\nc11,0,604800,0\r\n");
+    CHECK(listed_as(reply, columns, named(OutputForm::Name)) == "c10\nc9\nc11\n");
+}
+
+TEST_CASE("a queue on an older node is listed without the figures that it lacks", "[ctl]") {
+    v1::SessionListReply reply = sessions_of({"a", "b"});
+    reply.mutable_sessions(0)->set_queue_policy("pace");
+    reply.mutable_sessions(0)->set_queue_messages_max(400);
+    reply.mutable_sessions(0)->set_pace_delay_ms(120);
+    CHECK(listed_as(reply,
+                    {"client_id", "queue_messages_max", "queue_policy", "dropped", "pace_delay_ms"},
+                    {}) ==
+          "CLIENT ID  LIMIT  POLICY  DROPPED  PACING\n"
+          "a          400    pace    0        120ms\n"
+          "b          -      -       -        -\n");
+}
+
+TEST_CASE("a wide table has every field", "[ctl]") {
+    v1::GroupListReply reply;
+    v1::Group& group = *reply.add_groups();
+    group.set_id(16);
+    group.set_name("shard-0");
+    group.set_leader(2);
+    group.add_voters(1);
+    group.add_voters(2);
+    CHECK(listed_as(reply, {"name"}, named(OutputForm::Wide)) ==
+          "ID  NAME     LEADER  VOTERS  LEARNERS  WANTED  MOVING  VOTERS WANTED  STALE\n"
+          "16  shard-0  n2      n1,n2   -         -       no      0              no\n");
+}
+
+TEST_CASE("control characters and invalid UTF-8 are escaped visibly", "[ctl]") {
+    CHECK(escaped("a\n\t\x1b[2J\x7f") == "a\\n\\t\\x1b[2J\\u007f");
+    CHECK(escaped("\xc2\x9b\xc2\x85\xe2\x80\xa8") == "\\u009b\\u0085\\u2028");
+    CHECK(escaped(std::string{'\xe2', '\x80', '\xae'}) == "\\u202e");
+    CHECK(escaped("\xff-\xe2\x80") == "\\xff-\\xe2\\x80");
+    CHECK(escaped("Gr\xc3\xbcn \xf0\x9f\x99\x82") == "Gr\xc3\xbcn \xf0\x9f\x99\x82");
+    CHECK(escaped_lines("a\tb\r\nc\r\x1b\n") == "a\tb\r\nc\\r\\x1b\n");
+}
+
+TEST_CASE("a list of names has only names that exist", "[ctl]") {
+    const v1::SessionListReply reply = sessions_of({"a\nb", "c\xc2\x9b", "d"});
+    CHECK(listed_as(reply, {"client_id"}, {}) == "CLIENT ID\na\\nb\nc\\u009b\nd\n");
+    Output names(OutputForm::Name);
+    CHECK(listed_as(reply, {"client_id"}, names) == "c\xc2\x9b\nd\n");
+    names.terminal = true;
+    CHECK(listed_as(reply, {"client_id"}, names) == "d\n");
+}
+
+TEST_CASE("a CSV cell is quoted, and cannot become a formula", "[ctl]") {
+    const auto reply = sessions_of({"=1*2", "+1", "@a", "-1+2", " =1", "-1.5", "-", "a \"b\", c"});
+    CHECK(
+        listed_as(reply, {"client_id"}, OutputForm::Csv) ==
+        "CLIENT ID\r\n'=1*2\r\n'+1\r\n'@a\r\n'-1+2\r\n' =1\r\n-1.5\r\n-\r\n\"a \"\"b\"\", c\"\r\n");
 }
 
 TEST_CASE("a path picks values of the JSON, a line each", "[ctl]") {
@@ -75,10 +138,10 @@ TEST_CASE("a path picks values of the JSON, a line each", "[ctl]") {
         REQUIRE(path);
         Output form(OutputForm::Path);
         form.path = *path;
-        return shown({kNode, {11, "n11", "", "gone", false, 0, 0, 0, "", 12}}, form, true);
+        return shown(two_nodes(), {}, form, true);
     };
     CHECK(picked("{.nodes[*].name}") == "n3\nn11\n");
-    CHECK(picked("$.nodes[0].note") == "a note\n");
+    CHECK(picked("$.nodes[0].note") == "a\\nnote\n");
     CHECK(picked(".nodes[-1].id") == "11\n");
     CHECK(picked("{.nodes[?(@.state==\"gone\")].replaced_by}") == "12\n");
     CHECK(picked(".nodes[?(@.running==true)].name") == "n3\n");
@@ -88,38 +151,46 @@ TEST_CASE("a path picks values of the JSON, a line each", "[ctl]") {
         CHECK_FALSE(parse_json_path(wrong));
 }
 
-TEST_CASE("a wide table has every field", "[ctl]") {
-    const std::vector<GroupView> groups{{16, "shard-0", 2, {1, 2}, {}, {2, 1}, false}};
-    CHECK(shown(groups, OutputForm::Wide, true) ==
-          "ID  NAME     LEADER  VOTERS  LEARNERS  WANTED  MOVING  VOTERS WANTED  STALE\n"
-          "16  shard-0  2       1,2     -         2,1     no      0              no\n");
-}
-
-TEST_CASE("a check is one line, or JSON", "[ctl]") {
-    const CheckResult result{CheckStatus::Warning, "it takes long", 1.5};
-    CHECK(shown(result, OutputForm::Table) == "WARNING - it takes long\n");
-    CHECK(shown(result, OutputForm::Json) ==
-          "{\n  \"status\": \"WARNING\",\n  \"text\": \"it takes long\",\n"
-          "  \"value\": 1.5\n}\n");
+TEST_CASE("shards that are missing for one reason are one plain error", "[ctl]") {
+    v1::SessionListReply reply;
+    CHECK(missing_text(reply, {}).empty());
+    for (int shard = 0; shard < 64; ++shard) {
+        v1::MissingPart& part = *reply.add_missing();
+        part.set_part("shard-" + std::to_string(shard));
+        part.set_why(
+            "failed to connect to all addresses; last error: UNKNOWN: ipv4:127.0.0.1:23133: "
+            "Failed to connect to remote host: Connection refused");
+    }
+    CHECK(missing_text(reply, {}) ==
+          "no answer from shard-0, shard-1, shard-2 and 61 more: connection refused");
+    CHECK(with_node_names("node 3: down; node 1a, node 2", named(OutputForm::Table)) ==
+          "node n3: down; node 1a, node n2");
 }
 
 TEST_CASE("the status of a cluster says what is missing", "[ctl]") {
-    ClusterView view{"00ff", 2, "", 64, 3, 1, 0, 0, 3, 3};
-    CHECK(shown(view, OutputForm::Table) ==
+    v1::ClusterStatusReply view;
+    view.set_cluster_id("00ff");
+    view.set_answered_by(2);
+    view.set_shards(64);
+    view.set_replication_factor(3);
+    view.set_meta_leader(1);
+    view.set_nodes(3);
+    view.set_nodes_running(3);
+    CHECK(shown_status(view, named(OutputForm::Table)) ==
           "cluster      00ff\n"
-          "answered by  node 2\n"
+          "answered by  node n2\n"
           "ready        yes\n"
           "nodes        3 of 3 running\n"
-          "shards       64, 3 copies of each at most\n"
+          "shards       64, replication factor 3\n"
           "features     level 0\n"
-          "meta         led by node 1\n"
+          "meta         led by node n1\n"
           "groups       0 without a known leader, 0 moving\n");
-    view.not_ready = "cut off";
-    view.meta_leader = 0;
-    const std::string text = shown(view, OutputForm::Table);
+    view.set_not_ready("cut off");
+    view.set_meta_leader(0);
+    const std::string text = shown_status(view, OutputForm::Table);
     CHECK(text.find("no: cut off") != std::string::npos);
     CHECK(text.find("no known leader") != std::string::npos);
-    CHECK(shown(view, OutputForm::Json).find("\"ready\": false") != std::string::npos);
+    CHECK(shown_status(view, OutputForm::Json).find("\"ready\": false") != std::string::npos);
 }
 
 }  // namespace

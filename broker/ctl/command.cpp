@@ -1,0 +1,41 @@
+#include "broker/ctl/command.h"
+
+#include <utility>
+
+#include "broker/ctl/text.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::ctl {
+std::string Flag::name() const {
+    const std::string_view all = names;
+    if (positional())
+        return std::string(all.starts_with('[') ? all.substr(1, all.size() - 2) : all);
+    return split(all.substr(all.find("--")), ',').front();
+}
+
+const char* check_not_empty(const std::string& text) {
+    return text.empty() ? "a value that is not empty" : nullptr;
+}
+
+const char* check_topic_name(const std::string& text) {
+    return mqtt::valid_topic_name(text) ? nullptr : "a topic name without wildcards";
+}
+
+const char* check_setting(const std::string& text) {
+    const std::size_t sign = text.find('=');
+    return sign == 0 || sign >= text.size() - 1 ? "OPTION=VALUE" : nullptr;
+}
+
+void CommandTable::add_group(const char* name, const char* about) {
+    add(name, nullptr, about, "").group = true;
+}
+
+Command& CommandTable::add(std::string_view path, Handler handler, const char* about,
+                           const char* examples, std::vector<Flag> flags) {
+    const std::vector<std::string> words = split(path, ' ');
+    return commands.emplace_back(Command{words.size() > 1 ? words.front() : "",
+                                         split(words.back(), '|'), about, examples,
+                                         std::move(handler), std::move(flags)});
+}
+
+}  // namespace quorate::ctl

@@ -1,0 +1,111 @@
+// `acl`: the lists of access rules that the cluster keeps.
+#include <quorate/v1/admin.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/ctl/commands/commands.h"
+#include "broker/ctl/files.h"
+
+namespace quorate::ctl {
+namespace {
+
+constexpr std::size_t kBytesMax = 256U << 10;  // of a list
+
+void list_ended(const Request& request, const v1::AclReply& reply) {
+    const auto listed = static_cast<uint64_t>(reply.subscriptions_size());
+    if (listed == 0 && !request.output.whole()) return;
+    print(shown(reply, columns_of(reply, {"client_id", "user", "filter"}, request.output),
+                request.output, request.headers));
+    if (listed > 0 && listed < reply.subscriptions_ended() && request.output.for_people())
+        print(fmt::format("and {} more\n", reply.subscriptions_ended() - listed));
+}
+
+template <typename Asked>
+Answer<ExitCode> change_list(AdminClient& client, const Request& request, const char* method,
+                             Asked asked) {
+    asked.set_name(request.name);
+    asked.set_dry_run(request.dry_run);
+    v1::AclReply reply;
+    if (auto refusal = client.call({method}, asked, reply)) return *refusal;
+    const uint64_t ended = reply.subscriptions_ended();
+    if (request.quiet || (ended == 0 && !request.dry_run)) return ExitCode::Ok;
+    if (request.dry_run) list_ended(request, reply);
+    remark(fmt::format("this {} {}{} of {}{}", request.dry_run ? "would end" : "ended",
+                       reply.counted_all() ? "" : "at least ", counted(ended, "subscription"),
+                       counted(reply.clients_affected(), "connected client"),
+                       ended == 0 ? ""
+                                  : ". Such clients are disconnected and must subscribe again; "
+                                    "undoing the change does not restore their subscriptions"));
+    return ExitCode::Ok;
+}
+
+Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
+    const Answer<std::string> text = read_input(request.file, kBytesMax);
+    if (const auto* refusal = std::get_if<Refusal>(&text)) return *refusal;
+    v1::AclPutRequest asked;
+    asked.set_text(std::get<std::string>(text));
+    return change_list(client, request, "Admin.AclPut", asked);
+}
+
+Answer<ExitCode> remove_acl(AdminClient& client, const Request& request) {
+    return change_list(client, request, "Admin.AclRemove", v1::AclRemoveRequest());
+}
+
+Answer<ExitCode> list_acls(AdminClient& client, const Request& request) {
+    v1::AclListReply reply;
+    if (auto refusal = client.call({"Admin.AclList"}, reply)) return *refusal;
+    return tell_list(request, reply, {"name", "bytes"}, RowOrder::AsListed);
+}
+
+Answer<ExitCode> get_acl(AdminClient& client, const Request& request) {
+    v1::AclGetRequest asked;
+    asked.set_name(request.name);
+    v1::AclGetReply reply;
+    if (auto refusal = client.call({"Admin.AclGet"}, asked, reply)) return *refusal;
+    return print(reply.text()) ? ExitCode::Ok : ExitCode::Failure;
+}
+
+Answer<ExitCode> test_acl(AdminClient& client, const Request& request) {
+    if (request.words.size() < 2 || request.words.size() > 16)
+        return Refusal{ExitCode::Usage,
+                       "expected publish TOPIC or subscribe FILTER, then up to 14 NAME=VALUE"};
+    v1::AclTestRequest asked;
+    for (const std::string& word : request.words)
+        asked.add_words(word);
+    v1::AclTestReply reply;
+    if (auto refusal = client.call({"Admin.AclTest"}, asked, reply)) return *refusal;
+    const ExitCode code =
+        tell_line(request, reply, reply.reason(), reply.allowed() ? "allowed" : "denied");
+    return reply.allowed() ? code : ExitCode::Failure;
+}
+
+}  // namespace
+
+void add_acl_commands(CommandTable& table) {
+    Request& to = table.to;
+    const Flag name{"NAME", &to.name, "", "Name of the ACL"};
+    const Flag dry_run{"--dry-run", &to.dry_run, "",
+                       "List the subscriptions that would end, and change nothing"};
+    table.add_group("acl", "Manage and test the cluster's access control lists.");
+    table.add(
+        "acl list", list_acls,
+        "List the ACLs in the order of evaluation. A node's own auth.acl file comes before them.",
+        "");
+    table.add("acl get", get_acl, "Print the rules of an ACL.", "plant", name);
+    table.add("acl put", put_acl,
+              "Create or replace an ACL. It takes YAML rules as in auth.acl. Subscriptions that "
+              "the new rules deny are ended.",
+              "plant -f acl.yaml --dry-run\nplant <acl.yaml", name,
+              Flag{"-f,--file", &to.file, "FILE", "The rules (default: -, standard input)",
+                   check_not_empty},
+              dry_run);
+    table.add("acl remove", remove_acl, "Remove an ACL.", "plant --dry-run", name, dry_run);
+    table.add("acl test", test_acl,
+              "Show which rule allows or denies an action. Exits with 1 if it is denied.",
+              "publish plant/7/state user=pump-7\nsubscribe 'plant/#' user=alice group=ops",
+              Flag{"ACTION", &to.words, "",
+                   "publish TOPIC or subscribe FILTER, then NAME=VALUE for user, group, client_id, "
+                   "cn, address, listener, qos or retain"});
+}
+
+}  // namespace quorate::ctl

@@ -1,0 +1,208 @@
+// `backup`: written to a file or a pipe, checked, restored.
+#include <cstdio>
+#include <ctime>
+#include <filesystem>
+#include <utility>
+
+#include <fcntl.h>
+#include <quorate/v1/admin.pb.h>
+#include <unistd.h>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "broker/ctl/commands/commands.h"
+#include "broker/ctl/files.h"
+#include "broker/ctl/programs.h"
+#include "proto/backup/backup_file.h"
+
+namespace quorate::ctl {
+namespace {
+
+constexpr std::size_t kReadBytes = std::size_t{1} << 20U;
+
+Status look_at(const BackupHead& /*head*/, const BackupPart& /*part*/) {
+    return {};
+}
+
+ExitCode tell_backup(const Request& request, const BackupReader& backup, const std::string& file) {
+    const BackupHead& head = backup.head();
+    const std::string cluster = fmt::format("{:016x}", head.cluster_id);
+    const std::string made =
+        fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(static_cast<std::time_t>(head.made_s)));
+    const Json json{{"file", file},           {"cluster_id", cluster},
+                    {"made", made},           {"version", head.version},
+                    {"shards", head.shards},  {"groups", backup.groups()},
+                    {"bytes", backup.bytes()}};
+    Rows out{{}, {}, {file}};
+    out.rows.push_back({"file", file});
+    out.rows.push_back({"cluster", cluster});
+    out.rows.push_back({"made", made + " by version " + head.version});
+    out.rows.push_back({"holds", fmt::format("{} shards, {}", head.shards,
+                                             size_text(backup.bytes(), request.output))});
+    return tell_json(request, json, std::move(out));
+}
+
+// So that the name outlives a power loss as the bytes do.
+bool sync_folder_of(const std::string& path) {
+    const std::string folder = std::filesystem::path(path).parent_path().string();
+    const int descriptor =
+        ::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (descriptor < 0) return false;
+    const bool synced = ::fsync(descriptor) == 0;
+    ::close(descriptor);
+    return synced;
+}
+
+// A file that is removed unless it was kept.
+class NewFile {
+  public:
+    explicit NewFile(std::string path) : path_(std::move(path)) {
+        descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    }
+    ~NewFile() {
+        if (descriptor_ < 0) return;
+        ::close(descriptor_);
+        if (!kept_) ::unlink(path_.c_str());
+    }
+    NewFile(const NewFile&) = delete;
+    NewFile& operator=(const NewFile&) = delete;
+
+    [[nodiscard]] int descriptor() const { return descriptor_; }
+    [[nodiscard]] const std::string& path() const { return path_; }
+    [[nodiscard]] bool keep_as(const std::string& path) {
+        kept_ = ::fsync(descriptor_) == 0 && std::rename(path_.c_str(), path.c_str()) == 0;
+        return kept_ && sync_folder_of(path);
+    }
+
+  private:
+    const std::string path_;
+    int descriptor_ = -1;
+    bool kept_ = false;
+};
+
+// What comes from the cluster goes to `out` and through `backup`.
+std::optional<Refusal> receive(AdminClient& client, const Request& request, int out,
+                               const std::string& name, BackupReader& backup) {
+    std::optional<Refusal> broken;
+    v1::BackupPiece piece;
+    Progress progress(request, "waiting for the backup to start");
+    const auto sink = [&] {
+        const Status taken = backup.add(piece.bytes(), look_at);
+        if (!taken.ok()) broken = Refusal{ExitCode::Failure, taken.error().message};
+        if (!broken && !write_all(out, piece.bytes())) broken = file_error(name);
+        progress.update(fmt::format("backing up: {} received", human_bytes(backup.bytes())));
+        return !broken;
+    };
+    const auto refused = client.call({"Admin.BackupCreate", {}, sink, {}, &progress}, piece);
+    if (broken) return broken;
+    if (refused) return refused;
+    const Status whole = backup.finish();
+    if (whole.ok()) return std::nullopt;
+    return Refusal{ExitCode::Failure, whole.error().message};
+}
+
+// What arrives is checked on its way, so a backup that is reported as done is whole. A file has its
+// name only when it is complete and on stable storage.
+Answer<ExitCode> create_backup(AdminClient& client, const Request& request) {
+    const Answer<std::string> target = output_path(
+        request, fmt::format("quorate-{:%Y%m%dT%H%M%SZ}.backup", fmt::gmtime(std::time(nullptr))));
+    if (const auto* refusal = std::get_if<Refusal>(&target)) return *refusal;
+    const auto& path = std::get<std::string>(target);
+    BackupReader backup;
+    if (path == "-") {
+        if (auto refused = receive(client, request, STDOUT_FILENO, "standard output", backup))
+            return *refused;
+        return ExitCode::Ok;
+    }
+    NewFile file(path + ".part");
+    if (file.descriptor() < 0) return file_error(file.path());
+    if (const auto refused = receive(client, request, file.descriptor(), file.path(), backup))
+        return *refused;
+    if (!file.keep_as(path)) return file_error(path);
+    return tell_backup(request, backup, path);
+}
+
+// `request.file` names what is read from `path`.
+std::optional<Refusal> read_backup(const Request& request, const std::string& path,
+                                   BackupReader& backup) {
+    const InputFile in = open_input(path);
+    if (!in) return file_error(request.file, ExitCode::NotFound);
+    Progress progress(request, "");
+    std::string piece(kReadBytes, '\0');
+    Status sound;
+    for (std::size_t size = 1; size > 0 && sound.ok();) {
+        size = std::fread(piece.data(), 1, piece.size(), in.get());
+        if (std::ferror(in.get()) != 0) return file_error(request.file);
+        sound = size > 0 ? backup.add(std::string_view(piece).substr(0, size), look_at)
+                         : backup.finish();
+        progress.update(fmt::format("verifying: {} read", human_bytes(backup.bytes())));
+    }
+    if (!sound.ok()) return Refusal{ExitCode::Failure, request.file + ": " + sound.error().message};
+    return std::nullopt;
+}
+
+Answer<ExitCode> verify_backup(AdminClient& /*client*/, const Request& request) {
+    BackupReader backup;
+    if (auto refusal = read_backup(request, request.file, backup)) return *refusal;
+    return tell_backup(request, backup, request.file);
+}
+
+// Has the server beside this program do it, which alone knows the format of a data directory.
+Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request) {
+    const Answer<std::string> source = rereadable(request.file);
+    if (const auto* refusal = std::get_if<Refusal>(&source)) return *refusal;
+    const auto& path = std::get<std::string>(source);
+    BackupReader backup;
+    if (auto refusal = read_backup(request, path, backup)) return *refusal;
+    std::vector<std::string> arguments{request.dry_run ? "--check-config" : "--restore=" + path};
+    if (!request.config_file.empty()) arguments.push_back("--config=" + request.config_file);
+    for (const std::string& each : request.words)
+        arguments.push_back("--set=" + each);
+    Progress progress(request, "restoring " + human_bytes(backup.bytes()));
+    const Answer<int> ended = run_beside("quorate", std::move(arguments), &progress);
+    if (const auto* refusal = std::get_if<Refusal>(&ended)) return *refusal;
+    switch (std::get<int>(ended)) {
+        case 0:
+            return tell_backup(request, backup, request.file);
+        case 2:
+            return Refusal{
+                ExitCode::Usage,
+                "restore failed: the configuration is invalid or does not fit the backup"};
+        case 3:
+            return Refusal{ExitCode::Conflict,
+                           "restore failed: the data directory must be empty and not in use"};
+        default:
+            return Refusal{ExitCode::Failure, "restore failed; see the messages above"};
+    }
+}
+
+}  // namespace
+
+void add_backup_commands(CommandTable& table) {
+    Request& to = table.to;
+    const Flag source{"FILE", &to.file, "FILE", "The backup, or - for standard input",
+                      check_not_empty};
+    table.add_group("backup", "Create, verify and restore backups.");
+    table.add_lasting("backup create", create_backup,
+                      "Back up the running cluster. The file contains all messages and password "
+                      "hashes, so protect it.",
+                      "nightly.backup\n--to /var/backups\n--to - | gzip >nightly.backup.gz",
+                      table.target, table.target_flag);
+    table.add_lasting("backup verify", verify_backup,
+                      "Check that a backup is complete and undamaged.", "nightly.backup", source,
+                      table.file);
+    table.add_lasting(
+        "backup restore", restore_backup,
+        "Restore a backup into an empty data directory on this machine. Runs the `quorate` next to "
+        "this program. Standard input is first copied to TMPDIR.",
+        "-f nightly.backup --config quorate.yaml", source, table.file,
+        Flag{"--config", &to.config_file, "FILE",
+             "The configuration that the node will start with"},
+        Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
+        Flag{"--dry-run", &to.dry_run, "",
+             "Check the backup and the configuration separately, and write nothing"});
+}
+
+}  // namespace quorate::ctl

@@ -1,0 +1,182 @@
+// `client`: the connections of all nodes, and bans.
+#include <utility>
+
+#include <quorate/v1/nodes.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/ctl/commands/commands.h"
+#include "broker/ctl/durations.h"
+#include "broker/ctl/shards.h"
+
+namespace quorate::ctl {
+namespace {
+
+constexpr uint32_t kNever = 0xFFFFFFFF;
+
+// Of `client show`. What an older node does not report is left out.
+void add_flow_rows(const v1::Client& client, const Output& form, Rows& out) {
+    const auto add = [&out](const char* what, const std::string& value) {
+        out.rows.push_back({what, value});
+    };
+    const bool known = !client.queue_policy().empty();
+    if (known) {
+        add("queue limit", fmt::format("{} messages, {}", client.queue_messages_max(),
+                                       size_text(client.queue_bytes_max(), form)));
+        add("queue policy", client.queue_policy());
+    }
+    if (known || client.dropped() != 0)
+        add("dropped", fmt::format("{} messages", client.dropped()));
+    if (known) {
+        add("evicted", client.evicted() ? "yes: disconnected because its queue was full" : "no");
+        add("pacing", client.pace_delay_ms() == 0
+                          ? "no"
+                          : fmt::format("yes: its publishers wait {} ms", client.pace_delay_ms()));
+    }
+    if (client.node() == 0) {
+        if (known) add("away", rounded_duration(client.away_seconds()));
+    } else if (known || client.held_acks() != 0) {
+        add("held acks", std::to_string(client.held_acks()));
+        add("held now",
+            client.held_ms() == 0 ? "no" : fmt::format("yes: for {} ms more", client.held_ms()));
+    }
+}
+
+Rows rows_of(const v1::Client& client, const Output& form) {
+    Rows out;
+    const auto add = [&out](const char* what, std::string value) {
+        out.rows.push_back({what, std::move(value)});
+    };
+    const std::string expiry =
+        client.expiry_seconds() == kNever ? "never expires"
+        : form.for_people()
+            ? "expires " + rounded_duration(client.expiry_seconds()) + " after a disconnect"
+            : fmt::format("expires {} s after its connection", client.expiry_seconds());
+    add(form.for_people() ? "client id" : "client", client.client_id());
+    add("user", client.user().empty() ? "-" : client.user());
+    if (client.node() == 0) {
+        add("connected", "no");
+    } else {
+        add("connected",
+            fmt::format("to node {} since {}", form.node(client.node()), client.connected_at()));
+        add("address", client.address());
+        add("listener", client.listener());
+        add("protocol", client.protocol());
+    }
+    add("session", client.durable() ? "durable, " + expiry : "ends with its connection");
+    add("queued",
+        fmt::format("{} messages, {}", client.queued(), size_text(client.queued_bytes(), form)));
+    add("in flight", std::to_string(client.in_flight()));
+    add("unsent", size_text(client.output_bytes(), form));
+    add_flow_rows(client, form, out);
+    for (const v1::ClientSubscription& each : client.subscribed())
+        add("subscribed", fmt::format("{} (QoS {})", each.filter(), each.qos()));
+    out.names.push_back(client.client_id());
+    return out;
+}
+
+Answer<ExitCode> list_clients(AdminClient& client, const Request& request) {
+    const ClientQuery& query = request.clients;
+    v1::ClientListRequest asked;
+    asked.mutable_only()->set_client_id(query.client_id);
+    asked.mutable_only()->set_user(query.user);
+    asked.mutable_only()->set_address(query.address);
+    asked.mutable_only()->set_protocol(query.protocol);
+    asked.mutable_only()->set_queued_min(query.queued_min);
+    asked.set_limit(query.limit);
+    asked.set_after(query.after);
+    asked.set_node(query.node);
+    PagedList<v1::ClientListReply> list{
+        "Admin.ClientList",
+        {"client_id", "user", "node", "address", "protocol", "connected_at", "subscriptions",
+         "queued", "in_flight", "output_bytes"}};
+    // Scripts rely on these titles and on an age in place of the time.
+    if (request.output == OutputForm::Csv) {
+        list.adjust = [](Rows& table) {
+            table.titles[0] = "CLIENT";
+            table.titles[5] = "SINCE";
+            table.titles[9] = "UNSENT";
+            for (std::vector<std::string>& row : table.rows)
+                row[5] = age_text(row[5]);
+        };
+    }
+    return list_pages(client, request, asked, list);
+}
+
+Answer<ExitCode> show_client(AdminClient& client, const Request& request) {
+    v1::ClientShowRequest asked;
+    asked.set_client_id(request.name);
+    v1::ClientShowReply reply;
+    if (auto refusal = client.call({"Admin.ClientShow"}, asked, reply)) return *refusal;
+    return tell(request, reply, rows_of(reply.client(), request.output));
+}
+
+Answer<ExitCode> kick_client(AdminClient& client, const Request& request) {
+    v1::ClientDisconnectRequest asked;
+    asked.set_client_id(request.name);
+    asked.set_dry_run(request.dry_run);
+    v1::ClientDisconnectReply reply;
+    if (auto refusal = client.call({"Admin.ClientDisconnect"}, asked, reply)) return *refusal;
+    return tell_line(
+        request, reply,
+        fmt::format("{} {} from node {}", request.dry_run ? "would disconnect" : "disconnected",
+                    request.name, request.output.node(reply.node())),
+        request.name);
+}
+
+Answer<ExitCode> change_ban(AdminClient& client, const Request& request) {
+    const bool bans = request.command == "client ban";
+    v1::BanRequest asked;
+    asked.set_client_id(request.name);
+    asked.set_seconds(request.seconds);
+    asked.set_dry_run(request.dry_run);
+    v1::Ban reply;
+    const char* method = bans ? "Nodes.ClientBan" : "Nodes.ClientUnban";
+    if (auto refusal = client.call({method}, asked, reply)) return *refusal;
+    const std::string until = reply.until().empty() ? "" : " until " + reply.until();
+    return tell_line(request, reply,
+                     fmt::format("{} {} {}", reply.client_id(), request.dry_run ? "would be" : "is",
+                                 bans ? "banned" + until : "unbanned"),
+                     reply.client_id());
+}
+
+}  // namespace
+
+void add_client_commands(CommandTable& table) {
+    ClientQuery& query = table.to.clients;
+    table.add_group("client", "List, disconnect and ban connected clients.");
+    table.add("client list", list_clients, "List the connected clients of all nodes.",
+              "--client 'pump-*' --node n2\n--queued 1000", table.clients, table.users,
+              table.address,
+              Flag{"--protocol",
+                   &query.protocol,
+                   "VERSION",
+                   "Only this MQTT version",
+                   nullptr,
+                   nullptr,
+                   {"3.1", "3.1.1", "5.0"}},
+              Flag{"--node", &query.node, "NODE", "Only clients connected to this node"},
+              Flag{"--queued", &query.queued_min, "NUMBER",
+                   "Only clients with at least this many queued messages"},
+              table.limit, table.after, table.watch);
+    table.add("client show", show_client,
+              "Show a client's connection, queue and subscriptions. An offline client is shown if "
+              "its session is durable.",
+              "pump-7", table.client, table.watch);
+    table.add("client kick|disconnect", kick_client, "Disconnect a client. It may reconnect.",
+              "pump-7", table.client, table.dry_run);
+    table.add("client ban", change_ban, "Disconnect a client and refuse it on all nodes.",
+              "pump-7 --for 1h", table.client,
+              Flag{"--for", &table.to.seconds, "DURATION",
+                   "Length of the ban (default: until `client unban`)"},
+              table.dry_run);
+    table.add("client unban", change_ban, "Lift a ban.", "pump-7", table.client, table.dry_run);
+    table.add("client bans",
+              listing<v1::BanListReply>("Nodes.BanList", node_request, {"client_id", "until"}),
+              "List the bans. Those of auth.ban_file are not included.", "");
+    table.add_lasting("client watch", tail_trace,
+                      "Print connects and disconnects on all nodes. Runs until --timeout.",
+                      "--client 'pump-*'", table.clients, table.address);
+}
+
+}  // namespace quorate::ctl

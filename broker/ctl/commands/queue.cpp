@@ -1,0 +1,94 @@
+// `queue`: the messages that wait for durable sessions and shared subscriptions.
+#include <algorithm>
+
+#include <quorate/v1/shards.pb.h>
+
+#include "broker/ctl/commands/commands.h"
+#include "broker/ctl/shards.h"
+
+namespace quorate::ctl {
+namespace {
+
+// False also when the server cannot tell.
+bool has_shared_backlog(AdminClient& client, v1::ListRequest asked) {
+    asked.set_limit(1);
+    v1::SharedQueueListReply page;
+    bool found = false;
+    const auto note = [&] {
+        found = found || !page.groups().empty();
+        return true;
+    };
+    return !client.call({"Shards.SharedQueueList", {}, note}, asked, page) && found;
+}
+
+Answer<ExitCode> list_queues(AdminClient& client, const Request& request) {
+    const ClientQuery& query = request.clients;
+    v1::ListRequest asked = list_request(request);
+    asked.set_queued_min(std::max<uint64_t>(query.queued_min, 1));
+    if (query.shared && (!query.client_id.empty() || !query.user.empty() || query.away))
+        return Refusal{ExitCode::Usage, "--shared cannot be used with --client, --user or --away"};
+    if (query.shared) {
+        return list_pages<v1::SharedQueueListReply>(
+            client, request, asked,
+            {"Shards.SharedQueueList",
+             {"group", "members", "queued", "queued_bytes", "queue_messages_max", "queue_bytes_max",
+              "queue_policy"}});
+    }
+    PagedList<v1::SessionListReply> list{"Shards.SessionList",
+                                         {"client_id", "user", "node", "queued", "queued_bytes"}};
+    if (request.output != OutputForm::Table) return list_pages(client, request, asked, list);
+    list.columns.insert(list.columns.end(),
+                        {"queue_messages_max", "queue_bytes_max", "queue_policy", "dropped",
+                         "evicted", "pace_delay_ms"});
+    auto answer = list_pages(client, request, asked, list);
+    const auto* code = std::get_if<ExitCode>(&answer);
+    const bool all = query.client_id.empty() && query.user.empty() && query.after.empty();
+    if (all && code != nullptr && *code == ExitCode::Ok && has_shared_backlog(client, asked))
+        remark("shared subscriptions have a backlog: see queue list --shared");
+    return answer;
+}
+
+Answer<ExitCode> show_queue(AdminClient& client, const Request& request) {
+    return list_pages<v1::QueueShowReply>(
+        client, request, list_request(request),
+        {"Shards.QueueShow", {"number", "topic", "qos", "bytes", "state", "seconds_left"}});
+}
+
+Answer<ExitCode> peek_queue(AdminClient& client, const Request& request) {
+    v1::PeekRequest asked;
+    asked.set_client_id(request.name);
+    asked.set_number(request.number);
+    v1::PeekReply reply;
+    if (auto refusal = client.call({"Shards.QueuePeek"}, asked, reply)) return *refusal;
+    return show_message(request, reply, reply.message(), reply.payload(), reply.message().bytes());
+}
+
+}  // namespace
+
+void add_queue_commands(CommandTable& table) {
+    ClientQuery& query = table.to.clients;
+    table.add_group("queue", "Inspect and purge the queues of durable sessions.");
+    table.add(
+        "queue list", list_queues,
+        "List the queues that hold messages, with their limits and drops.",
+        "--away --queued 1000\n--shared", table.clients, table.users, table.away,
+        Flag{"--queued", &query.queued_min, "NUMBER",
+             "Only queues with at least this many messages (default: 1)"},
+        Flag{"--shared", &query.shared, "", "List the backlog of shared subscriptions instead"},
+        table.limit, table.after, table.watch);
+    table.add("queue show", show_queue, "List a queue's messages, oldest first, without payloads.",
+              "pump-7 --limit 20",
+              Flag{"CLIENT", &query.client_id, "", "Client ID", check_not_empty}, table.limit,
+              table.after, table.watch);
+    table.add("queue peek", peek_queue, "Print a queued message without removing it.",
+              "pump-7\npump-7 --number 12 --raw", table.client,
+              Flag{"--number", &table.to.number, "NUMBER",
+                   "Its number in `queue show` (default: the oldest)"},
+              table.raw);
+    table.add("queue purge", std::bind_front(remove_from_shard, "Shards.QueuePurge"),
+              "Delete a queue's messages. Messages in flight stay, and so do QoS 2 messages that "
+              "may have been sent.",
+              "pump-7 --dry-run\npump-7 --yes", table.client, table.yes, table.dry_run);
+}
+
+}  // namespace quorate::ctl

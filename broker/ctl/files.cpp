@@ -1,0 +1,84 @@
+#include "broker/ctl/files.h"
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+
+#include <unistd.h>
+
+#include "broker/ctl/replies.h"
+#include "broker/ctl/text.h"
+
+namespace quorate::ctl {
+Refusal file_error(const std::string& path, ExitCode code) {
+    return {code, path + ": " + std::strerror(errno)};
+}
+
+InputFile open_input(const std::string& path) {
+    if (path != "-") return {std::fopen(path.c_str(), "re"), &std::fclose};
+    if (::isatty(STDIN_FILENO) != 0) remark("reading standard input; end it with Ctrl-D");
+    return {::fdopen(::dup(STDIN_FILENO), "r"), &std::fclose};
+}
+
+Answer<std::string> read_input(const std::string& path, std::size_t bytes_max) {
+    const bool piped = path.empty() || path == "-";
+    const std::string name = piped ? "standard input" : path;
+    const InputFile in = open_input(piped ? "-" : path);
+    if (!in) return file_error(name, ExitCode::Usage);
+    std::string out;
+    std::array<char, 16 << 10> piece{};
+    while (const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get())) {
+        if (out.append(piece.data(), size).size() > bytes_max)
+            return Refusal{ExitCode::Usage, name + " is larger than " + human_bytes(bytes_max)};
+    }
+    if (std::ferror(in.get()) != 0) return file_error(name, ExitCode::Usage);
+    return out;
+}
+
+Answer<std::string> rereadable(const std::string& path) {
+    if (path != "-") return path;
+    const char* directory = std::getenv("TMPDIR");
+    std::string name = std::string(directory != nullptr ? directory : P_tmpdir) + "/quorate-XXXXXX";
+    const InputFile in = open_input(path);
+    const int copy = ::mkstemp(name.data());
+    if (copy < 0 || ::unlink(name.c_str()) != 0 || !in) return file_error(name);
+    std::array<char, 16 << 10> piece{};
+    while (const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get())) {
+        if (!write_all(copy, {piece.data(), size})) return file_error(name);
+    }
+    if (std::ferror(in.get()) != 0) return file_error("standard input");
+    if (::lseek(copy, 0, SEEK_CUR) == 0) return Refusal{ExitCode::Usage, "standard input is empty"};
+    return "/proc/self/fd/" + std::to_string(copy);
+}
+
+Answer<std::string> output_path(const Request& request, const std::string& name) {
+    const std::string& path = request.file;
+    if (path == "-") {
+        if (!request.quiet && !request.output.terminal) return path;
+        return Refusal{
+            ExitCode::Usage,
+            "writing to - needs a pipe or a redirection, and cannot be used with --quiet"};
+    }
+    std::error_code ignored;
+    if (std::filesystem::is_directory(path, ignored)) return path + "/" + name;
+    if (std::filesystem::exists(path, ignored))
+        return Refusal{ExitCode::Usage, path + " already exists; remove it or choose another name"};
+    const std::string parent = std::filesystem::path(path).parent_path();
+    if (parent.empty() || std::filesystem::is_directory(parent, ignored)) return path;
+    return Refusal{ExitCode::Usage, "the directory " + parent + " does not exist"};
+}
+
+bool write_all(int file, std::string_view bytes) {
+    while (!bytes.empty()) {
+        const ssize_t wrote = ::write(file, bytes.data(), bytes.size());
+        if (wrote < 0 && errno == EINTR) continue;
+        if (wrote <= 0) return false;
+        bytes.remove_prefix(static_cast<std::size_t>(wrote));
+    }
+    return true;
+}
+
+}  // namespace quorate::ctl

@@ -1,0 +1,30 @@
+// The files that commands read and write. The path "-" is standard input or standard output.
+//
+// Thread: main. Errors: a Refusal that names the file.
+#pragma once
+
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "broker/ctl/request.h"
+
+namespace quorate::ctl {
+
+using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
+
+// With the text of errno.
+[[nodiscard]] Refusal file_error(const std::string& path, ExitCode code = ExitCode::Failure);
+// Null on failure, with errno set.
+[[nodiscard]] InputFile open_input(const std::string& path);
+// The whole content. An empty path is standard input too.
+[[nodiscard]] Answer<std::string> read_input(const std::string& path, std::size_t bytes_max);
+// A path that this process and its children can read more than once. Standard input is copied to
+// a temporary file, which lasts until the process exits.
+[[nodiscard]] Answer<std::string> rereadable(const std::string& path);
+// The new file to write: `request.file`, or `name` in it if that is a directory.
+[[nodiscard]] Answer<std::string> output_path(const Request& request, const std::string& name);
+[[nodiscard]] bool write_all(int file, std::string_view bytes);
+
+}  // namespace quorate::ctl

@@ -1,0 +1,17 @@
+// Runs the programs beside this one: the server and the load generator.
+//
+// Thread: main, which waits for them. Errors: a Refusal; they say more on standard error.
+#pragma once
+
+#include "broker/ctl/progress.h"
+#include "broker/ctl/request.h"
+
+namespace quorate::ctl {
+
+// Its exit code. With `progress`, all that it prints goes to standard error.
+[[nodiscard]] Answer<int> run_beside(const char* name, std::vector<std::string> arguments,
+                                     Progress* progress = nullptr);
+// Our exit code for that of a program.
+[[nodiscard]] Answer<ExitCode> program_outcome(const Answer<int>& program);
+
+}  // namespace quorate::ctl
