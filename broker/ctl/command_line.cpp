@@ -9,8 +9,11 @@
 #include <cstdlib>
 #include <filesystem>
 #include <map>
+#include <set>
+#include <span>
 #include <utility>
 
+#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "broker/ctl/commands/commands.h"
@@ -190,31 +193,40 @@ std::string did_you_mean(const Words& choices) {
                            : fmt::format("; did you mean \"{}\"?", fmt::join(choices, "\" or \""));
 }
 
-// Finds the command and fills the targets of its flags. Methods return an error, or nothing.
+// CLI11 splits the words into commands, flags and arguments. This class converts the values and
+// explains what is left over. Methods return an error, or nothing.
 class Parser {
   public:
     Parser(const std::vector<Command>& commands, Typed& typed)
-        : commands_(commands), typed_(typed), command_(&commands.front()) {}
+        : commands_(commands), typed_(typed), command_(&commands.front()) {
+        root_.set_help_flag();
+        root_.allow_extras()->fallthrough();  // subcommands inherit all three
+        for (const Command& command : commands) {
+            if (command.path() != "help") declare(command);
+        }
+    }
 
     [[nodiscard]] const Command& command() const { return *command_; }
 
     std::string parse(const Words& arguments) {
-        bool flags_ended = false;
-        for (auto at = arguments.begin(); at != arguments.end(); ++at) {
-            // "-" and negative numbers are arguments.
-            const bool flag = !flags_ended && at->starts_with('-') &&
-                              at->find_first_of(".0123456789") != 1 && *at != "-";
-            std::string error;
-            if (flag && *at == "--") {
-                flags_ended = true;
-            } else if (flag) {
-                error = take_flag(*at, at, arguments.end());
-            } else {
-                error = command_->group ? take_word(*at) : take_argument(*at);
-            }
-            if (!error.empty()) return error;
+        std::string error;
+        try {
+            root_.parse(Words(arguments.rbegin(), arguments.rend()));
+        } catch (const CLI::ParseError& failure) {
+            error = failure.what();
         }
-        return typed_.help || typed_.version || command_->group ? "" : finish();
+        for (const Command& each : commands_) {
+            const auto app = apps_.find(each.path());
+            if (app != apps_.end() && app->second->parsed()) command_ = &each;
+        }
+        for (const auto& [flag, option] : options_) {
+            for (const std::string& text : option->results())
+                error = error.empty() ? assign(*flag, text) : error;
+        }
+        for (const std::string& word : root_.remaining(true))
+            error = error.empty() ? explain(word, arguments) : error;
+        return !error.empty() || typed_.help || typed_.version || command_->group ? error
+                                                                                  : finish();
     }
 
   private:
@@ -222,22 +234,42 @@ class Parser {
         return flag.replaces != nullptr ? flag.replaces : flag.names;
     }
 
-    std::string take_word(const std::string& word) {
-        if (word == "help") {
-            typed_.help = true;
-            return "";
+    void declare(const Command& command) {
+        CLI::App* app = &root_;
+        if (!command.names.empty()) {
+            app = apps_.at(command.parent)->add_subcommand(command.names.front());
+            for (const std::string& alias : std::span(command.names).subspan(1))
+                app->alias(alias);
         }
+        apps_[command.path()] = app->require_subcommand(0, 1);
+        for (const Flag& flag : command.flags) {
+            const std::string name =
+                flag.positional() ? fmt::format("argument{}", options_.size()) : flag.names;
+            const bool takes_value = !std::holds_alternative<bool*>(flag.to);
+            CLI::Option* option = takes_value ? app->add_option(name) : app->add_flag(name);
+            if (flag.positional() && flag.repeats()) option->allow_extra_args();
+            options_.emplace_back(&flag, option->take_all());
+        }
+    }
+
+    std::string explain(const std::string& word, const Words& arguments) {
+        if (word == "--") return "";
+        if (word.size() > 1 && word.starts_with('-')) return unknown_flag(word);
+        if (word == "help" && (command_->group || word == arguments.front())) typed_.help = true;
+        if (typed_.help && (word == "help" || !command_->group)) return "";
+        if (word == arguments.front()) command_ = &commands_.front();
+        return command_->group ? unknown_command(word)
+                               : fmt::format("unexpected argument \"{}\"", word);
+    }
+
+    [[nodiscard]] std::string unknown_command(const std::string& word) const {
         const std::string path = command_->path();
         Words known;
         Words elsewhere;  // "node drain" for "drain"
         for (const Command& each : commands_) {
-            const bool named = std::ranges::count(each.names, word) > 0;
-            if (each.parent == path && named) {
-                command_ = &each;
-                return "";
-            }
             if (each.parent == path && !each.names.empty()) known.push_back(each.names.front());
-            if (named && elsewhere.size() < 3) elsewhere.push_back(each.path());
+            if (std::ranges::count(each.names, word) > 0 && elsewhere.size() < 3)
+                elsewhere.push_back(each.path());
         }
         Words choices = suggestions(word, known);
         const std::string prefix = path.empty() ? "" : path + " ";
@@ -248,43 +280,19 @@ class Parser {
                            did_you_mean(is_verb || choices.empty() ? elsewhere : choices));
     }
 
-    std::string take_argument(const std::string& text) {
-        std::size_t position = 0;
-        for (const Flag& flag : command_->flags) {
-            if (!flag.positional() || (position++ != arguments_ && !flag.repeats())) continue;
-            ++arguments_;
-            return assign(flag, text);
-        }
-        return typed_.help ? "" : fmt::format("unexpected argument \"{}\"", text);
-    }
-
-    // --name, --name=VALUE, --name VALUE, -oVALUE, -o VALUE, or -qo VALUE.
-    std::string take_flag(const std::string& word, Words::const_iterator& at,
-                          Words::const_iterator end) {
-        const bool is_long = word.starts_with("--");
-        const std::string name = word.substr(0, is_long ? word.find('=') : 2);
-        const std::string rest = word.substr(name.size());
-        Words known;
+    [[nodiscard]] std::string unknown_flag(const std::string& word) const {
+        const std::string name = word.substr(0, word.find('='));
+        std::set<std::string> known;
         for (const Command* owner : {command_, &commands_.front()}) {
             for (const Flag& flag : owner->flags) {
-                const Words names = flag.positional() ? Words() : split(flag.names, ',');
-                if (!names.empty()) known.push_back(flag.name().substr(2));
-                if (std::ranges::count(names, name) == 0) continue;
-                if (rest.starts_with('=')) return assign(flag, rest.substr(1));
-                if (std::holds_alternative<bool*>(flag.to)) {
-                    const std::string error = assign(flag, "true");
-                    return rest.empty() ? error : take_flag("-" + rest, at, end);
-                }
-                if (!rest.empty()) return assign(flag, rest);
-                if (at + 1 == end) return fmt::format("{} needs a value: {}", name, flag.type);
-                return assign(flag, *++at);
+                if (!flag.positional()) known.insert(flag.name().substr(2));
             }
-            if (owner == &commands_.front()) break;
         }
-        Words choices = suggestions(is_long ? name.substr(2) : word.substr(1), known);
+        Words choices = suggestions(name.substr(name.starts_with("--") ? 2 : 1),
+                                    Words(known.begin(), known.end()));
         for (std::string& choice : choices)
             choice.insert(0, "--");
-        return fmt::format("unknown flag {}{}", is_long ? name : word, did_you_mean(choices));
+        return fmt::format("unknown flag {}{}", name, did_you_mean(choices));
     }
 
     std::string assign(const Flag& flag, const std::string& text) {
@@ -324,7 +332,9 @@ class Parser {
     Typed& typed_;
     const Command* command_;
     std::map<std::string, const Flag*> given_;  // by key_of()
-    std::size_t arguments_ = 0;
+    CLI::App root_;
+    std::map<std::string, CLI::App*> apps_;  // by path
+    std::vector<std::pair<const Flag*, const CLI::Option*>> options_;
 };
 
 // What the command line and the environment leave open. False: there is no such context.

@@ -144,6 +144,12 @@ TEST_CASE("flags take every usual spelling, and time flags take durations", "[ct
     CHECK(request({"publish", "a", "-5"}).mqtt.payload == "-5");
     CHECK(request({"client", "show", "--", "--odd"}).name == "--odd");
     CHECK(request({"client", "show", "help"}).name == "help");
+    CHECK(request({"client", "show", "node"}).name == "node");
+    CHECK(request({"client", "show", "list"}).name == "list");
+    CHECK(request({"publish", "a", "[1,2]"}).mqtt.payload == "[1,2]");
+    CHECK(request({"publish", "a", ""}).mqtt.payload.empty());
+    CHECK(refusal({"nodes", "list"}).err.find("did you mean \"node\"") != std::string::npos);
+    CHECK(refusal({"nod", "trace"}).err.find("unknown command \"nod\"") != std::string::npos);
 }
 
 TEST_CASE("a file is named by -f or in the older way", "[ctl]") {
