@@ -76,7 +76,7 @@ TEST_CASE("values are exported in base units", "[metrics]") {
 
 TEST_CASE("the process, the log and the disk are measured at each scrape", "[metrics]") {
     Fixture f;
-    Log(*f.logger, "test").warn("a line for the metric");
+    Log(*f.logger, "test").warn({"test_line", "a line for the metric"});
     const std::string page = f.text.page();
     CHECK(has_line(page,
                    "quorate_build_info{version=\"1.2.3\",revision=\"abc\",compiler=\"gcc\"} 1"));
