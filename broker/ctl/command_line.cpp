@@ -212,6 +212,8 @@ class Parser {
         std::string error;
         try {
             root_.parse(Words(arguments.rbegin(), arguments.rend()));
+        } catch (const CLI::ArgumentMismatch&) {
+            error = arguments.back() + " needs a value";
         } catch (const CLI::ParseError& failure) {
             error = failure.what();
         }
