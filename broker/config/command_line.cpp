@@ -36,7 +36,7 @@ void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
     app.add_option("--hash-as", password.form,
                    "Hash format for --hash-password: argon2id (default), or scram-sha-256 or "
                    "scram-sha-512 for clients that use SCRAM")
-        ->type_name("FORM")
+        ->option_text("FORM")
         ->needs("--hash-password")
         ->check(CLI::IsMember({"argon2id", "scram-sha-256", "scram-sha-512"}));
     app.add_option("--hash-token", token.name,
@@ -45,7 +45,7 @@ void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
         ->type_name("NAME");
     app.add_option("--role", token.role,
                    "Role for --hash-token: read (default), operate (reversible actions) or admin")
-        ->type_name("ROLE")
+        ->option_text("ROLE")
         ->needs("--hash-token")
         ->check(CLI::IsMember({"read", "operate", "admin"}));
 }
@@ -75,12 +75,12 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     app.add_option("--check-acl", question,
                    "Test publish TOPIC or subscribe FILTER against the ACL, print the deciding "
                    "rule and exit; describe the client with user=, client_id= and so on")
-        ->type_name("ACTION TOPIC [NAME=VALUE ...]")
+        ->option_text("ACTION TOPIC [NAME=VALUE ...]")
         ->expected(2, 32);
     std::string backup;
     app.add_option("--restore", backup,
                    "Restore a backup into an empty data directory and exit; see quoratectl backup")
-        ->type_name("FILE")
+        ->option_text("FILE")
         ->check(CLI::ExistingFile);
     app.add_flag("--print-config-reference", print_reference,
                  "Print the option reference and exit");

@@ -1,5 +1,6 @@
 #include "broker/ctl/command.h"
 
+#include <filesystem>
 #include <utility>
 
 #include "broker/ctl/text.h"
@@ -15,6 +16,13 @@ std::string Flag::name() const {
 
 const char* check_not_empty(const std::string& text) {
     return text.empty() ? "a value that is not empty" : nullptr;
+}
+
+const char* check_directory(const std::string& text) {
+    std::error_code ignored;
+    return text == "-" || std::filesystem::is_directory(text, ignored)
+               ? nullptr
+               : "an existing directory or -";
 }
 
 const char* check_topic_name(const std::string& text) {

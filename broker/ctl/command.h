@@ -57,6 +57,7 @@ struct Command {
 
 // Checks for Flag.
 [[nodiscard]] const char* check_not_empty(const std::string& text);
+[[nodiscard]] const char* check_directory(const std::string& text);
 [[nodiscard]] const char* check_topic_name(const std::string& text);
 [[nodiscard]] const char* check_setting(const std::string& text);
 
@@ -102,8 +103,9 @@ struct CommandTable {
     const Flag target{"FILE", &to.file, "FILE",
                       "A new file, an existing directory, or - for standard output",
                       check_not_empty};
-    const Flag target_flag{"-f,--to,--file", &to.file, "FILE", "The same as the argument FILE",
-                           check_not_empty,  "FILE"};
+    const Flag directory{"--to",          &to.file,
+                         "FILE",          "An existing directory, or - for standard output",
+                         check_directory, "FILE"};
     const Flag watch{"--watch", &to.watch, "DURATION", "Repeat at this interval, such as 2s"};
     const Flag dry_run{"--dry-run", &to.dry_run, "", "Show what would happen, and change nothing"};
     // A command that has it asks for confirmation.

@@ -144,8 +144,7 @@ void add_commands(CommandTable& table, Typed& typed) {
 
 // Each store() returns what was expected, or null.
 const char* store(bool& to, const std::string& text, std::string_view /*type*/) {
-    to = text == "true" || text == "1";
-    return to || text == "false" || text == "0" ? nullptr : "true or false";
+    return CLI::detail::lexical_cast(text, to) ? nullptr : "true or false";
 }
 
 const char* store(std::string& to, const std::string& text, std::string_view type) {

@@ -189,7 +189,7 @@ void add_backup_commands(CommandTable& table) {
                       "Back up the running cluster. The file contains all messages and password "
                       "hashes, so protect it.",
                       "nightly.backup\n--to /var/backups\n--to - | gzip >nightly.backup.gz",
-                      table.target, table.target_flag);
+                      table.target, table.file, table.directory);
     table.add_lasting("backup verify", verify_backup,
                       "Check that a backup is complete and undamaged.", "nightly.backup", source,
                       table.file);

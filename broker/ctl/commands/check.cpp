@@ -220,7 +220,10 @@ void add_check_commands(CommandTable& table) {
                       with_mqtt_flags(to.mqtt, {{"--topic", &to.name, "TOPIC",
                                                  "A topic that the user may publish and subscribe "
                                                  "to (default: quoratectl/latency)",
-                                                 check_topic_name}})));
+                                                 [](const std::string& text) {
+                                                     return text.empty() ? nullptr
+                                                                         : check_topic_name(text);
+                                                 }}})));
 }
 
 }  // namespace quorate::ctl

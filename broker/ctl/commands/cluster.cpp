@@ -27,7 +27,9 @@ Answer<ExitCode> show_cluster_status(AdminClient& client, const Request& request
 }
 
 const char* check_goal(const std::string& text) {
-    return goal_of(text) ? nullptr : "healthy, settled, leader, nodes=N, members=N or version=X";
+    return !text.empty() && goal_of(text)
+               ? nullptr
+               : "healthy, settled, leader, nodes=N, members=N or version=X";
 }
 
 Answer<ExitCode> show_health(AdminClient& client, const Request& request) {

@@ -34,7 +34,8 @@ uint32_t node_of(std::string_view name, std::string_view file) {
 bool is_asked(const Request& request, const std::string& option) {
     if (request.command == "config get")
         return option == request.name || option.starts_with(request.name + ".");
-    if (request.command == "config diff") return request.all || !is_per_node(option);
+    if (request.command == "config diff")
+        return request.all || !request.output.for_people() || !is_per_node(option);
     return request.command != "limits show" || option.starts_with("limits.") ||
            (option.starts_with("mqtt.") && option.find("max") != std::string::npos);
 }
@@ -55,8 +56,10 @@ Answer<ExitCode> list_settings(AdminClient& client, const Request& request) {
     };
     if (auto refusal = client.call({"Admin.DebugBundle", {}, add}, file)) return *refusal;
     auto settings = settings_of(nodes, request.differing || request.command == "config diff");
-    std::erase_if(settings,
-                  [&](const SettingView& each) { return !is_asked(request, each.option); });
+    const auto hidden = std::erase_if(
+        settings, [&](const SettingView& each) { return !is_asked(request, each.option); });
+    if (hidden > 0 && request.command == "config diff")
+        remark("names, addresses, listeners and paths of single nodes are hidden; use --all");
     if (request.command == "config get" && settings.empty() && !nodes.empty())
         return Refusal{ExitCode::NotFound,
                        "unknown option " + request.name + "; see `quoratectl config list`"};

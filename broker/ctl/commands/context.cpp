@@ -1,4 +1,6 @@
 // `context`: named clusters, so that --server need not be said.
+#include <filesystem>
+
 #include <quorate/v1/views.pb.h>
 
 #include <nlohmann/json.hpp>
@@ -32,7 +34,14 @@ Answer<ExitCode> change_contexts(AdminClient& /*client*/, const Request& request
     Result<Contexts> contexts = read_contexts(path);
     if (!contexts.ok()) return Refusal{ExitCode::Failure, contexts.error().message};
     if (request.command == "context add") {
-        contexts->by_name[request.name] = request.endpoint;
+        Endpoint& saved = contexts->by_name[request.name] = request.endpoint;
+        // A context is used from any directory.
+        for (std::string* file :
+             {&saved.tls_ca, &saved.tls_cert, &saved.tls_key, &saved.token_file}) {
+            std::error_code error;
+            const auto whole = std::filesystem::absolute(*file, error);
+            if (!error) *file = whole;
+        }
         if (contexts->current.empty()) contexts->current = request.name;
     } else if (!contexts->by_name.contains(request.name)) {
         return Refusal{ExitCode::NotFound, "context \"" + request.name +

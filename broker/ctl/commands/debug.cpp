@@ -164,7 +164,7 @@ void add_debug_commands(CommandTable& table) {
     table.add("debug bundle", make_bundle,
               "Write a tar archive for a bug report. It has the status, the configuration without "
               "secrets, the metrics and the logs of all nodes.",
-              "--to .\nbundle.tar", table.target, table.target_flag);
+              "--to .\nbundle.tar", table.target, table.file, table.directory);
     table.add("debug profile", profile, "Measure the CPU time of a node's threads.", "n1 --for 30s",
               table.node,
               Flag{"--for", &table.to.seconds, "DURATION", "How long to measure (default: 5s)"});

@@ -16,7 +16,8 @@ namespace {
 constexpr std::size_t kTopicsMax = 1'000'000;
 
 std::string led(uint32_t node, const Output& form) {
-    return node == 0 ? "no leader" : "led by node " + form.node(node);
+    if (node != 0) return "led by node " + form.node(node);
+    return form.for_people() ? "no leader" : "nobody leads it";
 }
 
 Rows rows_of(const v1::TopicExplainReply& reply, const Output& form) {
@@ -29,8 +30,11 @@ Rows rows_of(const v1::TopicExplainReply& reply, const Output& form) {
             ? "a message of " + size_text(reply.retained_bytes(), form) + " is retained"
             : "nothing is retained");
     add("owner", reply.shard(),
-        led(reply.owner(), form) + ", replicas on " +
-            node_list({reply.replicas().begin(), reply.replicas().end()}, form));
+        led(reply.owner(), form) +
+            (form.for_people()
+                 ? ", replicas on " +
+                       node_list({reply.replicas().begin(), reply.replicas().end()}, form)
+                 : fmt::format(", copies on {}", fmt::join(reply.replicas(), " "))));
     if (reply.has_access()) {
         add("access", reply.access().allowed() ? "allowed" : "denied", reply.access().reason());
     }

@@ -117,6 +117,7 @@ TEST_CASE("what is not understood is a usage error on standard error", "[ctl]") 
              {"token", "issue", "ci", "--for", "0"},
              {"client", "ban", "pump", "--for", "0"},
              {"node", "list", "--timeout", "0"},
+             {"cluster", "wait", "--for", ""},
              {"cluster", "wait", "--for", "nodes="},
              {"cluster", "wait", "--for", "nodes=3x"},
              {"check", "quorum", "--warn", "few"},
@@ -141,6 +142,8 @@ TEST_CASE("flags take every usual spelling, and time flags take durations", "[ct
     CHECK(request({"client", "ban", "a", "--for", "60"}).seconds == 60);
     CHECK(request({"check", "latency", "--warn", "500ms"}).warn == 0.5);
     CHECK(request({"check", "cert", "--warn", "36h"}).warn == 1.5);
+    CHECK(request({"node", "forget", "n1", "--yes=True"}).yes);
+    CHECK(request({"check", "latency", "--topic", ""}).name.empty());
     CHECK(request({"publish", "a", "-5"}).mqtt.payload == "-5");
     CHECK(request({"client", "show", "--", "--odd"}).name == "--odd");
     CHECK(request({"client", "show", "help"}).name == "help");
@@ -157,7 +160,9 @@ TEST_CASE("a file is named by -f or in the older way", "[ctl]") {
     CHECK(request({"user", "put", "-f", "-"}).file == "-");
     CHECK(request({"config", "apply", "-f", "a"}).file == "a");
     CHECK(request({"config", "apply", "a"}).file == "a");
-    CHECK(request({"backup", "create", "--to", "a"}).file == "a");
+    CHECK(request({"backup", "create", "--to", "."}).file == ".");
+    CHECK(request({"backup", "create", "-f", "a"}).file == "a");
+    CHECK(refusal({"backup", "create", "--to", "/no-such-directory"}).code == ExitCode::Usage);
     CHECK(request({"backup", "create", "a"}).file == "a");
     CHECK(request({"publish", "topic", "-f", "a"}).file == "a");
     CHECK(request({"audit", "verify", "-f", "a", "-f", "b"}).words.size() == 2);
