@@ -154,19 +154,22 @@ class Reload(AccessCase):
     def test_revoked_subscriptions_end_on_every_loop(self):
         broker = self.start(options={"node.loops": 2})
         told = [self.client(broker, f"a{n}") for n in range(6)]
-        silent = [self.client(broker, f"b{n}", version=4) for n in range(6)]
-        for client in told + silent:
+        old = [self.client(broker, f"b{n}", version=4) for n in range(6)]
+        unaffected = [self.client(broker, f"c{n}", version=4) for n in range(6)]
+        for client in told + old:
             client.subscribe("open/a", qos=1)
-        for client in silent:
+        for client in old + unaffected:
             client.subscribe("open/b", qos=1)
         broker.write_rules("rules: [{allow: all, topic: open/b}, {allow: publish}]\n")
         broker.hang_up()
         for client in told:
             self.assertEqual(client.wait_closed().code, 0x87)
+        for client in old:
+            self.assertIsNone(client.wait_closed())
         writer = self.client(broker, "w")
         writer.publish("open/a", b"no", qos=1)
         writer.publish("open/b", b"yes", qos=1)
-        for client in silent:
+        for client in unaffected:
             self.assertEqual(client.message().payload, b"yes")
 
     def test_a_bad_file_keeps_the_old_rules_and_raises_an_alarm(self):
@@ -257,7 +260,7 @@ class CommandLine(unittest.TestCase):
             self.addCleanup(broker.stop)
             result = command_line("--check-config", "--set", f"auth.acl={broker.rules_path}")
             self.assertEqual(result.returncode, 2, result)
-            self.assertIn(f"auth.acl: expected access rules; {broker.rules_path}:", result.stdout)
+            self.assertIn(f"auth.acl: invalid ACL file: {broker.rules_path}:", result.stdout)
 
     def test_a_verdict_is_explained_with_its_rule(self):
         broker = AccessBroker(RULES)

@@ -22,10 +22,11 @@ class Impact(ClusterCase):
 
     def test_the_count_of_a_dry_run_is_what_the_change_ends_on_all_nodes(self):
         first, second, third = self.nodes
-        for client, filters in (
-                (self.client(second, "durable", 4, clean=False), ["hello/#", "kept/a"]),
-                (self.client(third, "memory", 4), ["hello/a", "$share/g/hello/b", "kept/b"]),
-                (self.durable(first, "untouched"), ["kept/c"])):
+        durable = self.client(second, "durable", 4, clean=False)
+        memory, untouched = self.client(third, "memory", 4), self.durable(first, "untouched")
+        for client, filters in ((durable, ["hello/#", "kept/a"]),
+                                (memory, ["hello/a", "$share/g/hello/b", "kept/b"]),
+                                (untouched, ["kept/c"])):
             for each in filters:
                 client.subscribe(each, qos=1)
 
@@ -45,10 +46,12 @@ class Impact(ClusterCase):
         code, _, err = ctl(first, "acl", "put", "all", given=KEPT_ONLY)
         self.assertEqual(code, 0, err)
         self.assertRegex(err, "ended (3 subscriptions of 2 connected clients|at least)")
-        wait_until(lambda: "a change of access rules ended subscriptions" in first.output(),
+        wait_until(lambda: "event=acl_change_ended_subscriptions" in first.output(),
                    "it is logged")
-        wait_until(lambda: self.subscriptions("durable") == self.subscriptions("memory") == 1,
-                   "the three have ended")
+        for client in durable, memory:
+            self.assertIsNone(client.wait_closed())
+        wait_until(lambda: self.subscriptions("durable") == 1, "the session keeps the other one")
+        untouched.ping()
 
 
 if __name__ == "__main__":

@@ -94,7 +94,7 @@ class Administrators(unittest.TestCase):
         self.assertEqual(ask("admin", "user", "remove", "somebody"), NOT_FOUND)
         told = broker.lines_since(0, "user remove")
         line = next(each for each in told if "user remove" in each and "adminer" in each)
-        self.assertIn("asked by an administrator", line)
+        self.assertIn("event=admin_request", line)
         self.assertIn("somebody", line)
         self.assertNotIn(role_of["admin"], broker.output())
 

@@ -169,7 +169,7 @@ class Start(unittest.TestCase):
         broker = FileBroker({"auth.password_file": "users"})
         self.addCleanup(broker.stop)
         broker.write()
-        for text, expected in ((None, "expected a file to read"),
+        for text, expected in ((None, 'cannot read "users"'),
                                ("", "expected at least one user"),
                                ("a:CANARY\n", "users:1: expected a hash")):
             if text is not None:

@@ -69,16 +69,16 @@ class NobodyAnswers(UsersCase):
         self.assertEqual(broker.metric("quorate_auth_hook_failing"), 1)
         name = "quorate_auth_total"
         self.assertEqual(broker.metric(name, method="hook", result="unavailable"), 2)
-        self.assertIn("does not answer", broker.output())
+        self.assertIn("event=auth_hook_unavailable", broker.output())
 
     def test_passwords_leave_the_machine_by_tls_alone(self):
         done = command_line("--check-config", "--set", "auth.hook.target=192.0.2.1:7500")
         self.assertEqual(done.returncode, 2)
-        self.assertIn("auth.hook.ca: expected an authority", done.stdout)
+        self.assertIn("auth.hook.ca: must be set to a CA file", done.stdout)
         done = command_line("--check-config", "--set", "auth.hook.target=unix:/run/hook",
                             "--set", "auth.password_file=/dev/null",
                             "--set", "auth.chain=[hook, password_file]")
-        self.assertIn("expected hook to be the last", done.stdout)
+        self.assertIn("hook must be last", done.stdout)
 
 
 if __name__ == "__main__":

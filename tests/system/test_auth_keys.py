@@ -84,7 +84,7 @@ class KeysBehindAUrl(UsersCase):
         broker.reload(auth__jwt__keys=slow.url)
         self.wait_for(slow.asked.is_set, "the issuer is asked")
         broker.hang_up()
-        self.assertNotIn("could not be fetched", broker.output())
+        self.assertNotIn("event=jwks_fetch_failed", broker.output())
         client.ping()
         slow.awake.set()
         self.assertEqual(client.wait_closed().code, 0x87)

@@ -178,7 +178,7 @@ class Tokens(UsersCase):
         self.write_keys(broker, '{"keys": [{"kty": "oct", "k": "CANARY"}]}')
         broker.hang_up("failed")
         told = broker.http("/metrics")[1] + broker.output()
-        self.assertIn("no known key signed its token", told)
+        self.assertIn("the JWT is not signed by a known key", told)
         secrets = ["CANARY", url64(secret), *(part for each in tokens for part in each.split("."))]
         self.assertEqual([each for each in secrets if each in told], [])
 

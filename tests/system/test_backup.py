@@ -84,7 +84,7 @@ class Alone(BackupCase):
         self.assertEqual(restore(second, path), (OK, ""))
         code, complaint = restore(second, path)
         self.assertEqual(code, DIRECTORY_UNUSABLE)
-        self.assertIn("holds data already", complaint)
+        self.assertIn("already contains data", complaint)
         second.start()
         away = self.durable(second, "away", **alice)
         self.assertTrue(away.connack.session_present)

@@ -100,7 +100,7 @@ class MajorityLost(HealthCase):
         self.assertFalse(asked(node, "node", "show", "n2")["nodes"][0]["running"])
         code, out, _ = node.ctl("cluster", "health")
         self.assertEqual(code, UNHEALTHY)
-        for text in "unreachable: n2, n3", f"{GROUPS} groups have no quorum", "stale":
+        for text in "unreachable: n2, n3", f"groups without a quorum: {GROUPS},", "stale":
             self.assertIn(text, out)
         self.assertRegex(node.ctl("top", "--once")[1], r"1 of 3 nodes run.*unreachable: n2, n3")
         self.assertEqual(node.ctl("raft", "status")[0], PARTIAL)
@@ -209,7 +209,7 @@ class PartialOutage(HealthCase):
             self.assert_check(node, "quorum", CRITICAL, "has no majority")
             self.assertEqual(node.metric("quorate_raft_groups_without_quorum"), len(lost(dead)))
             self.assertGreaterEqual(node.metric("quorate_raft_leaderless_groups"), len(lost(dead)))
-            self.assertIn("have no known leader", node.ctl("cluster", "health")[1])
+            self.assertIn("groups without a known leader", node.ctl("cluster", "health")[1])
 
 
 class Draining(HealthCase):

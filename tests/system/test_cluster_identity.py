@@ -69,7 +69,7 @@ class FewNodes(unittest.TestCase):
         node, = self.nodes(1)
         node.seeds = ["nowhere.invalid:7400"]
         node.launch()
-        await_reason(node, "the seed nowhere.invalid:7400")
+        await_reason(node, "seed nowhere.invalid:7400")
         self.assertEqual(node.terminate(), 0)
 
     def test_a_disk_of_another_cluster_than_its_seeds_is_refused(self):
@@ -86,7 +86,8 @@ class FewNodes(unittest.TestCase):
         wait_until(lambda: not other.is_running(), "it ends", MOVE_DEADLINE)
         other.join()
         self.assertEqual(other.process.returncode, DISK_UNUSABLE, other.output()[-2000:])
-        self.assertRegex(other.output(), "this disk belongs to cluster .*, the seed .* to cluster")
+        self.assertRegex(other.output(),
+                         "data directory belongs to cluster .*, but seed .* belongs to cluster")
         self.assertEqual(len(first.listed()), 1)
 
     def test_wrong_seeds_and_strangers_are_logged_and_counted_and_change_nothing(self):
@@ -103,9 +104,9 @@ class FewNodes(unittest.TestCase):
         nodes.await_ready()
         with socket.create_connection(("127.0.0.1", node.link_port)) as stranger:
             stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
-        for line, metric, reason in (("a seed is passed over", "refused", "cluster_id"),
-                                     ("a name has no address", "reset", "unreachable"),
-                                     ("ended without a greeting", "reset", "refused")):
+        for line, metric, reason in (("event=seed_ignored", "refused", "cluster_id"),
+                                     ("event=peer_lookup_failed", "reset", "unreachable"),
+                                     ("event=link_handshake_incomplete", "reset", "refused")):
             wait_until(lambda: line in node.output() and
                        node.metric(f"quorate_link_{metric}_total", reason=reason), line)
         self.assertEqual([len(each.listed()) for each in nodes], [1, 1])
@@ -126,7 +127,7 @@ class LostDisks(ClusterCase):
             await_reason(node, "which does not answer")
         # The one that is left knows of the cluster and has no majority: they cannot join it.
         last.launch()
-        await_reason(last, "a leader of meta")
+        await_reason(last, "a leader of the meta group")
         for node in others:
             await_reason(node, "admission")
         for node in others:
@@ -182,7 +183,7 @@ class Twins(ClusterCase):
         wait_until(lambda: not first.is_running(), "the earlier one ends", MOVE_DEADLINE)
         first.join()
         self.assertEqual(first.process.returncode, 1)
-        self.assertIn("this node is fenced", first.output())
+        self.assertIn("event=node_fenced_exiting", first.output())
         self.nodes.await_ready([*self.nodes.others(first), twin])
         self.assertEqual(len(twin.listed()), 3)
 

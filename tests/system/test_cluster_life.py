@@ -53,7 +53,7 @@ class Draining(ClusterCase):
         # It may be stopped and started meanwhile, and stays drained.
         self.assertEqual(node.terminate(), 0)
         node.launch()
-        wait_until(lambda: "draining, as an operator asked" in node.readiness()[1],
+        wait_until(lambda: "draining, as requested by an operator" in node.readiness()[1],
                    lambda: f"drained again: {node.readiness()}", FORM_DEADLINE)
         self.assertEqual(node.ctl("node", "undrain", "1")[0], OK)
         self.nodes.await_ready()
@@ -85,7 +85,7 @@ class Draining(ClusterCase):
     def test_what_cannot_be_done_is_refused_with_its_exit_code_and_a_reason(self):
         node = self.nodes[0]
         for arguments, code, why in (
-                (("node", "drain", "n9"), NOT_FOUND, "no node is called n9"),
+                (("node", "drain", "n9"), NOT_FOUND, 'node "n9" not found'),
                 (("node", "forget", "n2", "--yes"), CONFLICT, "is running"),
                 (("node", "remove", "n2"), USAGE, "--yes"),
                 (("node", "remove", "n2", "--yes"), CONFLICT, "too few nodes"),
@@ -98,7 +98,7 @@ class Draining(ClusterCase):
             self.assertEqual(node.ctl("node", "drain", name)[0], OK)
         status, _, err = node.ctl("node", "drain", "n3")
         self.assertEqual(status, CONFLICT, err)
-        self.assertIn("no other node", err)
+        self.assertIn("the last node serving clients", err)
         for name in ("n1", "n2"):
             self.assertEqual(node.ctl("node", "undrain", name)[0], OK)
         for other in self.nodes.others(node):

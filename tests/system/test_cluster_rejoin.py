@@ -22,10 +22,11 @@ class Rejoin(ClusterCase):
         """Pauses the node until the others have ended its incarnation, and waits for its return."""
         witness, before = self.nodes.others(node)[0], node.metric(REJOINS)
         number = node.listed()[f"n{node.number}"]["id"]
-        ended = f"the incarnation of a silent node ends node={number} "
+        ended = f" node={number} "
 
         def endings():
-            return sum(ended in line for each in self.nodes for line in each.lines)
+            return sum(ended in line and "event=node_marked_down" in line
+                       for each in self.nodes for line in each.lines)
         earlier = endings()
         node.process.send_signal(signal.SIGSTOP)
         wait_until(lambda: endings() > earlier, "its incarnation ends", MOVE_DEADLINE)

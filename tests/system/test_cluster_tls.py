@@ -56,7 +56,7 @@ class MutualTls(unittest.TestCase):
                                            reason="certificate_identity")
         wait_until(lambda: any(refused(node) for node in others), "refused for its name",
                    MOVE_DEADLINE)
-        wait_until(lambda: any("not made out to node 3" in line
+        wait_until(lambda: any("not issued for node 3" in line
                                for node in others for line in node.lines), "said so", 20)
         self.assertFalse(impostor.readiness()[0])
         impostor.kill()
@@ -65,7 +65,7 @@ class MutualTls(unittest.TestCase):
         os.mkdir(stranger)
         self.certify(impostor, "n3", make_authority(stranger, "stranger"))
         impostor.launch()
-        wait_until(lambda: any("cannot open a link" in line or "waits" in line
+        wait_until(lambda: any("event=link_open_failed" in line or "event=startup_waiting" in line
                                for line in impostor.lines), "it does not get through", 20)
         self.nodes.await_ready(others, MOVE_DEADLINE)
         self.assertFalse(impostor.readiness()[0])

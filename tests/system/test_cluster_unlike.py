@@ -87,7 +87,7 @@ class Unlike(CtlCase):
         wait_until(lambda: not old.is_running(), "it is refused", FORM_DEADLINE)
         old.join()
         self.assertEqual(old.process.returncode, 1)
-        self.assertIn(f"the cluster uses features of a later version (see {LEVEL})", old.output())
+        self.assertIn(f"does not support the required feature level (see {LEVEL})", old.output())
         self.start_upgraded(old)
         self.assertEqual(self.asked("session", "show", name, node=2)["queued"], 0)
 
@@ -96,7 +96,8 @@ class Unlike(CtlCase):
         wait_until(lambda: not late.is_running(), "a newcomer is refused", FORM_DEADLINE)
         late.join()
         self.nodes.drop(late)
-        self.assertIn("does not admit this node: the cluster uses features", late.output())
+        self.assertIn("refused to admit this node: a node does not support the required feature",
+                      late.output())
         self.assertEqual(len(self.asked("node", "list")["nodes"]), 3)
 
     def start_upgraded(self, node):

@@ -112,10 +112,10 @@ class CheckConfig(Files):
                 ({"cert": "absent.crt", "key": key}, 4, "cert", "no such file"),
                 ({"cert": "noise.pem", "key": key}, 4, "cert", "a PEM certificate"),
                 ({"cert": cert, "key": "absent.key"}, 5, "key", "no such file"),
-                ({"cert": cert, "key": cert}, 5, "key", "a PEM private key"),
-                ({"cert": cert, "key": "tls/client.key"}, 5, "key", "the key of the certificate"),
-                ({"cert": cert, "key": key, "ca": key}, 6, "ca", "PEM certificates"),
-                ({"cert": cert, "key": key, "ca": "tls"}, 6, "ca", "PEM certificates")):
+                ({"cert": cert, "key": cert}, 5, "key", "an unencrypted PEM private key"),
+                ({"cert": cert, "key": "tls/client.key"}, 5, "key", "matches the certificate"),
+                ({"cert": cert, "key": key, "ca": key}, 6, "ca", "PEM CA certificates"),
+                ({"cert": cert, "key": key, "ca": "tls"}, 6, "ca", "PEM CA certificates")):
             with self.subTest(files=files):
                 result = self.check(self.tls_listener(**files))
                 self.assertEqual(result.returncode, 2, result.stdout)
@@ -127,15 +127,16 @@ class CheckConfig(Files):
     def test_files_of_other_options_are_opened_as_well(self):
         os.mkdir(os.path.join(self.folder, "folder"))
         for text, place in (
-                ("cluster:\n  tls:\n    ca: absent.crt\n", "3: cluster.tls.ca"),
-                ("admin:\n  tls: {cert: absent.crt, key: absent.key}\n", "2: admin.tls.cert"),
-                ("admin:\n  tokens_file: absent\n", "2: admin.tokens_file"),
-                ("log:\n  file: absent/broker.log\n", "2: log.file"),
-                ("log:\n\n  file: folder\n", "3: log.file")):
+                ("cluster:\n  tls:\n    ca: absent.crt\n", "3: cluster.tls.ca: expected"),
+                ("admin:\n  tls: {cert: absent.crt, key: absent.key}\n",
+                 "2: admin.tls.cert: expected"),
+                ("admin:\n  tokens_file: absent\n", "2: admin.tokens_file: cannot read"),
+                ("log:\n  file: absent/broker.log\n", "2: log.file: cannot append to"),
+                ("log:\n\n  file: folder\n", "3: log.file: cannot append to")):
             with self.subTest(text=text):
                 result = self.check(text)
                 self.assertEqual(result.returncode, 2, result.stdout)
-                self.assertIn(f"quorate.yaml:{place}: expected", result.stdout)
+                self.assertIn(f"quorate.yaml:{place}", result.stdout)
         self.assertEqual(self.check("log: {file: folder/new.log}\n").returncode, 0)
         self.assertEqual(os.listdir(os.path.join(self.folder, "folder")), [])
 

@@ -75,7 +75,7 @@ class ContentRules(UsersCase):
         writer = self.attempt(broker.start())
         self.assertLess(writer.publish("m", b"\x0a\x01a", qos=1).code, 0x80)
         self.assertEqual(writer.publish("m", b"\x0a\x01\xff", qos=1).code, 0x83)
-        broker.lines_since(0, "not what content rules ask for")
+        broker.lines_since(0, "event=content_rule_violated")
         self.assertNotIn("libprotobuf", broker.output())
 
     def test_a_will_is_judged_when_it_is_left(self):
@@ -95,7 +95,7 @@ class ContentRules(UsersCase):
         client = self.client(broker, "c")
         self.write(broker, "schema.json", '{"requierd": []}')
         lines = "\n".join(broker.hang_up("failed"))
-        self.assertRegex(lines, r"rules\.yaml:2: json_schema: .*a keyword of draft 7.*requierd")
+        self.assertRegex(lines, r"rules\.yaml:2: json_schema: .*a draft 7 keyword.*requierd")
         stale = "quorate_security_file_stale"
         self.assertEqual(broker.metric(stale, file="content_rules"), 1)
         self.assertEqual(client.publish("state/1", b"off", qos=1).code, 0x83)

@@ -111,7 +111,7 @@ class Files(UsersCase):
         resource.prlimit(pid, limit, (3, usual[1]))
         broker.process.send_signal(signal.SIGHUP)
         try:
-            wait_until(lambda: any("not reloaded" in line for line in broker.lines[mark:]),
+            wait_until(lambda: any("_reload_failed" in line for line in broker.lines[mark:]),
                        "a reload that failed")
         finally:
             resource.prlimit(pid, limit, usual)

@@ -50,7 +50,7 @@ class SlowStart(unittest.TestCase):
                 process.stdout.close()
                 self.assertEqual(process.wait(60), 0, "".join(lines))
                 self.assertNotIn("quorate ready", "".join(lines))
-                self.assertIn("before it was ready", "".join(lines))
+                self.assertIn("start-up was interrupted by a signal", "".join(lines))
         # What was begun is no obstacle.
         broker.start()
         self.assertEqual(broker.http("/readyz")[0], 200)
@@ -113,10 +113,10 @@ class Failing(DiskCase):
                          [str(n).encode() for n in range(20)])
 
     def test_a_failed_sync_ends_the_process_and_nothing_acknowledged_is_lost(self):
-        self.dies("fail_sync 1", "storage failed", "sync")
+        self.dies("fail_sync 1", "event=storage_failed", "sync")
 
     def test_a_write_without_space_ends_the_process_and_nothing_acknowledged_is_lost(self):
-        self.dies("space_left 10", "storage failed", "full")
+        self.dies("space_left 10", "event=storage_failed", "full")
 
     def test_a_flush_without_space_ends_the_process(self):
         self.broker.stop()
@@ -128,7 +128,7 @@ class Failing(DiskCase):
         self.broker.fault("space_left 0")
         self.wait_for(lambda: not self.broker.is_running(), "the end of the process")
         self.broker.join()
-        self.assertIn("storage failed", self.broker.output())
+        self.assertIn("event=storage_failed", self.broker.output())
         self.broker.start()
         reader = self.client("r")
         reader.subscribe("t", qos=1)

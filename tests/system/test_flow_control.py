@@ -29,7 +29,7 @@ class FeatureLevel(flow_cases.FlowCase):
         topic, count = self.topic(), 10_100
         away = self.offline("c", topic)
         self.fill(topic, range(count))
-        self.assert_logged("not trimmed below feature level 4", away, "limits.queue_index_bytes")
+        self.assert_logged("event=queue_trim_unavailable", away, "limits.queue_index_bytes")
         self.broker.options = {}
         self.broker.restart_after_kill()
         self.fill(topic, range(count, 2 * count))

@@ -314,7 +314,7 @@ class Logs(AttackCase):
 
     def told(self):
         """The lines about clients that were sent away, and how many more were suppressed."""
-        cause = "connection closed: the client broke a rule or a limit"
+        cause = "connection closed: protocol error"
         lines = [line for line in self.broker.lines if cause in line]
         counts = [re.search(r"lines suppressed.* lines=(\d+)", line) for line in lines]
         return ([line for line, count in zip(lines, counts) if not count],

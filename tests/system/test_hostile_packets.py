@@ -40,7 +40,8 @@ class Malformed(AttackCase):
                 client = self.client()
                 client.send(data)
                 code = self.assert_closed(client, (0x81, 0x82)).code
-                line = re.compile(rf"client={client.client_id} .*reason_code={code} cause=(.+)")
+                line = re.compile(rf'client={client.client_id} .*reason_code="0x{code:02X} \(.+\)" '
+                                  r"cause=.+ event=client_protocol_error$")
                 self.wait_for(lambda wanted=line: any(map(wanted.search, self.broker.lines)),
                               "the reason in the log")
 

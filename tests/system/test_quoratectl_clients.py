@@ -111,7 +111,7 @@ class Clients(ClusterCase):
             self.assertEqual(len([to for to in routes if to.startswith("shard-")]), 1)
         self.assertIsNone(told["access"])
         out = self.nodes[0].ctl("topic", "explain", topic, "user=alice")[1]
-        self.assertRegex(out, r"access +allowed +allowed: there are no access rules")
+        self.assertRegex(out, r"access +allowed +allowed: no ACL rules are configured")
         self.assertEqual(self.nodes[0].ctl("topic", "explain", "a/+")[0], USAGE)
 
 

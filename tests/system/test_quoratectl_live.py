@@ -154,8 +154,9 @@ class TracedLog(ClusterCase):
             found = {}
             for node in self.nodes:
                 for told in (json.loads(line) for line in node.lines if f'"{topic}"' in line):
-                    where = "owner" if told["event"] == "route" else node.number
-                    found.setdefault(told["request_id"], set()).add((told["event"], where))
+                    step = told.get("action", told["event"])
+                    where = "owner" if step == "route" else node.number
+                    found.setdefault(told["request_id"], set()).add((step, where))
             return list(found.values())
         way = {("publish", 2), ("route", "owner"), ("deliver", 1), ("deliver", 3)}
         wait_until(lambda: ways() == [way] * 3, ways)
@@ -172,7 +173,7 @@ class TracedLog(ClusterCase):
                 return next((each for each in node.lines if PARENT in each), None)
             line = wait_until(found, f"{event} in the log")
             told = json.loads(line)
-            self.assertEqual((told["event"], told["topic"], told["traceparent"]),
+            self.assertEqual((told["action"], told["topic"], told["traceparent"]),
                              (event, topic, PARENT))
 
 

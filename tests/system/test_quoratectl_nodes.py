@@ -154,7 +154,7 @@ class Single(unittest.TestCase):
         broker = self.start()
         for change, code, text in (({"log.level": "warn"}, OK, "log.level"),
                                    ({"log.level": "info", "node.loops": 7}, PARTIAL,
-                                    "node.loops changes with a restart only"),
+                                    "node.loops cannot be changed without a restart"),
                                    ({"log.level": "loud"}, FAILURE, "quorate.yaml:")):
             broker.options.update(change)
             broker.write()

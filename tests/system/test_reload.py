@@ -181,7 +181,7 @@ class Refused(ReloadCase):
         broker.write()
         mark = len(broker.lines)
         broker.hang_up("failed")
-        lines = broker.lines_since(mark, "not reloaded")
+        lines = broker.lines_since(mark, "event=config_reload_failed")
         self.assertTrue([line for line in lines if broker.place("mqtt.max_qos") in line], lines)
         self.assertLess(client.publish("t", b"x" * 50, qos=1, retain=True).code, 0x80)
         del broker.options["mqtt.max_qos"]

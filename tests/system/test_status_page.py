@@ -35,7 +35,7 @@ class StatusPage(unittest.TestCase):
         self.addCleanup(client.close)
         client.connect("watched")
         page = seen(f"http://127.0.0.1:{broker.metrics_port}/")
-        self.assertIn('class="ok">serves clients<', page)
+        self.assertIn('class="ok">ready<', page)
         self.assertIn("Quorate · one", page)
         self.assertRegex(page, r"<b>1</b><small>clients</small>")
         self.assertRegex(page, r'<section id="cluster" hidden')
@@ -47,9 +47,9 @@ class StatusPage(unittest.TestCase):
         self.addCleanup(nodes.stop)
         page = seen(f"http://127.0.0.1:{nodes.start()[1].metrics_port}/")
         self.assertEqual(sorted(re.findall(r"<td>(n\d)</td><td>active", page)), ["n1", "n2", "n3"])
-        self.assertEqual(len(re.findall(r'title="shard-\d: (leads|copy)"', page)), 3 * 8)
-        self.assertRegex(page, r'title="shard-\d: leads"')
-        self.assertRegex(page, r"<b>\d+</b><small>entries a follower lags")
+        self.assertEqual(len(re.findall(r'title="shard-\d: (leader|replica)"', page)), 3 * 8)
+        self.assertRegex(page, r'title="shard-\d: leader"')
+        self.assertRegex(page, r"<b>\d+</b><small>follower lag \(entries\)")
 
     def test_a_browser_names_the_unreachable_nodes_when_the_majority_is_lost(self):
         nodes = Nodes(3, {"cluster.shards": 1})
@@ -62,7 +62,7 @@ class StatusPage(unittest.TestCase):
         page = seen(f"http://127.0.0.1:{first.metrics_port}/")
         self.assertRegex(page, r'class="bad">unreachable: n2, n3 · 3 of 3 groups have no leader'
                                r" · this view is stale")
-        self.assertNotIn(': leads"', page)
+        self.assertNotIn(': leader"', page)
 
 
 if __name__ == "__main__":

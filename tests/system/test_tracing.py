@@ -75,9 +75,9 @@ class Begun(unittest.TestCase):
 
         def told():
             lines = [json.loads(line) for line in broker.lines if given in line]
-            return {each["event"]: each["client"] for each in lines}
+            return {each["action"]: each["client"] for each in lines}
         wait_until(lambda: told() == {"publish": "w", "deliver": "r"}, lambda: f"lines: {told()}")
-        wait_until(lambda: "does not take them" in broker.output(), "the receiver is missed")
+        wait_until(lambda: "otlp_export_failed" in broker.output(), "the receiver is missed")
         receiver.start()
         _, trace, span, _ = given.split("-")
         first = receiver.await_span(name="publish", trace=trace)

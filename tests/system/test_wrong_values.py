@@ -78,7 +78,7 @@ class WrongValues(unittest.TestCase):
             with open(os.path.join(broker.home, "queues.yaml"), "w", encoding="utf-8") as out:
                 out.write(text)
         broker.write()
-        self.assert_refused_at_start(broker, "mqtt.queue_rules: expected a file to read")
+        self.assert_refused_at_start(broker, "mqtt.queue_rules: cannot read")
         write(RULES)
         broker.start()
         write(RULES + "  - {user: a, queue_full: drop}\n")

@@ -98,14 +98,14 @@ def come_back_elsewhere(scene, node):
 
 @fault("dns-member", "the name of a node that restarts leads to another member", named=True)
 def dns_member(scene):
-    lied_about(scene, scene.rest[0], "unknown_node", "was dialed")
+    lied_about(scene, scene.rest[0], "unknown_node", "at this address, but node")
 
 
 @fault("dns-foreign", "the name of a node that restarts leads to another cluster", named=True)
 def dns_foreign(scene):
     with scene.members.foreigner() as foreigner:
-        lied_about(scene, foreigner, "cluster_id", "this one is of cluster")
-        await_line(scene.victims, "a seed is passed over")
+        lied_about(scene, foreigner, "cluster_id", "cluster ID mismatch")
+        await_line(scene.victims, "event=seed_ignored")
         if len(foreigner.listed()) != 1:
             raise AssertionError(f"somebody joined the other cluster: {foreigner.listed()}")
 

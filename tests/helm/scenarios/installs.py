@@ -34,8 +34,8 @@ def install(testbed):
         release.await_settled()
         with testbed.fault(), release.login("anybody") as anonymous:
             assert anonymous.connack.code == 0x87, anonymous.connack
-            wait_until(lambda: any(each.logged("not authenticated") for each in release.pods()),
-                       "the refusal is logged")
+            wait_until(lambda: any(each.logged("event=client_not_authorized")
+                                   for each in release.pods()), "the refusal is logged")
     testbed.share()
 
 
@@ -169,7 +169,7 @@ def strict_acl(testbed):
     release.install("replicas=1", "auth.acl=topic read news/#")
     release.await_ready(1)
     pod = release.passes_test()
-    wait_until(lambda: pod.logged("the ACL denies the user quorate"), lambda: pod.lines)
+    wait_until(lambda: pod.logged("the ACL denies user quorate"), lambda: pod.lines)
 
 
 def common_name(connection):

@@ -111,12 +111,12 @@ def upgrade_with_pod_down(testbed):
         release.kubectl("patch", "statefulset", NAME, "--field-manager=helm", "-p",
                         '{"spec": {"updateStrategy": {"type": "RollingUpdate"}}}')
         held = others[-1]
-        wait_until(lambda: held.logged("preStop: waits"), lambda: held.lines[-5:], PATIENCE)
+        wait_until(lambda: held.logged("preStop: waiting"), lambda: held.lines[-5:], PATIENCE)
         # For longer than an ordinary stop takes.
         for _ in range(40):
             load.await_progress()
         assert not held.deleted and http_status(held.addresses[0], "/readyz") == 200
         release.bring_back()
         release.await_settled()
-        assert held.logged("the other nodes can do without this one")
+        assert held.logged("the other nodes have a quorum without this one")
         release.upgrade("updateStrategy=RollingUpdate")

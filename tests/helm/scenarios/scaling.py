@@ -25,7 +25,7 @@ def scale(testbed):
             release.scale(replicas)
             say(f"{replicas} nodes are settled after {time.monotonic() - started:.1f} s")
             assert replicas == 5 or last.logged("has left its cluster")
-        assert release.pod(4).logged("joins anew"), "the kept volume was not used"
+        assert release.pod(4).logged("joining as a new node"), "the kept volume was not used"
     assert release.uids()[:3] == first, "scaling replaced a pod"
 
 
@@ -97,7 +97,7 @@ def dead_member(testbed):
         extra = release.pod(3)
         release.kubectl("scale", "statefulset", NAME, "--replicas=3")
         release.await_settled(3)
-        assert extra.logged("preStop: leaves the cluster")
+        assert extra.logged("preStop: leaving the cluster")
         release.upgrade("replicas=4", flags=["--force-conflicts"] * (helm_major() >= 4))
         release.await_settled(4)
 

@@ -111,7 +111,8 @@ def restore(testbed):
     with testbed.fault():
         typed = re.search(r"sh -c '(.*)' <FILE", release.install("backup.awaitRestore=true"))[1]
         first = wait_until(lambda: release.pod(0), "the first pod", PATIENCE)
-        for words, content in ((f"{NAME}-0: waits for", backup[:-9]), ("it is refused", backup)):
+        for words, content in ((f"{NAME}-0: waiting for the backup", backup[:-9]),
+                               ("restore failed; upload another backup", backup)):
             wait_until(lambda words=words: first.logged(words), lambda: first.lines, PATIENCE)
             poll(lambda: "restore.backup" not in release.kubectl(
                 "exec", first.name, "--", "find", "/var/lib/quorate", "-maxdepth", "1"), "room")

@@ -53,10 +53,10 @@ class FileBroker(Broker):
                    lambda: "a reload after SIGHUP:\n" + self.output()[-2000:])
         if self.metric(name, result=result) != good + 1:
             raise AssertionError(f"the reload is not {result}:\n" + self.output()[-2000:])
-        return self.lines_since(mark, "not reloaded" if result == "bad" else "reloaded")
+        return self.lines_since(mark, "config_reloaded", "_reload_failed")
 
-    def lines_since(self, mark, text):
-        """The lines after `mark`, as soon as one of them has this text."""
-        wait_until(lambda: any(text in line for line in self.lines[mark:]),
-                   lambda: f"a line with {text!r} in:\n" + self.output()[-2000:])
+    def lines_since(self, mark, *texts):
+        """The lines after `mark`, as soon as one of them has one of these texts."""
+        wait_until(lambda: any(text in line for line in self.lines[mark:] for text in texts),
+                   lambda: f"a line with one of {texts} in:\n" + self.output()[-2000:])
         return self.lines[mark:]

@@ -463,7 +463,7 @@ class Budgets(FlowCase):
         self.addCleanup(self.end_session, archive)
         publisher = self.client()
         codes = upload(publisher, topic, range(1200), pad=4096)
-        self.assert_logged("takes no more", archive, "limits.queue_disk_bytes")
+        self.assert_logged("event=queue_capped", archive, "limits.queue_disk_bytes")
         self.assertEqual(upload(publisher, topic, [9999], pad=4096), [QUOTA_EXCEEDED])
         self.assert_logged("publish refused", publisher.client_id, "mqtt.queue_full")
         taken = [number for number, code in enumerate(codes) if code == 0]

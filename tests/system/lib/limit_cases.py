@@ -196,8 +196,8 @@ class Limits:
         def check(self, number: int, row: Row) -> None:
             name, node = f"row{number}x", self.nodes[0]
             client = re.escape(ADDRESS) if row.by_address else name + "x*"
-            line = re.compile(rf"warn.* client={client} option={re.escape(row.option)} count=1$",
-                              re.IGNORECASE)
+            line = re.compile(rf"warn.* client={client} option={re.escape(row.option)} count=1 "
+                              r"event=\w+$", re.IGNORECASE)
             row.act(self, name)
             found = wait_until(lambda: [each for each in node.lines if line.search(each)],
                                lambda: f"{line.pattern} in:\n" + node.output()[-1500:], 30)
