@@ -99,7 +99,7 @@ class Lists(unittest.TestCase):
         self.put(first, OPEN)
         self.await_verdict(1, "publish", "other")
         self.assertEqual(ctl(second, "acl", "list", "--no-headers"),
-                         (0, f"plant  {len(OPEN)}\n", ""))
+                         (0, f"plant  {len(OPEN)}B\n", ""))
         for bad, why in (("", "plant:1: "), ("rules: []", "plant:1: "),
                          ("rules:\n- {allow: al}", "plant:2: allow: "),
                          ("topic read a", "plant:1: ")):

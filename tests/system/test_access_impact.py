@@ -32,8 +32,8 @@ class Impact(ClusterCase):
 
         def says(text, *words, given=""):
             def said():
-                code, out, err = ctl(first, "acl", *words, "--dry-run", given=given)
-                self.assertEqual((code, out), (0, ""), err)
+                code, _, err = ctl(first, "acl", *words, "--dry-run", given=given)
+                self.assertEqual(code, 0, err)
                 return text in err
             wait_until(said, text)  # a busy machine may answer "at least"
         says("would end 3 subscriptions of 2 connected clients", "put", "a", given=KEPT_ONLY)

@@ -18,11 +18,10 @@ from lib.wait import wait_until
 OK, FAILURE, USAGE, NOT_FOUND, DENIED, UNAVAILABLE, CONFLICT = range(7)
 # What a verb needs besides its words, so that it gets as far as asking a server.
 NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
-          "QUESTION": "publish", "GROUP": "meta", "OPTION": "log", "SETTING": "a=1",
+          "ACTION": "publish", "GROUP": "meta", "OPTION": "log", "SETTING": "a=1",
           "FILE": "-", "METHOD": "NodeList"}
-MORE = {"metrics top": ("--once",),
-        "backup create": ("--to", "/tmp"), "node remove": ("--yes",), "node forget": ("--yes",),
-        "acl test": ("a/b",), "debug bundle": ("--to", "/tmp"), "top": ("--once",),
+MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("--yes",),
+        "acl test": ("a/b",), "top": ("--once",),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
 ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", "client unban",
@@ -36,7 +35,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "limits set", "audit tail", "token issue", "token revoke", "token list")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
-             "role list", "config validate")
+             "role list", "config validate", "cert", "help")
 
 
 def ctl(server, *arguments, given="", env=None):
@@ -53,12 +52,13 @@ def token_line(name, role, token):
 
 
 def verbs(but=NO_SERVER):
-    """Every command that asks a server, with its positional arguments."""
+    """Every command that asks a server, with its required arguments."""
     page = subprocess.run([CTL, "reference"], capture_output=True, text=True, check=True,
                           timeout=60).stdout
     for command in re.findall(r"^## quoratectl (.+)$", page, re.MULTILINE):
         if not command.startswith(but):
-            yield [NEEDED.get(word, word) for word in command.split()]
+            yield [NEEDED.get(word, word) for word in command.replace("...", "").split()
+                   if not word.startswith("[")]
 
 
 class Administrators(unittest.TestCase):
@@ -185,7 +185,7 @@ class ExitCodes(unittest.TestCase):
         self.assertGreater(count, 10)
         for verb in ("bench", "pub"), ("publish", "a", "b"), ("subscribe", "a"):
             self.assertEqual(ctl(nobody, *verb, "--broker", f"tcp://{nobody}")[0], UNAVAILABLE)
-        for verb in verbs(but=()):
+        for verb in verbs(but=("help",)):
             code, _, complaint = ctl(nobody, *verb, "--no-such-option")
             self.assertEqual(code, USAGE, verb)
             self.assertIn(f"Usage: quoratectl {verb[0]}", complaint)

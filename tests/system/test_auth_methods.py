@@ -319,7 +319,7 @@ class ClusterUsers(UsersCase):
         bob = self.attempt(broker, "bob", "b")
         self.assertEqual(ctl(broker, "user", "remove", "bob"), (0, "", ""))
         self.assertEqual(bob.wait_closed().code, 0x87)
-        self.assertEqual(ctl(broker, "user", "list", "--no-headers"), (0, "alice\n", ""))
+        self.assertEqual(ctl(broker, "user", "list", "--no-headers"), (0, "alice  -\n", ""))
 
     def test_what_is_no_user_is_refused_with_its_line(self):
         broker = self.start_with()

@@ -13,7 +13,7 @@ import unittest
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.load import ROOM
-from lib.nodes import CTL, Nodes
+from lib.nodes import CTL, Nodes, without_progress
 from lib.users import ctl, hashed
 from lib.wait import wait_until
 from lib.workload import Publisher
@@ -163,7 +163,7 @@ class Alone(BackupCase):
             f'"$CTL" --server 127.0.0.1:{first.admin_port} backup create --to - '
             '| "$CTL" backup verify -', shell=True, capture_output=True, text=True, timeout=60,
             check=False, env={**os.environ, "CTL": CTL})
-        self.assertEqual((done.returncode, done.stderr), (OK, ""))
+        self.assertEqual((done.returncode, without_progress(done.stderr)), (OK, ""))
         self.assertIn("4 shards", done.stdout)
         self.assertEqual(ctl(first, "backup", "create", "--to", "/no/such/folder")[0], USAGE)
 

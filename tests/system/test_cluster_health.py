@@ -169,7 +169,7 @@ class PartialOutage(HealthCase):
             writer.connect("writer")
             for number in range(30):
                 self.assertLess(writer.publish("lag", str(number), 1, retain=True).code, 0x80)
-        self.assert_check(first, "lag --warn 20 --crit 20", CRITICAL, "lacks")
+        self.assert_check(first, "lag --warn 20 --crit 20", CRITICAL, "entries behind")
 
         last.launch()
         self.assert_check(first, "replicas --wait --timeout 60", OK)
@@ -206,7 +206,7 @@ class PartialOutage(HealthCase):
                 if each["leader"] == 0] == [each["name"] for each in lost(dead)],
                 f"n{node.number} knows which shards have no leader", MOVE_DEADLINE)
             self.assert_check(node, "leader", CRITICAL)
-            self.assert_check(node, "quorum", CRITICAL, "has no majority")
+            self.assert_check(node, "quorum", CRITICAL, "has lost its quorum")
             self.assertEqual(node.metric("quorate_raft_groups_without_quorum"), len(lost(dead)))
             self.assertGreaterEqual(node.metric("quorate_raft_leaderless_groups"), len(lost(dead)))
             self.assertIn("groups without a known leader", node.ctl("cluster", "health")[1])

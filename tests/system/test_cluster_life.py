@@ -7,7 +7,7 @@ import time
 import unittest
 
 from lib.cluster_case import ClusterCase
-from lib.nodes import FORM_DEADLINE, MOVE_DEADLINE, Nodes
+from lib.nodes import FORM_DEADLINE, MOVE_DEADLINE, Nodes, without_progress
 from lib.wait import wait_until
 from lib.workload import Publisher, Subscriber, judge, wait_until_received
 from test_cluster_kills import Anywhere
@@ -32,7 +32,7 @@ class Draining(ClusterCase):
         self.assertEqual({each.wait_closed(MOVE_DEADLINE).code for each in crowd}, {ELSEWHERE})
         self.assertGreater(time.monotonic() - began, CROWD_SECONDS, "they go in a paced way")
         code, out, err = other.ctl("node", "drain", "n1", "--note", "a new kernel", "--wait")
-        self.assertEqual((code, err), (OK, ""))
+        self.assertEqual((code, without_progress(err)), (OK, ""))
         self.assertIn("is draining", out)
         last = five.wait_closed(MOVE_DEADLINE)
         self.assertEqual(last.code, ELSEWHERE)
@@ -74,7 +74,7 @@ class Draining(ClusterCase):
         self.assertEqual([each["name"] for each in shown["groups"]],
                          [each["name"] for each in groups])
         self.assertEqual(node.ctl("check", "quorum"), (0, "OK - 1 more node may fail\n", ""))
-        self.assertEqual(node.ctl("check", "leader")[:2], (0, "OK - all 10 groups are led\n"))
+        self.assertEqual(node.ctl("check", "leader")[:2], (0, "OK - all 10 groups have a leader\n"))
         others[0].kill()
         wait_until(lambda: node.ctl("check", "quorum")[0] == 1, "a warning", MOVE_DEADLINE)
         self.assertEqual(node.ctl("--timeout", "1", "cluster", "wait")[0], UNAVAILABLE)
@@ -89,7 +89,7 @@ class Draining(ClusterCase):
                 (("node", "forget", "n2", "--yes"), CONFLICT, "is running"),
                 (("node", "remove", "n2"), USAGE, "--yes"),
                 (("node", "remove", "n2", "--yes"), CONFLICT, "too few nodes"),
-                (("node", "dig", "n2"), USAGE, "subcommand")):
+                (("node", "dig", "n2"), USAGE, 'unknown command "node dig"')):
             with self.subTest(arguments=arguments):
                 status, out, err = node.ctl(*arguments)
                 self.assertEqual((status, out), (code, ""), err)

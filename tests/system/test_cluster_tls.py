@@ -42,7 +42,7 @@ class MutualTls(unittest.TestCase):
         for node in self.nodes:
             refused = node.metric("quorate_link_refused_total", reason="certificate_identity")
             self.assertEqual(refused, 0)
-        self.assertRegex(self.nodes[0].ctl("tls", "show")[1], r"cluster +3 +CN=n3-3 ")
+        self.assertRegex(self.nodes[0].ctl("tls", "show")[1], r"cluster +n3 +CN=n3-3 ")
 
     def test_a_certificate_of_another_name_or_authority_lets_nobody_in(self):
         self.nodes.start()

@@ -75,7 +75,7 @@ class Clients(ClusterCase):
         victim = self.raw(self.nodes[2])
         victim.connect(name)
         code, out, err = self.nodes[0].ctl("client", "disconnect", name)
-        self.assertEqual((code, out, err), (OK, "it was connected to node 3\n", ""))
+        self.assertEqual((code, out, err), (OK, f"disconnected {name} from node n3\n", ""))
         self.assertEqual(victim.wait_closed().code, ADMINISTRATIVE)
         self.assertEqual(self.nodes[0].ctl("client", "disconnect", name)[0], NOT_FOUND)
 

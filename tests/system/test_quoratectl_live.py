@@ -97,9 +97,9 @@ class Live(ClusterCase):
     def test_top_shows_the_rates_of_every_node(self):
         code, out, err = self.nodes[1].ctl("top", "--once", "--watch", "0.2")
         self.assertEqual((code, err), (OK, ""))
-        self.assertIn("3 of 3 nodes run", out)
+        self.assertIn("3 of 3 nodes running", out)
         self.assertEqual([line.split()[0] for line in out.splitlines()[2:]],
-                         ["NODE", "1", "2", "3"])
+                         ["NODE", "n1", "n2", "n3"])
         self.client(self.nodes[2])
         shown = json.loads(self.nodes[0].ctl("-o", "json", "top", "--once")[1])["nodes"]
         self.assertGreaterEqual(shown[2]["clients"], 1)
@@ -113,7 +113,7 @@ class Live(ClusterCase):
         self.assertEqual([found[("node.name", f'"n{node}"')] for node in (1, 2, 3)],
                          [[1], [2], [3]])
         self.assertNotIn("mqtt.max_qos", {option for option, _ in found})
-        self.assertRegex(self.nodes[0].ctl("config", "list")[1], r"mqtt.max_qos +1,2,3 +2\n")
+        self.assertRegex(self.nodes[0].ctl("config", "list")[1], r"mqtt.max_qos +n1,n2,n3 +2\n")
 
     def test_a_bundle_has_a_part_of_every_node(self):
         folder = self.nodes[0].home

@@ -56,10 +56,11 @@ class Running(CtlCase):
         limit = {"option": "mqtt.max_subscriptions", "value": "77", "nodes": [1, 2, 3]}
         self.assertEqual(self.asked("config", "get", limit["option"])["settings"], [limit])
         for verb, has, lacks in ((("limits", "show"), limit["option"], "node.name"),
-                                 (("config", "diff"), "node.name", limit["option"])):
+                                 (("config", "diff", "--all"), "node.name", limit["option"])):
             options = [each["option"] for each in self.asked(*verb)["settings"]]
             self.assertIn(has, options)
             self.assertNotIn(lacks, options)
+        self.assertEqual(self.asked("config", "diff")["settings"], [])
         self.asked("config", "reload")
         self.asked("config", "reload", "--node", "n2")
         self.assertEqual([node.metric("quorate_config_reload_total") for node in self.nodes],
@@ -131,7 +132,7 @@ class Failing(CtlCase):
         self.nodes[0].await_down("n3")
         code, out, _ = self.nodes[0].ctl("cluster", "health")
         self.assertEqual(code, FAILURE)
-        self.assertIn("node 3: it does not run", out)
+        self.assertIn("node n3: n3 is not running", out)
         for words, code in (("node show n3", PARTIAL), ("raft status", PARTIAL),
                             ("raft hash", PARTIAL), ("listener list", PARTIAL),
                             ("config reload", PARTIAL), ("tls reload --node n3", UNAVAILABLE),

@@ -188,7 +188,12 @@ class Failing(ShardCase):
         self.assertEqual(self.asked("session", "show", name, node=last)["queued"], 0)
         self.nodes[(last + 1) % 3].kill()
         code, out, err = self.nodes[last].ctl("--timeout", "60", "-o", "name", "session", "list")
-        self.assertEqual((code, out, err.count("without shard-")), (PARTIAL, "", 4), err)
+        self.assertEqual((code, out, len(err.splitlines())), (PARTIAL, "", 1), err)
+        self.assertRegex(err, r"the result is incomplete: no answer from .*shard-\d")
+        code, out, err = self.nodes[last].ctl("--timeout", "60", "-o", "json", "session", "list")
+        self.assertEqual(code, PARTIAL, err)
+        self.assertLessEqual({f"shard-{number}" for number in range(4)},
+                             {each["part"] for each in json.loads(out)["missing"]})
         self.assertEqual(self.code("--timeout", "1", "session", "delete", name, "--yes", node=last),
                          UNAVAILABLE)
 

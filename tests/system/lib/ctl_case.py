@@ -4,6 +4,7 @@ import json
 import os
 
 from lib.cluster_case import ClusterCase
+from lib.nodes import without_progress
 from lib.wait import wait_until
 
 OK, FAILURE, USAGE, NOT_FOUND, DENIED, UNAVAILABLE, CONFLICT, PARTIAL = range(8)
@@ -22,7 +23,7 @@ class CtlCase(ClusterCase):
     def asked(self, *arguments, node=0):
         """The answer, which has to be whole."""
         code, out, err = self.nodes[node].ctl("-o", "json", *arguments)
-        self.assertEqual((code, err), (OK, ""), out)
+        self.assertEqual((code, without_progress(err)), (OK, ""), out)
         return json.loads(out)
 
     def code(self, *arguments, node=0):

@@ -66,7 +66,7 @@ class Operator(FlowCase):
                                queue_bytes_max=1 << 30, queue_policy="pace", evicted=False)
         titles, row = self.printed("queue", "list", "--client", away).splitlines()
         self.assertEqual(titles.split()[-4:], ["POLICY", "DROPPED", "EVICTED", "PACING"])
-        self.assertEqual(row.split()[-6:], [str(LIMIT), str(1 << 30), "pace", "25", "no", "no"])
+        self.assertEqual(row.split()[-6:], [str(LIMIT), "1.0GiB", "pace", "25", "no", "no"])
         self.assertEqual(self.printed("-o", "csv", "queue", "list").splitlines()[0],
                          "CLIENT ID,USER,NODE,QUEUED,QUEUED BYTES")
         self.assertRegex(self.printed("client", "show", away), r"\ndropped +25 messages\n")

@@ -16,6 +16,11 @@ FORM_DEADLINE = 60.0
 MOVE_DEADLINE = 30.0
 
 
+def without_progress(errors):
+    """Standard error of quoratectl without the progress lines of a wait that takes seconds."""
+    return re.sub(r"^quoratectl: \[\d\w*\] .*\n", "", errors, flags=re.MULTILINE)
+
+
 class Node(Broker):
     """One of them: a broker that knows where its neighbours are."""
 
