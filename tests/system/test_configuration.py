@@ -13,7 +13,7 @@ import urllib.request
 from lib import transport
 from lib.broker import Broker, StartFailed, command_line
 from lib.case import BrokerCase, quorate_only
-from lib.certs import Certificates
+from lib.certs import Certificates, make_authority, make_leaf
 from lib.ports import free_port
 
 
@@ -123,6 +123,21 @@ class CheckConfig(Files):
                              f'"{files[option]}"'):
                     self.assertIn(part, result.stdout)
         self.assertTrue(os.path.exists(tls.server[0]))
+
+    def test_a_link_certificate_must_name_a_node(self):
+        authority = make_authority(self.folder)
+        text = ("cluster:\n  listen: '127.0.0.1:7400'\n  tls:\n"
+                "    cert: n1.crt\n    key: n1.key\n    ca: ca.crt\n")
+        for names in ("DNS:n1", "URI:https://example.org/n1"):
+            with self.subTest(names=names):
+                make_leaf(self.folder, "n1", authority, names)
+                result = self.check(text)
+                self.assertEqual(result.returncode, 2, result.stdout)
+                for part in ("quorate.yaml:4: cluster.tls.cert: n1.crt", "quorate:///name/"):
+                    self.assertIn(part, result.stdout)
+        make_leaf(self.folder, "n1", authority, "URI:quorate:///name/n1")
+        result = self.check(text, "--set", "node.name=n1")
+        self.assertEqual(result.returncode, 0, result.stdout)
 
     def test_files_of_other_options_are_opened_as_well(self):
         os.mkdir(os.path.join(self.folder, "folder"))

@@ -12,7 +12,9 @@ from lib import mqtt_wire as wire
 from lib.broker import ROOT, Broker
 from lib.case import BrokerCase, quorate_only
 from lib.crowd import crowd, crowd_max
+from lib.json_log import log_entries
 from lib.ports import free_port
+from lib.users import ctl
 from lib.wait import wait_until
 
 # What a small load must have moved. Others count what did not happen here.
@@ -259,6 +261,28 @@ class LogOfALife(unittest.TestCase):
             self.assertRegex(entry["time"], r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$")
             self.assertEqual(entry["level"], "info")
 
+    def test_every_json_line_has_one_event_and_no_key_twice(self):
+        broker = Broker({"cluster.shards": 4, "log.format": "json", "log.level": "debug",
+                         "mqtt.max_topic_levels": 2})
+        self.addCleanup(broker.stop)
+        broker.start()
+        with broker.client() as client:
+            client.connect("traced")
+            client.subscribe("t", qos=1)
+            client.publish("t", b"x", qos=1)
+            client.message()
+        for packet in wire.connect("again"), wire.publish("a/b/c", b"x"):
+            with broker.client() as client:
+                client.connect()
+                client.send(packet)
+                client.wait_closed()
+        self.assertEqual(ctl(broker, "config", "set", "limits.memory_high_water=1MiB")[0], 0)
+        wait_until(lambda: "memory_pressure_changed" in broker.output(), "memory is low")
+        self.assertEqual(broker.terminate(), 0)
+        self.assertLessEqual({"server_starting", "message_traced", "client_protocol_error",
+                              "topic_too_deep", "admin_request", "memory_pressure_changed",
+                              "server_stopped"}, {each["event"] for each in log_entries(broker)})
+
     def test_text(self):
         broker, lines = self.lines("text")
         pattern = re.compile(r"\S+Z info  broker: (starting|listening|ready|configuration "
@@ -266,6 +290,8 @@ class LogOfALife(unittest.TestCase):
         seen = [m.group(1) for m in map(pattern.match, lines) if m]
         self.assertEqual(seen, self.EXPECTED)
         self.assertIn(f"pid={broker.process.pid}", lines[0])
+        for line in lines:
+            self.assertRegex(line, r" event=[a-z][a-z0-9_]*$")
 
 
 if __name__ == "__main__":

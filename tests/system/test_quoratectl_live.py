@@ -12,6 +12,7 @@ import unittest
 
 from lib.cluster_case import ClusterCase
 from lib.file_broker import FileBroker
+from lib.json_log import log_entries
 from lib.nodes import CTL
 from lib.users import hashed
 from lib.wait import wait_until
@@ -160,6 +161,11 @@ class TracedLog(ClusterCase):
             return list(found.values())
         way = {("publish", 2), ("route", "owner"), ("deliver", 1), ("deliver", 3)}
         wait_until(lambda: ways() == [way] * 3, ways)
+
+    def test_every_line_of_a_member_has_one_event_and_no_key_twice(self):
+        for node in self.nodes:
+            wait_until(lambda node=node: {"link_up", "server_ready"} <=
+                       {each["event"] for each in log_entries(node)}, "its start is logged")
 
     def test_a_message_with_a_w3c_context_is_in_the_log_of_every_node_it_passes(self):
         topic = self.topic()
