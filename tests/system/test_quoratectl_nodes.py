@@ -56,11 +56,12 @@ class Running(CtlCase):
         limit = {"option": "mqtt.max_subscriptions", "value": "77", "nodes": [1, 2, 3]}
         self.assertEqual(self.asked("config", "get", limit["option"])["settings"], [limit])
         for verb, has, lacks in ((("limits", "show"), limit["option"], "node.name"),
-                                 (("config", "diff", "--all"), "node.name", limit["option"])):
+                                 (("config", "diff"), "node.name", limit["option"])):
             options = [each["option"] for each in self.asked(*verb)["settings"]]
             self.assertIn(has, options)
             self.assertNotIn(lacks, options)
-        self.assertEqual(self.asked("config", "diff")["settings"], [])
+        self.assertNotIn("node.name", self.nodes[0].ctl("config", "diff")[1])
+        self.assertIn("node.name", self.nodes[0].ctl("config", "diff", "--all")[1])
         self.asked("config", "reload")
         self.asked("config", "reload", "--node", "n2")
         self.assertEqual([node.metric("quorate_config_reload_total") for node in self.nodes],
