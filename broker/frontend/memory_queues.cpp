@@ -67,17 +67,18 @@ void MemoryQueues::dropped(const Client& client, DropCause cause, uint64_t count
 void MemoryQueues::backlog(Client& client, DropCause cause) {
     pacer_.backlogged(client, LoopTime(0));
     if (!client.channel().flow()->pacer.pacing()) return;
-    loop_.log_limit({{"subscriber_slow", "publishers are paced: the subscriber is slow"},
+    loop_.log_limit({{"publishers_paced", "publishers are paced: the subscriber is slow"},
                      client.client_id(),
                      option_behind(cause)});
 }
 
 void MemoryQueues::evicted(const Client& client, DropCause cause, uint64_t lost) {
     loop_.metrics.add<Metric::Evictions>();
-    loop_.log_limit({{"subscriber_evicted", "slow subscriber disconnected: its queue is full"},
-                     client.client_id(),
-                     option_behind(cause),
-                     std::max<uint64_t>(lost, 1)});
+    loop_.log_limit(
+        {{"slow_subscriber_disconnected", "slow subscriber disconnected: its queue is full"},
+         client.client_id(),
+         option_behind(cause),
+         std::max<uint64_t>(lost, 1)});
     evicted_.push_back(client.key());
 }
 

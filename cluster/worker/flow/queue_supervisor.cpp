@@ -19,9 +19,9 @@ std::chrono::milliseconds millis_of(ClusterTime time) {
 LogMessage text_of(LimitAction::Kind kind) {
     switch (kind) {
         case LimitAction::Kind::Dropped:
-            return {"queue_messages_dropped", "messages dropped: a queue limit was reached"};
+            return {"messages_dropped", "messages dropped: a queue limit was reached"};
         case LimitAction::Kind::Refused:
-            return {"queue_messages_refused", "messages refused: a queue limit was reached"};
+            return {"messages_refused", "messages refused: a queue limit was reached"};
         case LimitAction::Kind::Evicted:
             return {"slow_subscriber_disconnected",
                     "slow subscriber disconnected: its queue is full"};

@@ -224,9 +224,11 @@ bool Owner::match(const mqtt::MessageView& message, bool from_outbox) {
                             static_cast<uint64_t>(std::popcount(destinations_.loops));
     metrics_->observe<Metric::RoutingFanout>(places);
     if (log_->debug_enabled()) {
-        log_->debug({"route", "message"}, {{"request_id", std::to_string(message.stamp)},
-                                           {"topic", message.topic},
-                                           {"destinations", places}});
+        log_->debug({"message_traced", "message trace"},
+                    {{"request_id", std::to_string(message.stamp)},
+                     {"action", "route"},
+                     {"topic", message.topic},
+                     {"destinations", places}});
     }
     return whole;
 }
