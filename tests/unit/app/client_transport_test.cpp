@@ -65,7 +65,7 @@ TEST_CASE("A client on an in-memory transport connects, subscribes, publishes an
     CHECK(transport.take() == std::vector<std::string>{"SUBACK 9 0x00"});
 
     transport.send("PUBLISH t x qos=1 id=5");
-    CHECK(transport.take() == std::vector<std::string>{"PUBLISH t x", "PUBACK 5 0x00"});
+    CHECK(transport.take() == std::vector<std::string>{"PUBLISH t x qos=0", "PUBACK 5 0x00"});
 
     transport.send("DISCONNECT");
     const uint64_t token = rig.command("detached").token;

@@ -390,7 +390,7 @@ TEST_CASE("without certificates only loopback is listened on, unless it is allow
     const auto anywhere = [](LinkOptions& options) { options.listen = "0.0.0.0:0"; };
     const TestNode one(1, 1, anywhere);
     CHECK_FALSE(one.running());
-    CHECK(one.error().find("certificates") != std::string::npos);
+    CHECK(one.error().find("cluster.tls") != std::string::npos);
     const TestNode named(1, 1, [](LinkOptions& options) { options.listen = "localhost:0"; });
     CHECK_FALSE(named.running());
 }
