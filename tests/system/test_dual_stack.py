@@ -54,7 +54,7 @@ class DualStack(unittest.TestCase):
     def test_a_star_is_refused_where_it_has_no_meaning(self):
         for option, words in (
                 ("listeners=[{url: 'tcp://*:1883'}, {url: 'tcp://0.0.0.0:1883'}]",
-                 "* includes tcp://0.0.0.0:1883"),
+                 "* overlaps with tcp://0.0.0.0:1883"),
                 ("listeners=[{url: 'tcp://*:1883'}]", "allow_anonymous"),
                 ("listeners=[{url: 'tcp://[*]:1883'}]", "expected host:port"),
                 ("cluster.advertise='*:7400'", "cluster.advertise"),
