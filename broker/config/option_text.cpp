@@ -121,7 +121,7 @@ constexpr std::array<ListenerKey, 14> kListenerKeys = {{
      "Require a PROXY protocol header (version 1 or 2) on every connection."},
     {"`max_connections`", "count", "100000",
      "Maximum connections on this listener. Further ones are closed."},
-    {"`origins`", "list of texts", "the same host",
+    {"`origins`", "list of strings", "the same host",
      "Browser origins allowed on `ws` and `wss`, such as `https://example.org`, or `*` for all. "
      "Other origins get HTTP 403; clients that send no origin are accepted. Required behind a "
      "proxy."},
@@ -155,7 +155,7 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
                 return std::string(may_be_never(row) ? "duration or `never`" : "duration");
             },
             [](Rate*) { return std::string("rate or `off`"); },
-            [](ByteRate*) { return std::string("size a second or `off`"); },
+            [](ByteRate*) { return std::string("byte rate or `off`"); },
             [](std::string*) { return std::string("text"); },
             [](HostPort*) { return std::string("host:port"); },
             [](SyncPolicy*) { return std::string("`always` or `interval:` duration"); },

@@ -71,7 +71,7 @@ void RuleReader::fail(const YAML::Node& at, std::string what) {
 
 std::string RuleReader::text(const std::string& key, const YAML::Node& value) {
     std::string out = value && value.IsScalar() ? value.Scalar() : std::string();
-    if (out.empty()) fail(value, key + ": expected a text value; quote it if it begins with #");
+    if (out.empty()) fail(value, key + ": expected a string; quote it if it begins with #");
     return out;
 }
 
@@ -80,7 +80,8 @@ std::vector<std::string> RuleReader::texts(const std::string& key, const YAML::N
     if (!value.IsSequence()) return {text(key, value)};
     std::vector<std::string> out;
     if (value.size() == 0 || value.size() > kValuesMax) {
-        fail(value, fmt::format("{}: expected a text or a list of 1 to {} texts", key, kValuesMax));
+        fail(value,
+             fmt::format("{}: expected a string or a list of 1 to {} strings", key, kValuesMax));
         return out;
     }
     for (const auto& item : value)

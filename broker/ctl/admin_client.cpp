@@ -214,7 +214,7 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
             "cannot reach the admin API at {}. Check that the node is running and {}, or {}",
             fmt::join(unreachable, "; "),
             endpoint_.tls_ca.empty() ? "does not need TLS (--tls-ca)"
-                                     : "that --tls-ca and --tls-cert fit its admin.tls",
+                                     : "that --tls-ca and --tls-cert match its admin.tls",
             kChooseServer)};
 }
 

@@ -73,7 +73,8 @@ template <typename Reply, typename Asked>
     if (done) refusal.reset();
     if (refusal && (whole || all.next().empty())) return *refusal;
     if (!flush()) return ExitCode::Failure;
-    if (!whole && !all.next().empty()) remark("there may be more: --after " + all.next());
+    if (!whole && !all.next().empty())
+        remark("there may be more entries; continue with --after " + all.next());
     const ExitCode code = tell_missing(request, all);
     if (refusal) return *refusal;
     return code;

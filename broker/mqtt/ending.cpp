@@ -160,7 +160,7 @@ void Channel::disconnect(ReasonCode reason, const char* text, std::string_view s
 
 void Channel::let_go(LoopTime now, ReasonCode reason) {
     if (state_ != State::Connected) {
-        disconnect(reason, "taken over while connecting");
+        disconnect(reason, "session taken over while connecting");
         return;
     }
     if (const auto said = unread_farewell()) {

@@ -36,17 +36,18 @@ void NameKeeper::report(Obstacle obstacle, const std::string& recorded) const {
             return;
         case Obstacle::FeatureLevel:
             return log_.info({"node_rename_deferred",
-                              "node keeps its recorded name until the cluster has feature level 5"},
+                              "node rename is deferred until the cluster reaches feature level 5"},
                              {{"recorded", recorded}, {"configured", name_}});
         case Obstacle::Certificate:
             return log_.warn(
                 {"node_rename_certificate_mismatch",
-                 "node keeps its recorded name: cluster.tls.cert is not issued for node.name"},
+                 "cannot rename this node: cluster.tls.cert is not issued for the new node.name"},
                 {{"recorded", recorded}, {"configured", name_}});
         case Obstacle::NameTaken:
-            return log_.warn({"node_rename_conflict",
-                              "node keeps its recorded name: another member has node.name"},
-                             {{"recorded", recorded}, {"configured", name_}});
+            return log_.warn(
+                {"node_rename_conflict",
+                 "cannot rename this node: another member already uses the new node.name"},
+                {{"recorded", recorded}, {"configured", name_}});
     }
 }
 

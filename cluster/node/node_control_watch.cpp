@@ -295,7 +295,8 @@ void NodeControl::admit(const link::QuestionView& question, link::AnswerDoor doo
     }
     if (request->name.empty()) {
         return door.answer(
-            Error{ErrorCode::Unavailable, "the request matches no known start of a member"});
+            Error{ErrorCode::Unavailable,
+                  "the join request has no node name, and its token matches no cluster member"});
     }
     // A newcomer checks this node's certificate against the name in its admission.
     if (view.state->nodes().size() == 1 && name_keeper_.pending(*view.state, identity_.node)) {

@@ -49,7 +49,7 @@ groups:
       severity: warning
   - alert: QuorateBudgetBlocks
     annotations:
-      description: A pod is not ready, so no host that runs a node can be drained.
+      description: A pod is not ready, so kubectl drain cannot evict any Quorate pod.
       summary: The PodDisruptionBudget has blocked evictions for 30 minutes
     expr: kube_poddisruptionbudget_status_pod_disruptions_allowed{namespace="quorate",poddisruptionbudget="quorate"}
       == 0

@@ -114,9 +114,10 @@ Status AuditReader::add(std::string_view line) {
         return {};
     }
     if (parsed->torn != open_torn_) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("line {} follows {} unreadable lines but records {}",
-                                 parsed->number, open_torn_, parsed->torn)};
+        return Error{
+            ErrorCode::InvalidArgument,
+            fmt::format("line {} follows {} unreadable lines, but its \"torn\" count is {}",
+                        parsed->number, open_torn_, parsed->torn)};
     }
     const bool follows =
         mark_.number == 0 || (parsed->number == mark_.number + 1 && parsed->prev == mark_.hash);

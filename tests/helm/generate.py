@@ -36,7 +36,7 @@ DURATION = "0|[0-9]+(ms|s|m|h|d)"
 PATTERNS = {
     "duration": DURATION, "duration or `never`": DURATION + "|never",
     "rate or `off`": "[0-9]+/(s|min|h)|off",
-    "size a second or `off`": "[0-9]+(B|KiB|MiB|GiB)?/s|off",
+    "byte rate or `off`": "[0-9]+(B|KiB|MiB|GiB)?/s|off",
 }
 
 

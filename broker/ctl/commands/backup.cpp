@@ -169,7 +169,7 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
         case 2:
             return Refusal{
                 ExitCode::Usage,
-                "restore failed: the configuration is invalid or does not fit the backup"};
+                "restore failed: the configuration is invalid or does not match the backup"};
         case 3:
             return Refusal{ExitCode::Conflict,
                            "restore failed: the data directory must be empty and not in use"};

@@ -20,11 +20,11 @@ std::vector<std::string> certificate_usage(const CertificateRequest& asked,
             return {"Keep the key off the nodes. Issue certificates with:",
                     "  quoratectl cert node|listener|admin NAME --dir " + asked.directory};
         case CertificateKind::Node:
-            return {
-                "Options of the node:", fmt::format("  node: {{name: \"{}\"}}", asked.name),
-                fmt::format("  cluster: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
-                fmt::format("  admin: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
-                "Every certificate of admin.tls.ca has full admin access, also that of a node."};
+            return {"Options of the node:", fmt::format("  node: {{name: \"{}\"}}", asked.name),
+                    fmt::format("  cluster: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
+                    fmt::format("  admin: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
+                    "Every certificate issued by admin.tls.ca has full admin access, including "
+                    "node certificates."};
         case CertificateKind::Listener:
             return {
                 "Options of the node:",

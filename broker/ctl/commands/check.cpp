@@ -189,16 +189,18 @@ void add_check_commands(CommandTable& table) {
                     "critical or 3 unknown.");
     table.add("check connection", checking(ask_connection), "Check that a node answers.",
               "--warn 500ms --crit 2s",
-              bounded("DURATION", "from this response time", kConnectionBounds));
+              bounded("DURATION", "if the response takes at least this long", kConnectionBounds));
     table.add("check leader", checking(check_cluster), "Check that every Raft group has a leader.",
               "-o nagios",
-              bounded("NUMBER", "from this many groups without a leader", kGroupBounds));
-    table.add("check quorum", checking(check_cluster),
-              "Check how many more nodes may fail. For a standalone node, use --warn 0.",
-              "--warn 2", bounded("NUMBER", "if fewer nodes than this may fail", kQuorumBounds));
+              bounded("NUMBER", "if at least this many groups have no leader", kGroupBounds));
+    table.add(
+        "check quorum", checking(check_cluster),
+        "Check how many node failures the cluster tolerates. For a standalone node, use --warn 0.",
+        "--warn 2",
+        bounded("NUMBER", "if the cluster tolerates fewer node failures than this", kQuorumBounds));
     table.add("check replicas", checking(check_cluster),
               "Check that all members run and no group lacks replicas.", "--wait --timeout 10m",
-              bounded("NUMBER", "from this many under-replicated groups", kGroupBounds,
+              bounded("NUMBER", "if at least this many groups are under-replicated", kGroupBounds,
                       {{"--wait", &to.wait, "",
                         "Repeat until the result is OK or --timeout has passed"}}));
     table.add("check lag",
@@ -207,16 +209,17 @@ void add_check_commands(CommandTable& table) {
               bounded("NUMBER", "if a replica is this many entries behind", kLagBounds));
     table.add("check disk", checking(check_nodes<v1::NodeShowReply>, "Nodes.NodeShow", kDiskBounds),
               "Check the fullest disk.", "--warn 70 --crit 85",
-              bounded("NUMBER", "from this percentage", kDiskBounds));
-    table.add("check cert",
-              checking(check_nodes<v1::CertificateListReply>, "Nodes.CertificateList",
-                       kCertificateBounds),
-              "Check the certificate that expires first.", "--warn 30d",
-              bounded("DAYS", "if fewer days are left", kCertificateBounds));
+              bounded("NUMBER", "if disk usage reaches this percentage", kDiskBounds));
+    table.add(
+        "check cert",
+        checking(check_nodes<v1::CertificateListReply>, "Nodes.CertificateList",
+                 kCertificateBounds),
+        "Check the certificate that expires first.", "--warn 30d",
+        bounded("DAYS", "if the certificate expires in fewer days than this", kCertificateBounds));
     table.add("check latency", checking(ask_latency),
               "Measure the round trip of a message, as an MQTT client.",
               "--broker tcp://10.0.0.1:1883 --warn 100ms",
-              bounded("DURATION", "from this round-trip time", kLatencyBounds,
+              bounded("DURATION", "if the round trip takes at least this long", kLatencyBounds,
                       with_mqtt_flags(to.mqtt, {{"--topic", &to.name, "TOPIC",
                                                  "A topic that the user may publish and subscribe "
                                                  "to (default: quoratectl/latency)",

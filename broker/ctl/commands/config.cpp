@@ -59,7 +59,7 @@ Answer<ExitCode> list_settings(AdminClient& client, const Request& request) {
     const auto hidden = std::erase_if(
         settings, [&](const SettingView& each) { return !is_asked(request, each.option); });
     if (hidden > 0 && request.command == "config diff")
-        remark("names, addresses, listeners and paths of single nodes are hidden; use --all");
+        remark("per-node options (names, addresses, listeners and paths) are hidden; use --all");
     if (request.command == "config get" && settings.empty() && !nodes.empty())
         return Refusal{ExitCode::NotFound,
                        "unknown option " + request.name + "; see `quoratectl config list`"};

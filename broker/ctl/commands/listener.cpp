@@ -49,7 +49,7 @@ Answer<ExitCode> show_expiry(AdminClient& client, const Request& request) {
 }  // namespace
 
 void add_listener_commands(CommandTable& table) {
-    const Flag listener{"LISTENER", &table.to.name, "", "Its URL, or a scheme such as ws"};
+    const Flag listener{"LISTENER", &table.to.name, "", "Listener URL, or a scheme such as ws"};
     const Handler switch_listener = listing<v1::ListenerListReply>(
         "Upkeep.ListenerSwitch", switch_request, {"url", "node", "enabled", "connections"});
     table.add_group("listener", "Inspect, disable and enable MQTT listeners.");

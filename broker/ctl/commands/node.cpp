@@ -150,7 +150,8 @@ Answer<ExitCode> add_node(AdminClient& client, const Request& request) {
     while (request.wait && (client.call({"Admin.NodeList", waiting.left()}, all) ||
                             std::ranges::none_of(all.nodes(), joined))) {
         if (!waiting.again("waiting for " + request.name + " to join"))
-            return Refusal{ExitCode::Unavailable, request.name + " has not joined in time"};
+            return Refusal{ExitCode::Unavailable,
+                           request.name + " did not join the cluster before --timeout"};
     }
     return told;
 }
@@ -209,11 +210,12 @@ void add_node_commands(CommandTable& table) {
               "replicas by itself.",
               "n4\nn4 --wait", Flag{"NAME", &to.name, "", "Name of the new node", check_node_name},
               Flag{"--wait", &to.wait, "", "Wait until the node has joined"});
-    table.add("node drain", std::bind_front(give_order, "Admin.NodeDrain"),
-              "Move leaders and clients off a node. It keeps its replicas.",
-              "n1 --wait --note 'kernel upgrade'", node, note,
-              Flag{"--wait", &to.wait, "", "Wait until the node leads nothing and has no clients"},
-              table.dry_run);
+    table.add(
+        "node drain", std::bind_front(give_order, "Admin.NodeDrain"),
+        "Move leaders and clients off a node. It keeps its replicas.",
+        "n1 --wait --note 'kernel upgrade'", node, note,
+        Flag{"--wait", &to.wait, "", "Wait until the node leads no Raft groups and has no clients"},
+        table.dry_run);
     table.add("node undrain", std::bind_front(give_order, "Admin.NodeUndrain"),
               "Cancel a drain or an unfinished removal.", "n1", node, table.dry_run);
     table.add(

@@ -202,7 +202,8 @@ class Client {
         return {};
     }
     Status on(const mqtt::Suback& suback) {
-        if (suback.reasons.size() != 1) return no_mqtt("a SUBACK for other filters");
+        if (suback.reasons.size() != 1)
+            return no_mqtt("the SUBACK does not have exactly one reason code");
         subscribed_ = true;
         const Status granted = judged(suback.reasons.front());
         return granted.ok() && checks() ? send_publish() : granted;

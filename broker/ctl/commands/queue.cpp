@@ -83,7 +83,7 @@ void add_queue_commands(CommandTable& table) {
     table.add("queue peek", peek_queue, "Print a queued message without removing it.",
               "pump-7\npump-7 --number 12 --raw", table.client,
               Flag{"--number", &table.to.number, "NUMBER",
-                   "Its number in `queue show` (default: the oldest)"},
+                   "Message number from `queue show` (default: the oldest)"},
               table.raw);
     table.add("queue purge", std::bind_front(remove_from_shard, "Shards.QueuePurge"),
               "Delete a queue's messages. Messages in flight stay, and so do QoS 2 messages that "

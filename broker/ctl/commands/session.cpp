@@ -19,7 +19,7 @@ std::optional<Refusal> check_time_away(const v1::ListRequest& asked,
         if (each.away_seconds() >= asked.away_seconds_min()) continue;
         return Refusal{ExitCode::Conflict,
                        "--away-for: the server is an older version that does not know how long "
-                       "sessions have been away"};
+                       "sessions have been offline"};
     }
     return std::nullopt;
 }

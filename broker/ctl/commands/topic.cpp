@@ -128,7 +128,8 @@ void add_topic_commands(CommandTable& table) {
         "topic list", list_topics,
         "List retained topics and subscribed filters. The broker keeps no record of other topics.",
         "--prefix plant/",
-        Flag{"--prefix", &to.name, "TEXT", "Only those that start with this text"}, table.watch);
+        Flag{"--prefix", &to.name, "TEXT", "Only topics and filters with this prefix"},
+        table.watch);
     table.add("topic explain", explain_topic,
               "Show a topic's shard, retained message, routes and subscribers.",
               "plant/7/command\nplant/7/command user=alice", table.topic,

@@ -89,7 +89,7 @@ void add_trace_commands(CommandTable& table) {
     Request& to = table.to;
     const Flag name{"NAME", &to.name, "", "Name of the trace"};
     const Flag topic{"--topic", &to.value, "FILTER", "Only events on topics that match"};
-    table.add_group("trace", "Trace what clients do.");
+    table.add_group("trace", "Trace client activity.");
     table.add_lasting("trace tail", tail_trace,
                       "Print client events on all nodes as they happen. Runs until --timeout.",
                       "--client pump-7\n--topic 'plant/#' --timeout 5m", table.clients,

@@ -195,7 +195,7 @@ Verdict judge_dialer(const Hello& hello, const Self& self, const Known* known, c
                            " is not newer than " + std::to_string(known->epoch_heard.value()));
     }
     if (hello.epoch == StreamEpoch())
-        return refused(LinkRefusal::Malformed, "the stream has no epoch");
+        return refused(LinkRefusal::Malformed, "the link handshake has no stream epoch");
     return verdict;
 }
 

@@ -53,7 +53,7 @@
       labels: {severity: warning}
       annotations:
         summary: "The PodDisruptionBudget has blocked evictions for 30 minutes"
-        description: "A pod is not ready, so no host that runs a node can be drained."
+        description: "A pod is not ready, so kubectl drain cannot evict any Quorate pod."
     - alert: QuorateRestarts
       expr: >-
         changes(process_start_time_seconds{SELF}[30m]) > 2

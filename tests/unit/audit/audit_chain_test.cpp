@@ -67,7 +67,7 @@ TEST_CASE("a line that was changed, taken out or put in shows", "[audit]") {
     CHECK(complaint(changed) == "line 4 does not follow line 2: the hash chain is broken");
     changed = lines;
     changed.insert(changed.begin() + 2, "nonsense");
-    CHECK(complaint(changed) == "line 3 follows 1 unreadable lines but records 0");
+    CHECK(complaint(changed) == "line 3 follows 1 unreadable lines, but its \"torn\" count is 0");
     CHECK(complaint({}) == "no audit records found");
 }
 

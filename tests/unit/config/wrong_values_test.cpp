@@ -36,7 +36,7 @@ bool may_take(const std::string& type, const std::string& value) {
     if (type == "duration") return among({"30s"});
     if (type == "duration or `never`") return among({"30s", "never"});
     if (type == "rate or `off`") return among({"10/s", "off"});
-    if (type == "size a second or `off`") return among({"1MiB/s", "10/s", "off"});
+    if (type == "byte rate or `off`") return among({"1MiB/s", "10/s", "off"});
     if (type == "host:port") return among({"h:1"});
     if (type.starts_with("`always`")) return among({"interval:1s"});
     return !type.starts_with("list") && type.find('`' + value + '`') != std::string::npos;

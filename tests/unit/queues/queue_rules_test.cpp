@@ -99,7 +99,7 @@ TEST_CASE("A mistake refuses the queue rules and names line and cause") {
         {"{user: a, max_queued_bytes: {a: b}}", "max_queued_bytes: expected a size"},
         {"{user: a, queue_full: drop}", "queue_full: expected pace, drop_oldest"},
         {"{user: a, queue_full: }", "queue_full: expected pace, drop_oldest"},
-        {"{user: [], queue_full: pace}", "user: expected a text or a list"},
+        {"{user: [], queue_full: pace}", "user: expected a string or a list"},
         {"{group: {a: b}, queue_full: pace}", "group: expected a text"},
         {"{client_id: \"\", queue_full: pace}", "client_id: expected a text"},
         {"{user: m\xFCller, queue_full: pace}", "user: expected UTF-8"},
