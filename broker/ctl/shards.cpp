@@ -28,7 +28,9 @@ Answer<ExitCode> show_message(const Request& request, const google::protobuf::Me
                               const google::protobuf::Message& entry, const std::string& payload,
                               uint64_t bytes) {
     Rows rows = fields_of(entry, request.output);
-    rows.rows.push_back({"payload", mqtt::valid_utf8(payload) ? payload : "(no text: see --raw)"});
+    const char* binary =
+        request.output.for_people() ? "(binary; use --raw)" : "(no text: see --raw)";
+    rows.rows.push_back({"payload", mqtt::valid_utf8(payload) ? payload : binary});
     if (!print(request.raw ? payload : shown(reply, std::move(rows), request.output, false)))
         return ExitCode::Failure;
     if (payload.size() == bytes) return ExitCode::Ok;
@@ -47,7 +49,7 @@ Answer<ExitCode> remove_from_shard(const char* method, AdminClient& client,
                                    request.command == "session delete" ? "the session and " : "",
                                    counted(reply.removed(), "message"));
     if (reply.kept() > 0)
-        line += fmt::format(", not {} that may have been sent or are new", reply.kept());
+        line += fmt::format("; kept {} that are in flight or arrived meanwhile", reply.kept());
     return tell_line(request, reply, line, request.name);
 }
 

@@ -141,7 +141,7 @@ class Replacing(ClusterCase):
         code, _, err = asked.ctl("node", "remove", "n3", "--yes", "--wait")
         self.assertEqual(code, OK, err)
         code, out, err = asked.ctl("node", "forget", "n3", "--yes")
-        self.assertEqual((code, out), (OK, "the node is forgotten\n"), err)
+        self.assertEqual((code, out), (OK, "deleted the record of the node\n"), err)
         wait_until(lambda: asked.listed()["n4"]["replicas"] == 10, "n4 holds all", MOVES)
         self.assertEqual(sorted(asked.listed()), ["n1", "n2", "n4"])
         # With another one dead, what is left is the newcomer's copies and one old node's.

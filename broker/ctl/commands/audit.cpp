@@ -63,7 +63,9 @@ Answer<ExitCode> verify_audit(AdminClient& /*client*/, const Request& request) {
                     {"hash", last.hash}};
     Rows out{{}, {}, {last.hash}};
     out.rows.push_back(
-        {"lines", fmt::format("{} to {}, each follows the one before", first, last.number)});
+        {"lines", fmt::format("{} to {}, {}", first, last.number,
+                              request.output.for_people() ? "hash chain intact"
+                                                          : "each follows the one before")});
     out.rows.push_back({"torn", fmt::format("{} cut off by crashes", reader.torn())});
     out.rows.push_back({"from", reader.since() + " to " + reader.until()});
     out.rows.push_back({"hash", last.hash});

@@ -64,7 +64,7 @@ Answer<ExitCode> give_order(const char* method, AdminClient& client, const Reque
     if (refusal) return *refusal;
     const v1::Node& node = reply.node();
     if (node.id() == 0)
-        return tell_line(request, v1::NodeOrderReply(), "the node is forgotten", "");
+        return tell_line(request, v1::NodeOrderReply(), "deleted the record of the node", "");
     const std::string name =
         request.output.for_people() ? node.name() : fmt::format("{} ({})", node.id(), node.name());
     return tell_line(request, reply,

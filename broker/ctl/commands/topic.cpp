@@ -45,13 +45,14 @@ Rows rows_of(const v1::TopicExplainReply& reply, const Output& form) {
     }
     for (const v1::TopicGroup& each : reply.groups()) {
         add("group", each.name(),
-            fmt::format("{} members, {} messages wait", each.members(), each.queued()));
+            fmt::format("{} members, {} messages {}", each.members(), each.queued(),
+                        form.for_people() ? "queued" : "wait"));
     }
     for (const v1::TopicSubscriber& each : reply.subscribers()) {
         const std::string at = each.node() == 0 ? "away" : "on node " + form.node(each.node());
         add("subscriber", each.client_id(),
-            fmt::format("by {}, QoS {}, {}{}", each.filter(), each.qos(), at,
-                        each.durable() ? ", durable" : ""));
+            fmt::format("{} {}, QoS {}, {}{}", form.for_people() ? "filter" : "by", each.filter(),
+                        each.qos(), at, each.durable() ? ", durable" : ""));
         out.names.push_back(each.client_id());
     }
     if (reply.subscribers_more() > 0)
