@@ -9,7 +9,7 @@ namespace {
 
 std::string reported_for(const Error& error) {
     NodeDoor door;
-    door.ask = [&](NodeId, const std::string&, cluster::BrokerReply reply) { reply(error); };
+    door.ask = [&](NodeId, const std::string&, const cluster::BrokerReply& reply) { reply(error); };
     return NodeAsker(door).ask({NodeId(1)}, v1::NodeQuestion()).front().bytes.error().message;
 }
 

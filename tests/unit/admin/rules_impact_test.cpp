@@ -13,7 +13,7 @@ TEST_CASE("ended subscriptions of all nodes merge into the first 1,000 in order"
     NodeDoor door;
     door.running = [] { return std::vector{NodeId(1), NodeId(2), NodeId(3)}; };
     // Node 1 has the odd client IDs and node 2 the even ones; node 3 fails.
-    door.ask = [](NodeId node, const std::string&, cluster::BrokerReply reply) {
+    door.ask = [](NodeId node, const std::string&, const cluster::BrokerReply& reply) {
         if (node == NodeId(3)) return reply(Error{ErrorCode::Unavailable, "down"});
         v1::RulesTrialPart part;
         v1::AclReply& counts = *part.mutable_counts();
