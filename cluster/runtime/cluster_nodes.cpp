@@ -1,6 +1,7 @@
 #include "cluster/runtime/cluster_nodes.h"
 
 #include <algorithm>
+#include <array>
 #include <condition_variable>
 #include <future>
 #include <latch>
@@ -556,9 +557,10 @@ std::vector<NodeId> ClusterNodes::running() const {
 Result<MetaCode> ClusterNodes::order(const NodeOrder& order) {
     const auto answer = control_->asker().ask_and_wait(new_token(), command_of(order), kOrderFor);
     if (!answer.ok()) return answer.error();
+    constexpr std::array kVerbs{"drain", "undrain", "remove", "forget"};  // of NodeOrder::Verb
     log_.info({"node_command_completed", "node administration command completed"},
               {{"node", order.node.value()},
-               {"verb", static_cast<unsigned>(order.verb)},
+               {"verb", kVerbs.at(static_cast<std::size_t>(order.verb))},
                {"note", order.note},
                {"answer", to_string(answer->code)}});
     return answer->code;

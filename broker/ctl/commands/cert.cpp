@@ -22,9 +22,8 @@ std::vector<std::string> certificate_usage(const CertificateRequest& asked,
         case CertificateKind::Node:
             return {"Options of the node:", fmt::format("  node: {{name: \"{}\"}}", asked.name),
                     fmt::format("  cluster: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
-                    fmt::format("  admin: {{tls: {{{}, ca: \"{}\"}}}}", pair, ca),
-                    "Every certificate issued by admin.tls.ca has full admin access, including "
-                    "node certificates."};
+                    fmt::format("  admin: {{tls: {{{}}}}}", pair),
+                    "quoratectl verifies the node with --tls-ca " + ca + "."};
         case CertificateKind::Listener:
             return {
                 "Options of the node:",
@@ -33,9 +32,11 @@ std::vector<std::string> certificate_usage(const CertificateRequest& asked,
         case CertificateKind::Admin:
             break;
     }
-    return {
-        "Flags of quoratectl, or of `quoratectl context add NAME`:",
-        fmt::format("  --tls-ca {} --tls-cert {} --tls-key {}", ca, files.certificate, files.key)};
+    return {"Flags of quoratectl, or of `quoratectl context add NAME`, beside the nodes' --tls-ca:",
+            fmt::format("  --tls-cert {} --tls-key {}", files.certificate, files.key),
+            "Options of every node:",
+            fmt::format("  admin: {{tls: {{ca: \"{}\", verify_client: require}}}}", ca),
+            "Every client certificate of this CA has full access, so use another CA for nodes."};
 }
 
 template <CertificateKind Kind>
