@@ -126,7 +126,7 @@ class Names(unittest.TestCase):
                     "cluster.tls.ca": authority[0]}
         first.options.update(tls("node-1"))
         nodes.start()
-        wait_until(lambda: "is not issued for node.name" in first.output(), "the log says why")
+        wait_until(lambda: "node_rename_certificate_mismatch" in first.output(), "the log says it")
         self.assertEqual(names(first), ["node-1"])
 
         # The second node waits already, and must not learn the name that is about to change.

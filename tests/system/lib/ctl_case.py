@@ -16,9 +16,7 @@ class CtlCase(ClusterCase):
     def setUp(self):
         """QoS 1 may come twice while a leader moves, and these tests count messages."""
         super().setUp()
-        wait_until(lambda: all(each["leader"] == each["wanted"][0] for each in
-                               self.asked("cluster", "topology")["groups"]
-                               if each["name"].startswith("shard")), "leaders are spread", 60)
+        self.nodes.await_balance()
 
     def asked(self, *arguments, node=0):
         """The answer, which has to be whole."""

@@ -82,6 +82,8 @@ class FlowCase(BrokerCase):
                       else SpreadBroker(cls.node_count, options, ("tcp",), None))
         cls.addClassCleanup(cls.broker.stop)
         cls.broker.start()
+        if cls.node_count > 1:
+            cls.broker.nodes.await_balance()  # a new leader logs a limit again
         cls.servers = [cls.broker] if cls.node_count == 1 else list(cls.broker.nodes)
 
     def total(self, name, **labels):
@@ -138,7 +140,8 @@ class Queues(FlowCase):
     def assert_paced(self, reader, before):
         wait_until(lambda: self.total(PACED) > before, "publishes were paced")
         self.assert_logged("paced", reader.client_id, "mqtt.max_queued_messages")
-        self.assertEqual(len(self.logged("paced", reader.client_id)), 1)
+        lines = self.logged("paced", reader.client_id)
+        self.assertEqual(len(lines), 1, "\n".join(lines))
 
     def test_a_slow_durable_subscriber_paces_its_publisher_and_loses_nothing(self):
         self.assert_paced(*self.slow_subscriber_paces(True, self.client()))

@@ -136,6 +136,14 @@ class Nodes:
             return {each["leader"] for each in groups if each["name"].startswith("shard")} - {0}
         wait_until(lambda: len(leaders()) == len(self), "leaders are spread", MOVE_DEADLINE)
 
+    def await_balance(self):
+        """Until every shard is led by its preferred node, so that no leader moves any more."""
+        def balanced():
+            groups = json.loads(self[0].ctl("-o", "json", "cluster", "topology")[1])["groups"]
+            return all(each["leader"] == each["wanted"][0]
+                       for each in groups if each["name"].startswith("shard"))
+        wait_until(balanced, "leaders are balanced", FORM_DEADLINE)
+
     def why_not(self, nodes=None):
         told = [f"n{node.number}: {node.readiness()[1]}; " + " | ".join(node.lines[-5:])
                 for node in (nodes or self.nodes)]
