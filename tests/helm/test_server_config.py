@@ -10,7 +10,7 @@ import yaml
 
 import chart
 from lib.broker import command_line
-from lib.certs import Certificates
+from lib.certs import Certificates, make_leaf
 from lib.users import hashed
 from test_render import VALUES, values_of
 
@@ -30,8 +30,8 @@ class ServerConfig(chart.ChartCase):
     def test_every_rendering_passes_the_servers_own_check(self):
         with tempfile.TemporaryDirectory() as folder:
             certificates = Certificates(os.path.join(folder, "made"))
-            links = {"ca.crt": certificates.authority[0], "tls.crt": certificates.server[0],
-                     "tls.key": certificates.server[1]}
+            cert, key = make_leaf(folder, "q-0", certificates.authority, "URI:quorate:///name/q-0")
+            links = {"ca.crt": certificates.authority[0], "tls.crt": cert, "tls.key": key}
             for part in ("tls", "links", "admin"):
                 os.makedirs(os.path.join(folder, part))
                 for name, target in links.items():
