@@ -164,13 +164,19 @@ class Handling(BrokerCase):
 
 
 class AsPublished(BrokerCase):
+    def subscribe_for_live(self, reader, topic, options):
+        """Returns after the retained messages that follow SUBACK, which a publish could join."""
+        self.client().publish(topic, b"earlier", qos=1, retain=True)
+        reader.subscribe((topic, options))
+        self.assertEqual(reader.message().payload, b"earlier")
+
     @statement("MQTT-3.3.1-12")
     @statement311("MQTT-3.3.1-9")
     def test_without_retain_as_published_live_messages_have_retain_0(self):
         for version in V4_AND_V5:
             topic = self.topic(str(version))
             reader, writer = self.client(version), self.client(version)
-            reader.subscribe(topic, qos=1)
+            self.subscribe_for_live(reader, topic, 1)
             for qos in (0, 1, 2):
                 writer.publish(topic, b"x", qos=qos, retain=True)
                 self.assertFalse(reader.message().retain)
@@ -179,7 +185,7 @@ class AsPublished(BrokerCase):
     def test_with_retain_as_published_live_messages_keep_their_flag(self):
         topic = self.topic()
         reader, writer = self.client(), self.client()
-        reader.subscribe((topic, RETAIN_AS_PUBLISHED | 1))
+        self.subscribe_for_live(reader, topic, RETAIN_AS_PUBLISHED | 1)
         for retain in (True, False, True):
             writer.publish(topic, b"x", qos=1, retain=retain)
             self.assertEqual(reader.message().retain, retain)
