@@ -14,6 +14,7 @@ struct ConfigProblem {
     std::string option;
     std::string expected;
     std::string because{};  // the option it conflicts with, when that may be the one that was set
+    bool warning = false;   // it is reported, and the configuration is used all the same
 };
 
 // Empty when the configuration can be used.

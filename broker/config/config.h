@@ -50,6 +50,8 @@ struct ByteRate {
 
 enum class Transport : uint8_t { Tcp, Tls, WebSocket, SecureWebSocket, Unix };
 enum class VerifyClient : uint8_t { None, Optional, Require };
+enum class TlsVersionOption : uint8_t { Tls12, Tls13 };
+enum class CertificateNameOption : uint8_t { None, CommonName, Dns, Uri, Email, Subject };
 
 // A further certificate of a listener, for the names in it.
 struct TlsCertificate {
@@ -70,6 +72,14 @@ struct TlsFiles {
     std::string ocsp{};  // DER; what the authority says of `cert`
     std::string psk_file{};
     std::vector<TlsCertificate> sni{};
+    std::string ca_dir{};  // every PEM certificate in it is trusted, beside those of `ca`
+    std::string psk_hint{};
+    TlsVersionOption min_version = TlsVersionOption::Tls12;
+    TlsVersionOption max_version = TlsVersionOption::Tls13;
+    // Lists in OpenSSL's syntax; empty: the defaults.
+    std::string ciphers{};       // of TLS 1.2
+    std::string ciphersuites{};  // of TLS 1.3
+    std::string groups{};
     bool operator==(const TlsFiles&) const = default;
 };
 
@@ -99,6 +109,10 @@ enum class AuthMethodOption : uint8_t { Certificate, Jwt, ClusterUsers, Password
 struct ListenerAuth {
     std::vector<AuthMethodOption> chain;                    // empty: as everywhere
     AllowAnonymous allow_anonymous = AllowAnonymous::Auto;  // the same
+    // Each replaces the option of `auth` for this listener, unless it is empty or None.
+    std::string password_file{};
+    std::string acl{};
+    CertificateNameOption certificate_name = CertificateNameOption::None;
     bool operator==(const ListenerAuth&) const = default;
 };
 
@@ -109,6 +123,7 @@ struct ListenerConfig {
     bool proxy_protocol = false;
     uint32_t max_connections = 100'000;
     std::vector<std::string> origins;  // of ws and wss; empty: any
+    uint32_t socket_mode = 0700;       // of unix
     bool operator==(const ListenerConfig&) const = default;
 };
 
@@ -237,8 +252,6 @@ struct SharedConfig {
     SharedHandover handover = SharedHandover::SessionEnd;
 };
 
-enum class CertificateNameOption : uint8_t { None, CommonName, Dns, Uri, Email };
-
 struct JwtConfig {
     std::string keys;
     std::string issuer;
@@ -247,6 +260,7 @@ struct JwtConfig {
     std::string client_id_claim;
     std::string groups_claim = "groups";
     std::string access_claim;
+    std::string ca;  // PEM; verifies the server of a JWKS URL. Empty: the system's CAs
 };
 
 // A service of the operator's that says who may connect.

@@ -40,6 +40,8 @@ CertificateName certificate_name(CertificateNameOption name) {
             return CertificateName::Uri;
         case CertificateNameOption::Email:
             return CertificateName::Email;
+        case CertificateNameOption::Subject:
+            break;
     }
     return CertificateName::None;
 }
