@@ -100,6 +100,8 @@ class AccessRules {
                                                     AccessKinds kind) const;
 
     [[nodiscard]] std::size_t size() const { return rules_.size(); }
+    // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
   private:
     // What a rule has to do with a request, seen without looking at the rule: a thousand of these
@@ -122,6 +124,7 @@ class AccessRules {
     // By position: those that name users, under each of them, and all others.
     std::map<std::string, std::vector<uint32_t>, std::less<>> of_user_;
     std::vector<uint32_t> of_all_;
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace quorate::broker
