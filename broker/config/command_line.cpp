@@ -50,14 +50,58 @@ void add_secrets(CLI::App& app, HashPassword& password, HashToken& token) {
         ->check(CLI::IsMember({"read", "operate", "admin"}));
 }
 
+// What is done with the configuration in place of a start.
+void add_tasks(CLI::App& app, StartBroker& start) {
+    app.add_option("--check-acl", start.access_question,
+                   "Test publish TOPIC or subscribe FILTER against the ACL, print the deciding "
+                   "rule and exit; describe the client with user=, client_id= and so on")
+        ->option_text("ACTION TOPIC [NAME=VALUE ...]")
+        ->expected(2, 32);
+    app.add_option("--restore", start.backup,
+                   "Restore a backup into an empty data directory and exit; see quoratectl backup")
+        ->option_text("FILE")
+        ->check(CLI::ExistingFile);
+    app.add_option("--import-mosquitto", start.mosquitto_db,
+                   "Import the retained messages, sessions and queues of a mosquitto.db into an "
+                   "empty data directory and exit")
+        ->option_text("FILE")
+        ->excludes("--restore")
+        ->check(CLI::ExistingFile);
+}
+
+// Fills in the configuration and its warnings. Returns what refuses it, a line for each problem.
+std::string load_and_check(StartBroker& start, const ConfigCheck& check) {
+    ConfigPlaces places;
+    Result<Config> config = load_config(start.sources, &places);
+    if (!config) return config.error().message + "\n";
+    start.config = std::move(*config);
+    std::string problems;
+    for (const ConfigProblem& each : check ? check(start.config) : std::vector<ConfigProblem>()) {
+        if (each.warning) {
+            start.warnings.push_back(problem_text(each, places));
+        } else {
+            problems += problem_text(each, places) + "\n";
+        }
+    }
+    return problems;
+}
+
 }  // namespace
+
+std::string warning_lines(const std::vector<std::string>& warnings) {
+    std::string lines;
+    for (const std::string& each : warnings)
+        lines += "quorate: warning: " + each + "\n";
+    return lines;
+}
 
 std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
     const std::string& version, const ConfigCheck& check) {
     CLI::App app("Quorate: an MQTT broker that acknowledges only what a quorum holds.", "quorate");
     app.footer(options_text);
-    ConfigSources sources;
+    StartBroker start;
+    ConfigSources& sources = start.sources;
     sources.environment = environment;
     bool check_only = false;
     bool print_reference = false;
@@ -71,17 +115,7 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
         ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll)
         ->allow_extra_args(false);
     app.add_flag("--check-config", check_only, "Check the configuration and exit");
-    std::vector<std::string> question;
-    app.add_option("--check-acl", question,
-                   "Test publish TOPIC or subscribe FILTER against the ACL, print the deciding "
-                   "rule and exit; describe the client with user=, client_id= and so on")
-        ->option_text("ACTION TOPIC [NAME=VALUE ...]")
-        ->expected(2, 32);
-    std::string backup;
-    app.add_option("--restore", backup,
-                   "Restore a backup into an empty data directory and exit; see quoratectl backup")
-        ->option_text("FILE")
-        ->check(CLI::ExistingFile);
+    add_tasks(app, start);
     app.add_flag("--print-config-reference", print_reference,
                  "Print the option reference and exit");
     add_secrets(app, hash, token);
@@ -100,16 +134,11 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     if (app.count("--hash-password") > 0) return hash;
     if (app.count("--hash-token") > 0) return token;
     if (print_reference) return ExitNow{0, reference_page(), ""};
-    ConfigPlaces places;
-    Result<Config> config = load_config(sources, &places);
-    if (!config) return ExitNow{kBadConfiguration, "", config.error().message + "\n"};
-    std::string problems;
-    for (const ConfigProblem& each : check ? check(*config) : std::vector<ConfigProblem>()) {
-        problems += problem_text(each, places) + "\n";
+    if (const std::string problems = load_and_check(start, check); !problems.empty()) {
+        return ExitNow{kBadConfiguration, "", warning_lines(start.warnings) + problems};
     }
-    if (!problems.empty()) return ExitNow{kBadConfiguration, "", problems};
-    if (check_only) return ExitNow{0, "configuration ok\n", ""};
-    return StartBroker{*config, std::move(sources), std::move(question), std::move(backup)};
+    if (check_only) return ExitNow{0, "configuration ok\n", warning_lines(start.warnings)};
+    return start;
 }
 
 }  // namespace quorate::broker

@@ -29,7 +29,18 @@ struct StartBroker {
     std::vector<std::string> access_question{};
     // Of --restore: begin the data directory with this backup instead of starting.
     std::string backup{};
+    // Of --import-mosquitto: begin the data directory with this mosquitto.db instead of starting.
+    std::string mosquitto_db{};
+    // About the configuration, each with its place; not yet reported.
+    std::vector<std::string> warnings{};
+
+    [[nodiscard]] bool serves() const {
+        return access_question.empty() && backup.empty() && mosquitto_db.empty();
+    }
 };
+
+// One "quorate: warning: ..." line for each, for standard error.
+[[nodiscard]] std::string warning_lines(const std::vector<std::string>& warnings);
 
 // Make a line for a password file and leave.
 struct HashPassword {

@@ -122,6 +122,19 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
     return serve(broker, set);
 }
 
+// On standard error, where the operator sees them, and in a log that is kept or collected.
+void report_warnings(const std::vector<std::string>& warnings, const LogOptions& options,
+                     Logger& logger) {
+    const bool json = options.format == LogFormat::Json;
+    if (!json || !options.to_stderr || !options.file.empty()) {
+        std::fputs(warning_lines(warnings).c_str(), stderr);
+    }
+    if (!json && options.file.empty()) return;
+    for (const std::string& each : warnings) {
+        Log(logger, "config").warn({"config_warning", "configuration warning"}, {{"detail", each}});
+    }
+}
+
 int run(StartBroker& start, const ServerSeams& seams) {
     // Before any thread is made, the log's too: all inherit it. A thread that does not block them
     // would take a signal that comes while the main thread is busy, and end the process.
@@ -133,6 +146,7 @@ int run(StartBroker& start, const ServerSeams& seams) {
         fmt::print(stderr, "quorate: {}\n", logger.error().message);
         return 1;
     }
+    report_warnings(start.warnings, log_options(start.config.log), **logger);
     ::umask(077);
     raise_descriptor_limit();
     forbid_core_dumps();
@@ -190,6 +204,10 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
         environment.emplace_back(*entry);
     }
     auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION, check_surroundings);
+    if (const auto* start = std::get_if<StartBroker>(&parsed);
+        start != nullptr && !start->serves()) {
+        std::fputs(warning_lines(start->warnings).c_str(), stderr);
+    }
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->access_question.empty()) {
         parsed = answer_access(start->config, start->access_question);
