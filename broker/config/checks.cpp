@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <set>
 #include <string_view>
 
@@ -55,8 +56,24 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
         problems.push_back({option, "expected ws:// or wss://, because origins is set, got " +
                                         listener.url.text()});
     }
-    if (tls.verify_client != VerifyClient::None && tls.ca.empty()) {
-        problems.push_back({option, "expected tls.ca, because tls.verify_client is set"});
+    if (tls.verify_client != VerifyClient::None && tls.ca.empty() && tls.ca_dir.empty()) {
+        problems.push_back(
+            {option, "expected tls.ca or tls.ca_dir, because tls.verify_client is set"});
+    }
+    if (tls.min_version > tls.max_version) {
+        problems.push_back({option + ".tls.min_version", "expected at most tls.max_version"});
+    }
+    if (!tls.psk_hint.empty() && tls.psk_file.empty()) {
+        problems.push_back({option, "expected tls.psk_file, because tls.psk_hint is set"});
+    }
+    if (tls.verify_client == VerifyClient::None &&
+        listener.auth.certificate_name != CertificateNameOption::None) {
+        problems.push_back(
+            {option, "expected tls.verify_client, because auth.certificate_name is set"});
+    }
+    if (url.transport != Transport::Unix && listener.socket_mode != ListenerConfig{}.socket_mode) {
+        problems.push_back(
+            {option, "expected unix://, because socket_mode is set, got " + url.text()});
     }
     if (tls.verify_client == VerifyClient::None && !tls.crl.empty()) {
         problems.push_back({option, "expected tls.verify_client, because tls.crl is set"});
@@ -159,29 +176,46 @@ void check_cluster(const Config& config, std::vector<ConfigProblem>& problems) {
     }
 }
 
+bool holds(const std::vector<AuthMethodOption>& methods, AuthMethodOption method) {
+    return std::ranges::find(methods, method) != methods.end();
+}
+
+void check_chain(const std::string& option, const std::vector<AuthMethodOption>& chain,
+                 const std::vector<AuthMethodOption>& configured,
+                 std::vector<ConfigProblem>& problems) {
+    for (const AuthMethodOption method : chain) {
+        if (holds(configured, method)) continue;
+        problems.push_back(
+            {option, fmt::format("the method {} is not configured; set its options or remove it",
+                                 auth_method_name(method))});
+    }
+    const auto hook = std::ranges::find(chain, AuthMethodOption::Hook);
+    if (hook != chain.end() && hook + 1 != chain.end()) {
+        problems.push_back({option, "hook must be last, because it always decides"});
+    }
+}
+
 // A method without its option, or an option whose method is asked nowhere, would let in somebody
 // else than was meant.
 void check_chains(const Config& config, std::vector<ConfigProblem>& problems) {
     const std::vector<AuthMethodOption> configured = config.auth.configured();
-    const auto holds = [](const std::vector<AuthMethodOption>& methods, AuthMethodOption method) {
-        return std::ranges::find(methods, method) != methods.end();
-    };
-    const auto check = [&](const std::string& option, const std::vector<AuthMethodOption>& chain) {
-        for (const AuthMethodOption method : chain) {
-            if (holds(configured, method)) continue;
+    std::vector<AuthMethodOption> anywhere = configured;
+    for (const ListenerConfig& each : config.listeners)
+        std::ranges::copy(configured_methods({}, each.auth), std::back_inserter(anywhere));
+    check_chain("auth.chain", config.auth.chain, anywhere, problems);
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        const ListenerConfig& listener = config.listeners[i];
+        const std::string option = fmt::format("listeners[{}].auth.chain", i);
+        check_chain(option, listener.auth.chain, configured_methods(config.auth, listener.auth),
+                    problems);
+        for (const AuthMethodOption method : configured_methods({}, listener.auth)) {
+            if (holds(config.auth_methods(listener), method)) continue;
             problems.push_back(
-                {option,
-                 fmt::format("the method {} is not configured; set its options or remove it",
-                             auth_method_name(method))});
+                {option, fmt::format("the method {} is configured on this listener but is not in "
+                                     "its chain; add it or remove its option",
+                                     auth_method_name(method))});
         }
-        const auto hook = std::ranges::find(chain, AuthMethodOption::Hook);
-        if (hook != chain.end() && hook + 1 != chain.end()) {
-            problems.push_back({option, "hook must be last, because it always decides"});
-        }
-    };
-    check("auth.chain", config.auth.chain);
-    for (std::size_t i = 0; i < config.listeners.size(); ++i)
-        check(fmt::format("listeners[{}].auth.chain", i), config.listeners[i].auth.chain);
+    }
     for (const AuthMethodOption method : configured) {
         const bool asked = std::ranges::any_of(config.listeners, [&](const ListenerConfig& each) {
             return holds(config.auth_methods(each), method);
@@ -229,7 +263,8 @@ void check_auth(const Config& config, std::vector<ConfigProblem>& problems) {
                          !config.auth.configured().empty() || config.allow_anonymous();
     if (decided) return;
     const auto open = std::ranges::find_if(config.listeners, [](const ListenerConfig& each) {
-        return each.auth.allow_anonymous == AllowAnonymous::Auto && !each.url.local();
+        return each.auth.allow_anonymous == AllowAnonymous::Auto && !each.url.local() &&
+               configured_methods({}, each.auth).empty();
     });
     problems.push_back(
         {"auth.allow_anonymous",

@@ -17,6 +17,10 @@ struct ConfigProblem {
     bool warning = false;   // it is reported, and the configuration is used all the same
 };
 
+// The methods whose options are set, in `auth` or on the listener, in their default order.
+[[nodiscard]] std::vector<AuthMethodOption> configured_methods(const AuthConfig& auth,
+                                                               const ListenerAuth& own);
+
 // Empty when the configuration can be used.
 [[nodiscard]] std::vector<ConfigProblem> check_rules(const Config& config);
 

@@ -2,23 +2,38 @@
 
 #include <algorithm>
 
+#include "broker/config/checks.h"
+
 namespace quorate::broker {
 
 std::vector<AuthMethodOption> AuthConfig::configured() const {
+    return configured_methods(*this, {});
+}
+
+std::vector<AuthMethodOption> configured_methods(const AuthConfig& auth, const ListenerAuth& own) {
     std::vector<AuthMethodOption> out;
-    if (certificate_name != CertificateNameOption::None) {
+    if (auth.certificate_name != CertificateNameOption::None ||
+        own.certificate_name != CertificateNameOption::None) {
         out.push_back(AuthMethodOption::Certificate);
     }
-    if (!jwt.keys.empty()) out.push_back(AuthMethodOption::Jwt);
-    if (cluster_users) out.push_back(AuthMethodOption::ClusterUsers);
-    if (!password_file.empty()) out.push_back(AuthMethodOption::PasswordFile);
-    if (!hook.target.empty()) out.push_back(AuthMethodOption::Hook);
+    if (!auth.jwt.keys.empty()) out.push_back(AuthMethodOption::Jwt);
+    if (auth.cluster_users) out.push_back(AuthMethodOption::ClusterUsers);
+    if (!auth.password_file.empty() || !own.password_file.empty()) {
+        out.push_back(AuthMethodOption::PasswordFile);
+    }
+    if (!auth.hook.target.empty()) out.push_back(AuthMethodOption::Hook);
     return out;
 }
 
 std::vector<AuthMethodOption> Config::auth_methods(const ListenerConfig& listener) const {
     if (!listener.auth.chain.empty()) return listener.auth.chain;
-    return auth.chain.empty() ? auth.configured() : auth.chain;
+    std::vector<AuthMethodOption> configured = configured_methods(auth, listener.auth);
+    if (auth.chain.empty()) return configured;
+    std::vector<AuthMethodOption> out = auth.chain;
+    std::erase_if(out, [&](AuthMethodOption method) {
+        return std::ranges::find(configured, method) == configured.end();
+    });
+    return out;
 }
 
 bool Config::allow_anonymous() const {
@@ -26,15 +41,19 @@ bool Config::allow_anonymous() const {
         return auth.allow_anonymous == AllowAnonymous::Yes;
     }
     return auth.configured().empty() &&
-           std::ranges::all_of(listeners, [](const ListenerConfig& each) {
-               return each.auth.allow_anonymous != AllowAnonymous::Auto || each.url.local();
+           std::ranges::all_of(listeners, [this](const ListenerConfig& each) {
+               return each.auth.allow_anonymous != AllowAnonymous::Auto || each.url.local() ||
+                      !configured_methods(auth, each.auth).empty();
            });
 }
 
 bool Config::allow_anonymous(const ListenerConfig& listener) const {
-    return listener.auth.allow_anonymous == AllowAnonymous::Auto
-               ? allow_anonymous()
-               : listener.auth.allow_anonymous == AllowAnonymous::Yes;
+    if (listener.auth.allow_anonymous != AllowAnonymous::Auto) {
+        return listener.auth.allow_anonymous == AllowAnonymous::Yes;
+    }
+    const bool has_method = !configured_methods(auth, listener.auth).empty();
+    if (auth.allow_anonymous == AllowAnonymous::Auto && has_method) return false;
+    return allow_anonymous();
 }
 
 }  // namespace quorate::broker

@@ -22,8 +22,9 @@ constexpr std::array<std::string_view, 3> kAnonymousNames = {"auto", "false", "t
 constexpr std::array<std::string_view, 2> kDenyNames = {"ignore", "disconnect"};
 constexpr std::array<std::string_view, 5> kMethodNames = {"certificate", "jwt", "cluster_users",
                                                           "password_file", "hook"};
-constexpr std::array<std::string_view, 5> kCertificateNames = {"none", "common_name", "dns", "uri",
-                                                               "email"};
+constexpr std::array<std::string_view, 6> kCertificateNames = {"none", "common_name", "dns",
+                                                               "uri",  "email",       "subject"};
+constexpr std::array<std::string_view, 2> kTlsVersionNames = {"1.2", "1.3"};
 constexpr std::array<std::string_view, 4> kLevelNames = {"error", "warn", "info", "debug"};
 constexpr std::array<std::string_view, 2> kFormatNames = {"text", "json"};
 
@@ -82,7 +83,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "per usable CPU, or one per two CPUs in a cluster."),
     OPTION(listeners, 0, 64, Restart,
            "Endpoints that accept MQTT clients; their keys are in the table of listener keys. "
-           "SIGHUP reloads the certificates and applies `max_connections`."),
+           "SIGHUP applies `tls`, `auth` and `max_connections`."),
 
     OPTION(cluster.listen, 0, 0, Restart,
            "IP address and port for links between nodes. The node runs in a cluster if this or "
@@ -317,8 +318,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "`jwt`, `cluster_users`, `password_file`, `hook`. A listener can override this."),
     CHOICE(auth.certificate_name, kCertificateNames, Live,
            "Field of a verified client certificate to use as the user name: the subject's common "
-           "name, or its only subject alternative name of that type. Requires `tls.verify_client` "
-           "on a listener."),
+           "name, its only subject alternative name of that type, or the whole `subject`. Requires "
+           "`tls.verify_client` on a listener."),
     OPTION(auth.cluster_users, 0, 0, Restart,
            "Authenticate clients against the users managed with `quoratectl user`. They are the "
            "same on every node and need no file."),
@@ -336,6 +337,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "keys, or the `https://` URL of a JWKS, which is fetched every minute. A token must "
            "have an `exp` claim, at which the client is disconnected with 0xA0 (Maximum connect "
            "time). SIGHUP reloads the keys and disconnects clients whose key was removed."),
+    OPTION(auth.jwt.ca, 0, 0, Live,
+           "CA file (PEM) used to verify the server of a JWKS URL. Empty: the system's CAs."),
     OPTION(auth.jwt.issuer, 0, 0, Live,
            "Required value of a token's `iss` claim. Empty: not checked."),
     OPTION(auth.jwt.audience, 0, 0, Live,
@@ -563,6 +566,14 @@ OptionRef verify_ref(VerifyClient& value) {
 
 OptionRef anonymous_ref(AllowAnonymous& value) {
     return choice(value, kAnonymousNames);
+}
+
+OptionRef certificate_name_ref(CertificateNameOption& value) {
+    return choice(value, kCertificateNames);
+}
+
+OptionRef tls_version_ref(TlsVersionOption& value) {
+    return choice(value, kTlsVersionNames);
 }
 
 std::string_view auth_method_name(AuthMethodOption method) {

@@ -57,6 +57,8 @@ struct OptionRow {
 [[nodiscard]] OptionRef verify_ref(VerifyClient& value);
 // Those of auth.allow_anonymous, which listeners have as well.
 [[nodiscard]] OptionRef anonymous_ref(AllowAnonymous& value);
+[[nodiscard]] OptionRef certificate_name_ref(CertificateNameOption& value);
+[[nodiscard]] OptionRef tls_version_ref(TlsVersionOption& value);
 
 [[nodiscard]] std::string_view auth_method_name(AuthMethodOption method);
 // Their names, with commas between: for messages and the reference.

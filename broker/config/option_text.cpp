@@ -89,12 +89,12 @@ struct ListenerKey {
     std::string_view text;
 };
 
-constexpr std::array<ListenerKey, 14> kListenerKeys = {{
+constexpr std::array<ListenerKey, 24> kListenerKeys = {{
     {"`url`", "text", "required",
      "`tcp://host:port`, `tls://host:port`, `ws://host:port/path`, `wss://host:port/path` or "
      "`unix:///path`. The host is an IP address (IPv6 in brackets) or localhost. `[::]` is IPv6 "
      "only; `*` is all IPv4 and IPv6 addresses. Port 0 selects a free port. The default WebSocket "
-     "path is `/mqtt`."},
+     "path is `/mqtt`; `/*` accepts every path."},
     {"`tls.cert`, `tls.key`", "file name", "",
      "Certificate chain and private key (PEM). Required for `tls` and `wss`."},
     {"`tls.key_password_file`", "file name", "",
@@ -108,15 +108,35 @@ constexpr std::array<ListenerKey, 14> kListenerKeys = {{
     {"`tls.psk_file`", "file name", "",
      "Pre-shared keys for devices without certificates, one `identity:KEY` per line, with the key "
      "in hexadecimal. The identity becomes the user name. If set, `tls.cert` is optional."},
+    {"`tls.psk_hint`", "text", "",
+     "Identity hint sent to TLS 1.2 clients. Requires `tls.psk_file`."},
+    {"`tls.min_version`, `tls.max_version`", "`1.2`, `1.3`", "`1.2`, `1.3`",
+     "Oldest and newest TLS version to accept."},
+    {"`tls.ciphers`", "text", "",
+     "Cipher list for TLS 1.2, in OpenSSL's syntax. Empty: the default list."},
+    {"`tls.ciphersuites`", "text", "",
+     "Cipher suites for TLS 1.3, in OpenSSL's syntax. Empty: the default list."},
+    {"`tls.groups`", "text", "",
+     "Key exchange groups, such as `X25519:P-256`. Empty: the default list."},
     {"`tls.ca`", "file name", "", "CA (PEM) used to verify client certificates."},
+    {"`tls.ca_dir`", "directory", "",
+     "Directory of CA certificates (PEM) that are trusted in addition to `tls.ca`."},
     {"`tls.verify_client`", "`none`, `optional`, `require`", "`none`",
-     "Whether clients may or must present a certificate. Requires `tls.ca`."},
+     "Whether clients may or must present a certificate. Requires `tls.ca` or `tls.ca_dir`."},
     {"`tls.crl`", "file name", "",
      "Certificate revocation list (PEM) of `tls.ca`. If it has expired, all clients are refused."},
     {"`auth.chain`", "list", "as `auth.chain`",
      "Authentication methods of this listener, in the order in which they are tried."},
     {"`auth.allow_anonymous`", "`auto`, `false`, `true`", "`auto`",
      "Allow clients without credentials on this listener. `auto`: use `auth.allow_anonymous`."},
+    {"`auth.password_file`", "file name", "as `auth.password_file`",
+     "Password file of this listener, used instead of the global one."},
+    {"`auth.acl`", "file name", "as `auth.acl`",
+     "ACL file of this listener, used instead of the global one."},
+    {"`auth.certificate_name`", "as `auth.certificate_name`", "`none`",
+     "Field of a client certificate to use as the user name on this listener. `none`: use "
+     "`auth.certificate_name`."},
+    {"`socket_mode`", "octal", "`0700`", "Permissions of the socket file of a `unix` listener."},
     {"`proxy_protocol`", "true or false", "false",
      "Require a PROXY protocol header (version 1 or 2) on every connection."},
     {"`max_connections`", "count", "100000",

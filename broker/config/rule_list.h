@@ -30,6 +30,9 @@ struct RuleText {
     std::string_view file;  // for messages
     std::size_t rules_max = 0;
     std::string_view example;  // of a rule, for who wrote none
+    // A release accepted the text and the cluster holds it, so it keeps that meaning: only its
+    // first document counts, and nothing is decoded or merged.
+    bool stored = false;
 };
 
 class RuleReader {

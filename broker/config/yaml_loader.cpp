@@ -2,8 +2,7 @@
 #include "broker/config/yaml_loader.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <fstream>
+#include <charconv>
 #include <set>
 #include <system_error>
 
@@ -15,6 +14,7 @@
 #include "broker/config/checks.h"
 #include "broker/config/option_list.h"
 #include "broker/config/scalar.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -42,6 +42,8 @@ struct Loading {
     Config config;
     ConfigPlaces places;
     std::vector<std::string> problems;
+    std::vector<std::string> warnings{};
+    std::vector<std::string> line_places{};  // of a converted file
 };
 
 // Puts the values of one document into a Config and collects what is wrong with it.
@@ -54,6 +56,7 @@ class Reader {
         : config_(into.config),
           problems_(into.problems),
           places_(into.places),
+          line_places_(into.line_places),
           place_(std::move(place)),
           lines_(lines) {}
 
@@ -97,6 +100,11 @@ class Reader {
 
     [[nodiscard]] std::string place_of(const YAML::Node& node) const {
         const bool has_line = lines_ && node.Mark().line >= 0;
+        if (has_line && !line_places_.empty()) {
+            const auto line = static_cast<size_t>(node.Mark().line);
+            return line < line_places_.size() && !line_places_[line].empty() ? line_places_[line]
+                                                                             : place_;
+        }
         return has_line ? fmt::format("{}:{}", place_, node.Mark().line + 1) : place_;
     }
     void add(const YAML::Node& node, const std::string& text) {
@@ -238,24 +246,27 @@ class Reader {
     ListenerConfig read_listener(const YAML::Node& node, const std::string& option) {
         ListenerConfig out;
         bool has_url = false;
-        each_key(node, option,
-                 {"url", "tls", "auth", "proxy_protocol", "max_connections", "origins"},
-                 [&](const std::string& key, const YAML::Node& value, const std::string& here) {
-                     if (key == "url") {
-                         has_url = true;
-                         read_url(value, here, out.url);
-                     } else if (key == "tls") {
-                         read_tls(value, here, out.tls);
-                     } else if (key == "auth") {
-                         read_auth(value, here, out.auth);
-                     } else if (key == "proxy_protocol") {
-                         set_key(value, here, &out.proxy_protocol);
-                     } else if (key == "origins") {
-                         read_origins(value, here, out.origins);
-                     } else {
-                         set_key(value, here, &out.max_connections, 10'000'000);
-                     }
-                 });
+        each_key(
+            node, option,
+            {"url", "tls", "auth", "proxy_protocol", "max_connections", "origins", "socket_mode"},
+            [&](const std::string& key, const YAML::Node& value, const std::string& here) {
+                if (key == "url") {
+                    has_url = true;
+                    read_url(value, here, out.url);
+                } else if (key == "tls") {
+                    read_tls(value, here, out.tls);
+                } else if (key == "auth") {
+                    read_auth(value, here, out.auth);
+                } else if (key == "proxy_protocol") {
+                    set_key(value, here, &out.proxy_protocol);
+                } else if (key == "socket_mode") {
+                    read_mode(value, here, out.socket_mode);
+                } else if (key == "origins") {
+                    read_origins(value, here, out.origins);
+                } else {
+                    set_key(value, here, &out.max_connections, 10'000'000);
+                }
+            });
         if (!has_url && node.IsMap()) wrong(node, option, "expected the key url");
         return out;
     }
@@ -268,6 +279,16 @@ class Reader {
         } else {
             wrong(node, here,
                   fmt::format("{}, got {}", url.error().message, yaml_value_text(node)));
+        }
+    }
+
+    void read_mode(const YAML::Node& node, const std::string& here, uint32_t& out) {
+        std::string_view digits = node.IsScalar() ? node.Scalar() : std::string_view();
+        if (digits.starts_with("0o")) digits.remove_prefix(2);
+        const char* end = digits.data() + digits.size();
+        const auto [stop, error] = std::from_chars(digits.data(), end, out, 8);
+        if (error != std::errc() || stop != end || out > 0777) {
+            wrong_value(node, here, "octal permissions such as 0660, at most 0777");
         }
     }
 
@@ -291,7 +312,8 @@ class Reader {
     void read_tls(const YAML::Node& node, const std::string& option, TlsFiles& out) {
         each_key(node, option,
                  {"cert", "key", "key_password_file", "ocsp", "ca", "crl", "verify_client",
-                  "psk_file", "sni"},
+                  "psk_file", "sni", "ca_dir", "psk_hint", "min_version", "max_version", "ciphers",
+                  "ciphersuites", "groups"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
                      if (key == "ca") {
                          set_key(value, here, &out.ca);
@@ -301,6 +323,20 @@ class Reader {
                          set_key(value, here, verify_ref(out.verify_client));
                      } else if (key == "psk_file") {
                          set_key(value, here, &out.psk_file);
+                     } else if (key == "ca_dir") {
+                         set_key(value, here, &out.ca_dir);
+                     } else if (key == "psk_hint") {
+                         set_key(value, here, &out.psk_hint);
+                     } else if (key == "min_version") {
+                         set_key(value, here, tls_version_ref(out.min_version));
+                     } else if (key == "max_version") {
+                         set_key(value, here, tls_version_ref(out.max_version));
+                     } else if (key == "ciphers") {
+                         set_key(value, here, &out.ciphers);
+                     } else if (key == "ciphersuites") {
+                         set_key(value, here, &out.ciphersuites);
+                     } else if (key == "groups") {
+                         set_key(value, here, &out.groups);
                      } else if (key == "sni") {
                          read_certificates(value, here, out.sni);
                      } else {
@@ -343,10 +379,17 @@ class Reader {
     }
 
     void read_auth(const YAML::Node& node, const std::string& option, ListenerAuth& out) {
-        each_key(node, option, {"chain", "allow_anonymous"},
+        each_key(node, option,
+                 {"chain", "allow_anonymous", "password_file", "acl", "certificate_name"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
                      if (key == "chain") {
                          read_methods(value, here, out.chain);
+                     } else if (key == "password_file") {
+                         set_key(value, here, &out.password_file);
+                     } else if (key == "acl") {
+                         set_key(value, here, &out.acl);
+                     } else if (key == "certificate_name") {
+                         set_key(value, here, certificate_name_ref(out.certificate_name));
                      } else {
                          set_key(value, here, anonymous_ref(out.allow_anonymous));
                      }
@@ -356,6 +399,7 @@ class Reader {
     Config& config_;
     std::vector<std::string>& problems_;
     ConfigPlaces& places_;
+    const std::vector<std::string>& line_places_;
     std::string place_;
     bool lines_;
 };
@@ -430,20 +474,19 @@ Result<Config> finish(Loading loaded) {
     return Error{ErrorCode::InvalidArgument, fmt::format("{}", fmt::join(problems, "\n"))};
 }
 
-Result<std::string> read_file(const std::string& file) {
-    std::string text(kFileBytesMax + 1, '\0');
-    std::ifstream in(file, std::ios::binary);
-    in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (const int error = errno; !in.is_open() || in.bad()) {
-        return Error{ErrorCode::Io, fmt::format("{}: cannot read the configuration file: {}", file,
-                                                std::generic_category().message(error))};
+Status read_file(const ConfigSources& sources, Loading& into) {
+    const Result<std::string> text = read_text_file(sources.file, kFileBytesMax);
+    if (!text) return text.error();
+    Result<std::optional<ConvertedConfig>> converted = std::optional<ConvertedConfig>();
+    if (sources.convert) converted = sources.convert(*text, sources.file);
+    if (!converted) return converted.error();
+    std::optional<ConvertedConfig>& other = *converted;
+    if (other) {
+        into.line_places = std::move(other->places);
+        into.warnings = std::move(other->warnings);
     }
-    text.resize(static_cast<size_t>(in.gcount()));
-    if (text.size() > kFileBytesMax) {
-        return Error{ErrorCode::InvalidArgument,
-                     file + ": the configuration file is larger than 1 MiB"};
-    }
-    return text;
+    read_text(other ? other->yaml : *text, "", sources.file, true, into);
+    return {};
 }
 
 }  // namespace
@@ -479,18 +522,18 @@ Result<Config> changed_config(Config config, std::string_view yaml,
     return finish(std::move(loading));
 }
 
-Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places) {
+Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places,
+                           std::vector<std::string>* warnings) {
     Loading loading;
     if (!sources.file.empty()) {
-        const Result<std::string> text = read_file(sources.file);
-        if (!text) return text.error();
-        read_text(*text, "", sources.file, true, loading);
+        if (const Status read = read_file(sources, loading); !read) return read.error();
     }
     for (const std::string& each : sources.environment)
         read_environment(each, loading);
     for (const std::string& each : sources.sets)
         read_set(each, loading);
     if (places != nullptr) *places = loading.places;
+    if (warnings != nullptr) *warnings = loading.warnings;
     derive_defaults(loading);
     return finish(std::move(loading));
 }

@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,12 +22,24 @@
 
 namespace quorate::broker {
 
+// A configuration file of another format, as YAML. Its paths are expanded and resolved like those
+// of any file: write `$${` for a literal `${`, and `./~` for a leading `~`.
+struct ConvertedConfig {
+    std::string yaml;
+    std::vector<std::string> places;  // [i] is the origin of line i + 1: "mosquitto.conf:12"
+    std::vector<std::string> warnings;
+};
+
 struct ConfigSources {
     std::string file;               // path; empty: none
     std::vector<std::string> sets;  // PATH=YAML, in order
     // NAME=VALUE as in environ; only names that begin with QUORATE_ are looked at.
     // QUORATE_NODE__DATA_DIR is node.data_dir.
     std::vector<std::string> environment;
+    // Gets the decoded text of `file`; returns nothing if that is YAML. May be empty.
+    std::function<Result<std::optional<ConvertedConfig>>(std::string_view text,
+                                                         const std::string& file)>
+        convert{};
 };
 
 // Where each option that some source sets was set last: "quorate.yaml:12", "--set mqtt.max_qos",
@@ -38,9 +51,11 @@ using ConfigPlaces = std::map<std::string, std::string, std::less<>>;
 // or mapping that it is part of, or what it conflicts with was set.
 [[nodiscard]] std::string problem_text(const ConfigProblem& problem, const ConfigPlaces& places);
 
-// `places`, when given, is filled as far as the sources could be read.
+// `places`, when given, is filled as far as the sources could be read. `warnings` gets a line for
+// each thing that is reported but does not refuse the configuration.
 [[nodiscard]] Result<Config> load_config(const ConfigSources& sources,
-                                         ConfigPlaces* places = nullptr);
+                                         ConfigPlaces* places = nullptr,
+                                         std::vector<std::string>* warnings = nullptr);
 
 // The same for the text of a file that is already at hand; `file_name` is for messages.
 [[nodiscard]] Result<Config> parse_config(std::string_view yaml, std::string_view file_name);
