@@ -15,7 +15,7 @@
 #include <re2/re2.h>
 #include <valijson/adapters/nlohmann_json_adapter.hpp>
 #include <valijson/schema_parser.hpp>
-#include <valijson/validator.hpp>
+#include <valijson/validation_visitor.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -123,8 +123,30 @@ struct Budget {
 
 // valijson hands a Link nothing of its caller's.
 thread_local Budget budget;
+
+// Never called: Guarded matches patterns itself.
+struct NoRegex {
+    explicit NoRegex(const std::string& /*pattern*/) {}
+    static bool search(const std::string& /*text*/, const NoRegex& /*pattern*/) { return false; }
+};
+
+// From valijson 1.0.3 the visitor has a second parameter, the regex engine. No macro has the
+// version.
+template <template <typename...> typename Visitor>
+struct VisitorTraits {
+    using Base = Visitor<Value>;
+    using Regex = std::regex;
+};
+template <template <typename...> typename Visitor>
+    requires requires { typename Visitor<Value, NoRegex>; }
+struct VisitorTraits<Visitor> {
+    using Base = Visitor<Value, NoRegex>;
+    using Regex = NoRegex;
+};
+using Valijson = VisitorTraits<valijson::ValidationVisitor>;
+
 // Its visitor wants one; it stays empty.
-thread_local std::unordered_map<std::string, std::regex> no_patterns;
+thread_local std::unordered_map<std::string, Valijson::Regex> no_patterns;
 
 // Appends a text that is the same for equal values alone.
 void spell(const Value& value, std::string& out) {
@@ -152,7 +174,7 @@ void spell(const Value& value, std::string& out) {
 }
 
 // valijson's visitor, but for the keywords by which a stranger could hold it up or get past it.
-class Guarded final : public valijson::ValidationVisitor<Value> {
+class Guarded final : public Valijson::Base {
   public:
     Guarded(const JsonSchema::Compiled& whole, const Value& value)
         : ValidationVisitor(value, {}, true, nullptr, no_patterns), whole_(whole), value_(value) {}
