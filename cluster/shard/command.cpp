@@ -615,6 +615,10 @@ LaneClass lane_class_of(std::string_view in) {
                                                               : LaneClass::Control;
 }
 
+bool is_attach(std::string_view in) {
+    return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Attach;
+}
+
 const char* command_name(const CommandBody& body) {
     static constexpr const char* kNames[] = {
         "attach",        "detached",    "subscribe",  "unsubscribe",   "enqueue",

@@ -333,6 +333,7 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 
 // Of an encoded command, without decoding the rest; Control for bytes that are no command.
 [[nodiscard]] LaneClass lane_class_of(std::string_view in);
+[[nodiscard]] bool is_attach(std::string_view in);
 
 // Name of the body's alternative, for logs and scripts.
 [[nodiscard]] const char* command_name(const CommandBody& body);

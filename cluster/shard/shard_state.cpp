@@ -472,6 +472,19 @@ Status ShardState::apply(ClusterTime now, std::string_view command, storage::Sta
 void ShardState::end_entry(storage::StateBatch& batch) {
     impl_->end_entry(batch);
 }
+void ShardState::set_first_number(MessageNumber number) {
+    impl_->sessions_.set_first_number(number);
+}
+void ShardState::mark_never_connected(SessionId id) {
+    Session* session = impl_->sessions_.find(id);
+    ASSERT(session != nullptr && !session->attached(), "not a session that is away");
+    session->epoch = Epoch();
+    impl_->sessions_.mark(*session, SessionTable::kRecord);
+}
+bool ShardState::unclaimed(std::string_view client_id) const {
+    const Session* session = impl_->sessions_.find(client_id);
+    return session != nullptr && session->epoch == Epoch() && session->identity.empty();
+}
 std::optional<ClusterTime> ShardState::next_deadline() const {
     return impl_->next_deadline();
 }

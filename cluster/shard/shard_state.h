@@ -253,7 +253,15 @@ class ShardState {
     // last command of each Raft entry, before the batch is written; the same on every replica.
     void end_entry(storage::StateBatch& batch);
 
+    // For an import, which builds a state before any replica has it.
+    // Of the queues of sessions that are created from now on; it decides their packet identifiers.
+    void set_first_number(MessageNumber number);
+    // Sets the epoch to 0, which says that the session has had no connection. Requires: it is away.
+    void mark_never_connected(SessionId session);
+
     // What a leader asks.
+    // Whether the session was imported without an owner, and no client has resumed it yet.
+    [[nodiscard]] bool unclaimed(std::string_view client_id) const;
     [[nodiscard]] const ShardLimits& limits() const;
     // The earliest time at which a Tick has something to do.
     [[nodiscard]] std::optional<ClusterTime> next_deadline() const;

@@ -120,6 +120,8 @@ class ShardRunner final : public GroupRunnerBase {
     void work() override;
     bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
     bool defers(std::string_view command) override;
+    // True when the Attach is for an unclaimed session, and was proposed as one that adopts it.
+    bool propose_claim(std::string_view command);
     // This node's limits, as far as the cluster's feature level allows them.
     void propose_limits();
     void report_usage(const QueueUsage& now);
