@@ -286,8 +286,9 @@ class RocksEngine::Impl {
         if (options_.restoring) return {};
         return Error{ErrorCode::Corrupt,
                      options_.data_dir +
-                         " is incomplete because a restore was interrupted; run it again (quorate "
-                         "--restore FILE), or start with an empty data directory"};
+                         " is incomplete because a restore or import was interrupted; run it again "
+                         "(quorate --restore FILE or --import-mosquitto FILE), or start with an "
+                         "empty data directory"};
     }
 
     Status lock() {

@@ -64,6 +64,7 @@ class Restorer {
         : options_(options), engine_(engine) {}
 
     Status take(const BackupPart& part);
+    Result<storage::StateView> new_state(GroupId group);
     // Ends what was bound to the nodes of before.
     Status settle();
     // From here on the directory holds a cluster.
@@ -96,6 +97,16 @@ Status Restorer::take(const BackupPart& part) {
     if (complete) return {};
     return Error{ErrorCode::Corrupt,
                  "the backup is corrupt: the state of a Raft group is incomplete"};
+}
+
+Result<storage::StateView> Restorer::new_state(GroupId group) {
+    storage::StateView store = view(group);
+    storage::StateBatch leftovers;  // of an interrupted attempt
+    leftovers.set_prefix(store.prefix());
+    leftovers.remove_range({}, {});
+    if (Status written = store.write(leftovers); !written.ok()) return written.error();
+    groups_.push_back(group);
+    return store;
 }
 
 Status Restorer::settle() {
@@ -221,14 +232,8 @@ Status check_layout(const BackupHead& head, const ShardLayout& layout) {
                      ", which cannot be changed; restore it with these values"};
 }
 
-}  // namespace
-
-Status restore(const RestoreOptions& options, const std::string& file) {
-    BackupReader check;
-    const auto nothing = [](const BackupHead&, const BackupPart&) { return Status(); };
-    if (Status sound = read_backup(file, check, nothing); !sound.ok()) return sound;
-    if (Status same = check_layout(check.head(), options.layout); !same.ok()) return same;
-
+Status fill_directory(const RestoreOptions& options,
+                      const std::function<Status(Restorer&, uint64_t cluster_id)>& fill) {
     storage::StorageOptions storage = options.storage;
     storage.restoring = true;
     auto engine = storage::RocksEngine::open(storage);
@@ -238,14 +243,32 @@ Status restore(const RestoreOptions& options, const std::string& file) {
     RestoreOptions known = options;
     known.cluster_id = *named;
     Restorer restorer(known, **engine);
-    BackupReader reader;
-    const auto take = [&restorer](const BackupHead&, const BackupPart& part) {
-        return restorer.take(part);
-    };
-    if (Status taken = read_backup(file, reader, take); !taken.ok()) return taken;
+    if (Status filled = fill(restorer, known.cluster_id); !filled.ok()) return filled;
     if (Status settled = restorer.settle(); !settled.ok()) return settled;
     if (Status founded = restorer.found(); !founded.ok()) return founded;
     return (*engine)->end_restore();
+}
+
+}  // namespace
+
+Status restore(const RestoreOptions& options, const std::string& file) {
+    BackupReader check;
+    const auto nothing = [](const BackupHead&, const BackupPart&) { return Status(); };
+    if (Status sound = read_backup(file, check, nothing); !sound.ok()) return sound;
+    if (Status same = check_layout(check.head(), options.layout); !same.ok()) return same;
+
+    return fill_directory(options, [&file](Restorer& restorer, uint64_t /*cluster_id*/) {
+        BackupReader reader;
+        return read_backup(file, reader, [&restorer](const BackupHead&, const BackupPart& part) {
+            return restorer.take(part);
+        });
+    });
+}
+
+Status restore_built(const RestoreOptions& options, const FillGroups& fill) {
+    return fill_directory(options, [&fill](Restorer& restorer, uint64_t cluster_id) {
+        return fill(cluster_id, [&restorer](GroupId group) { return restorer.new_state(group); });
+    });
 }
 
 }  // namespace quorate::cluster

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "cluster/shard/shard_state.h"
@@ -30,5 +31,12 @@ struct RestoreOptions {
 };
 
 [[nodiscard]] Status restore(const RestoreOptions& options, const std::string& file);
+
+// Gives the empty state of a group; once for each group.
+using NewGroupState = std::function<Result<storage::StateView>(GroupId)>;
+// Writes the state of every group, as a backup would have it.
+using FillGroups = std::function<Status(uint64_t cluster_id, const NewGroupState& new_state)>;
+// The same with states that `fill` builds.
+[[nodiscard]] Status restore_built(const RestoreOptions& options, const FillGroups& fill);
 
 }  // namespace quorate::cluster

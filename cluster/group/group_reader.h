@@ -14,6 +14,8 @@ namespace quorate::cluster {
 // The last one whose effects a state holds, as its group wrote it; (0, 0) when it holds none.
 // *Errors*: those of the store; Corrupt.
 [[nodiscard]] Result<EntryId> last_entry_of(const storage::StateStore& state);
+// The same for a state that was built without a log; `time` is the one that it has reached.
+void write_last_entry(storage::StateBatch& batch, EntryId last, ClusterTime time);
 
 // *Thread*: the worker. *Owner*: the group. *Errors*: of the store; an unknown kind is Corrupt.
 class Group::Reader final : public raft::LogReader {

@@ -222,6 +222,15 @@ Result<EntryId> last_entry_of(const storage::StateStore& state) {
     return Error{ErrorCode::Corrupt, "the record of the applied index is corrupt"};
 }
 
+// Without a digest: it begins at 0, and other replicas begin with a snapshot of this state.
+void write_last_entry(storage::StateBatch& batch, EntryId last, ClusterTime time) {
+    batch.put_with(applied_key(), [&](RecordWriter& writer) {
+        writer.id(last.index);
+        writer.id(last.term);
+        writer.id(time);
+    });
+}
+
 Result<Group::AppliedRecord> Group::read_applied(const storage::StateStore& state) {
     std::string value;
     const Result<bool> found = state.get(applied_key(), value);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "cluster/backup/backup_maker.h"
+#include "cluster/backup/import.h"
 #include "cluster/backup/restore.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
@@ -373,6 +374,13 @@ Status restore_backup(const ClusterOptions& options, const std::string& file) {
     return restore({options.host.storage, options.layout, options.shard,
                     std::max<uint64_t>(options.seed, 1), options.node.name},
                    file);
+}
+
+Status import_state(const ClusterOptions& options, const ImportData& data,
+                    const ImportProgress& progress) {
+    return import_data({options.host.storage, options.layout, options.shard,
+                        std::max<uint64_t>(options.seed, 1), options.node.name},
+                       options.node.feature_level, data, progress);
 }
 
 // style-exempt(shared_ptr): see there.

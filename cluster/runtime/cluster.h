@@ -19,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/backup/import_data.h"
 #include "cluster/group/group_host.h"
 #include "cluster/link/link.h"
 #include "cluster/node/node_summary.h"
@@ -89,6 +90,9 @@ struct ClusterOptions {
 // Begins the data directory of `options`, which must be empty, with a backup: see
 // cluster/backup/restore.h. Thread: main, in place of a Cluster.
 [[nodiscard]] Status restore_backup(const ClusterOptions& options, const std::string& file);
+// The same with what another broker has stored: see cluster/backup/import.h.
+[[nodiscard]] Status import_state(const ClusterOptions& options, const ImportData& data,
+                                  const ImportProgress& progress);
 
 // Sums over all shards, for metrics and $SYS.
 struct ClusterCounts {

@@ -1,0 +1,19 @@
+// Begins an empty data directory with another broker's data. The state machines build their own
+// records from ordinary commands, and the result is completed like a restored backup (restore.h).
+//
+// Thread: main, in place of a server. Errors: InvalidArgument, before anything is written, when the
+// data exceeds what a shard may hold; those of a restore. Bounded: the indexes of all shards in
+// memory, as in a running node.
+#pragma once
+
+#include <cstdint>
+
+#include "cluster/backup/import_data.h"
+#include "cluster/backup/restore.h"
+
+namespace quorate::cluster {
+
+[[nodiscard]] Status import_data(const RestoreOptions& options, uint32_t feature_level,
+                                 const ImportData& data, const ImportProgress& progress);
+
+}  // namespace quorate::cluster
