@@ -3,7 +3,7 @@ quorate_library(quorate_server
             metrics_collector.cpp node_context.cpp node_health.cpp reconfigurer.cpp server.cpp
             settings.cpp settings_checks.cpp watchdog.cpp
     DEPS quorate_inspect
-    PRIVATE_DEPS fmt::fmt quorate_wire OpenSSL::SSL)
+    PRIVATE_DEPS quorate_import fmt::fmt quorate_wire OpenSSL::SSL)
 
 # The revision is that of the last configuration, which a commit renews.
 find_package(Git QUIET)

@@ -20,6 +20,7 @@
 #include "broker/admin/admin_access.h"
 #include "broker/auth/password_prompt.h"
 #include "broker/config/command_line.h"
+#include "broker/import/import_mosquitto.h"
 #include "broker/security/access_question.h"
 #include "broker/server/broker.h"
 #include "broker/server/settings.h"
@@ -215,6 +216,11 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->backup.empty()) {
         return restore(start->config, start->backup);
+    }
+    if (const auto* start = std::get_if<StartBroker>(&parsed);
+        start != nullptr && !start->mosquitto_db.empty()) {
+        return import_mosquitto(start->config, cluster_options(start->config, 1),
+                                start->mosquitto_db);
     }
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);

@@ -1,0 +1,1 @@
+quorate_fuzzer(mosquitto_db_fuzz SOURCES mosquitto_db_fuzz.cpp DEPS quorate_mosquitto_db)
