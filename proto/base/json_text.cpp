@@ -51,9 +51,14 @@ class JsonChecker final : public nlohmann::json_sax<nlohmann::json> {
         const std::size_t last = before.find_last_not_of(" \t\r\n");
         const bool comma = last != std::string_view::npos && before[last] == ',' &&
                            text.find_first_of("]}", before.size()) == before.size();
+        std::string_view cause = cause_;
+        if (comma) cause = "a comma before the closing bracket";
+        if (const std::string_view at = text.substr(before.size());
+            at.starts_with("//") || at.starts_with("/*") || at.starts_with('#')) {
+            cause = "JSON has no comments";
+        }
         return TextLine{file, line, {}}.error(
-            fmt::format("invalid JSON at column {}: {}", column,
-                        comma ? "a comma before the closing bracket" : cause_));
+            fmt::format("invalid JSON at column {}: {}", column, cause));
     }
 
   private:
@@ -69,6 +74,26 @@ Status check_json(std::string_view text, std::string_view file, std::size_t nest
     JsonChecker checker(nesting_max);
     if (nlohmann::json::sax_parse(text, &checker)) return {};
     return checker.error(text, file);
+}
+
+JsonScan scan_json(std::string_view text) {
+    std::size_t depth = 0;
+    bool quoted = false;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        const char c = text[i];
+        if (c == '\0') return JsonScan::HasNul;
+        if (quoted) {
+            if (c == '\\') ++i;
+            quoted = c != '"';
+        } else if (c == '"') {
+            quoted = true;
+        } else if (c == '[' || c == '{') {
+            if (++depth > kJsonNestingMax) return JsonScan::TooDeep;
+        } else if ((c == ']' || c == '}') && depth > 0) {
+            --depth;
+        }
+    }
+    return JsonScan::Parsable;
 }
 
 }  // namespace quorate

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 #include "proto/base/result.h"
@@ -17,5 +18,14 @@ inline constexpr std::size_t kJsonNestingMax = 64;
 // never quotes the text, which may hold keys. `file` is for messages.
 [[nodiscard]] Status check_json(std::string_view text, std::string_view file,
                                 std::size_t nesting_max = kJsonNestingMax);
+
+enum class JsonScan : uint8_t {
+    Parsable,
+    TooDeep,  // beyond kJsonNestingMax
+    HasNul,   // which a parser would take for the end
+};
+
+// A quick look at brackets and quotes alone, for callers whose own parser checks the syntax.
+[[nodiscard]] JsonScan scan_json(std::string_view text);
 
 }  // namespace quorate

@@ -95,20 +95,38 @@ Result<Word> take_quoted(std::string_view& rest, const TextLine& line) {
     return word;
 }
 
+// With the text of errno.
+Error read_error(std::string_view file) {
+    const std::string cause = std::generic_category().message(errno);
+    return {ErrorCode::Io, fmt::format("cannot read \"{}\": {}", file, cause)};
+}
+
+// In UTF-16 the byte of LF is also half of other characters.
+bool ends_with_line_feed(std::string_view bytes) {
+    using namespace std::string_view_literals;
+    const char* encoding = wide_encoding(bytes);
+    if (encoding == nullptr) return bytes.ends_with('\n');
+    return bytes.size() % 2 == 0 && bytes.ends_with(encoding == "UTF-16LE"sv ? "\n\0"sv : "\0\n"sv);
+}
+
+// A CR inside the line stays, unless CR is the line end of the file.
+std::string_view secret_of(std::string_view text) {
+    while (text.starts_with(kUtf8Mark))
+        text.remove_prefix(kUtf8Mark.size());
+    if (text.ends_with('\r')) return text.substr(0, text.find('\r'));
+    return text.substr(0, text.find_last_not_of("\r\n") + 1);
+}
+
 }  // namespace
 
 Result<std::string> read_file_bytes(const std::string& file, std::size_t bytes_max) {
-    const auto unreadable = [&file] {
-        const std::string cause = std::generic_category().message(errno);
-        return Error{ErrorCode::Io, fmt::format("cannot read \"{}\": {}", file, cause)};
-    };
     const std::unique_ptr<std::FILE, FileCloser> in(std::fopen(file.c_str(), "re"));
-    if (!in) return unreadable();
+    if (!in) return read_error(file);
     std::string bytes;
     std::array<char, 65'536> piece{};
     while (bytes.size() <= bytes_max) {
         const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get());
-        if (std::ferror(in.get()) != 0) return unreadable();
+        if (std::ferror(in.get()) != 0) return read_error(file);
         if (size == 0) return bytes;
         bytes.append(piece.data(), size);
     }
@@ -134,6 +152,39 @@ Result<std::string> read_text_file(const std::string& file, std::size_t bytes_ma
     return decode_text(*bytes, file);
 }
 
+Result<std::string> read_secret_line(std::FILE& in, std::string_view file, std::size_t bytes_max) {
+    const std::size_t encoded_max = 2 * bytes_max + 16;  // as UTF-16, with mark and line end
+    std::string bytes;
+    bytes.reserve(encoded_max + 1);  // growing would leave copies behind
+    while (bytes.size() <= encoded_max && !ends_with_line_feed(bytes)) {
+        const int byte = std::getc(&in);
+        if (byte == EOF) break;
+        bytes.push_back(static_cast<char>(byte));
+    }
+    const auto too_long = [&] {
+        return error_after({}, file,
+                           "the line is longer than the limit of " + limit_text(bytes_max));
+    };
+    const auto decode = [&]() -> Result<std::string> {
+        if (std::ferror(&in) != 0) return read_error(file);
+        if (bytes.size() > encoded_max) return too_long();
+        if (wide_encoding(bytes) == nullptr) return std::string(secret_of(bytes));
+        Result<std::string> text = decode_text(bytes, file);
+        if (text) text->resize(std::min(text->size(), text->find('\n')));
+        return text;
+    };
+    Result<std::string> secret = decode();
+    ::explicit_bzero(bytes.data(), bytes.size());
+    if (secret && secret->size() > bytes_max) return too_long();
+    return secret;
+}
+
+Result<std::string> read_secret_line(const std::string& file, std::size_t bytes_max) {
+    const std::unique_ptr<std::FILE, FileCloser> in(std::fopen(file.c_str(), "re"));
+    if (!in) return read_error(file);
+    return read_secret_line(*in, file, bytes_max);
+}
+
 std::string_view trim_blanks(std::string_view text) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(kBlanks)));
     return text.substr(0, text.find_last_not_of(kBlanks) + 1);
@@ -150,7 +201,9 @@ Status for_each_line(std::string_view bytes, std::string_view file,
     Status status;
     std::string_view rest = *text;
     for (std::size_t number = 1; status.ok() && !rest.empty(); ++number) {
-        const TextLine line{file, number, trim_blanks(take_line(rest))};
+        const std::string_view whole = take_line(rest);
+        const TextLine line{file, number, trim_blanks(whole),
+                            whole.substr(0, whole.find_first_not_of(kBlanks))};
         if (line.text.empty() || line.text.starts_with('#')) continue;
         status =
             line.text.size() <= kLineBytesMax

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdio>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,12 @@ namespace quorate {
 // read_file_bytes, then decode_text.
 [[nodiscard]] Result<std::string> read_text_file(const std::string& file, std::size_t bytes_max);
 
+// A password or a token: the first line, as UTF-8, without a byte order mark and without its line
+// end. Blanks and # belong to it. Does not wait for input behind that line.
+[[nodiscard]] Result<std::string> read_secret_line(std::FILE& in, std::string_view file,
+                                                   std::size_t bytes_max);
+[[nodiscard]] Result<std::string> read_secret_line(const std::string& file, std::size_t bytes_max);
+
 // Without leading and trailing spaces and tabs.
 [[nodiscard]] std::string_view trim_blanks(std::string_view text);
 
@@ -30,8 +37,9 @@ inline constexpr std::size_t kLineBytesMax = 128U << 10U;  // holds the longest 
 
 struct TextLine {
     std::string_view file;
-    std::size_t number = 0;  // from 1
-    std::string_view text;   // trimmed, never empty; valid during the call
+    std::size_t number = 0;     // from 1
+    std::string_view text;      // trimmed, never empty; valid during the call
+    std::string_view indent{};  // the blanks before `text`
 
     // "FILE:LINE: cause"
     [[nodiscard]] Error error(std::string_view cause) const;

@@ -1,5 +1,7 @@
 // Any bytes as a line file and as JSON: decoding is stable, and lines are trimmed and in order.
 #include <cstdint>
+#include <cstdio>
+#include <string>
 
 #include "proto/base/json_text.h"
 #include "proto/base/text_file.h"
@@ -20,5 +22,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         return Status();
     }).ignore_because("only crashes count");
     check_json(bytes, "f").ignore_because("only crashes count");
+    if (check_json(bytes, "f").ok()) {
+        ASSERT(scan_json(bytes) != JsonScan::TooDeep, "the scan refuses what the check accepts");
+    }
+    std::string copy(bytes);
+    if (std::FILE* in = ::fmemopen(copy.data(), copy.size(), "r")) {
+        const auto secret = read_secret_line(*in, "f", 64);
+        ASSERT(!secret || (secret->size() <= 64 && secret->find('\n') == std::string::npos),
+               "a secret is more than one line within its limit");
+        (void)std::fclose(in);
+    }
     return 0;
 }

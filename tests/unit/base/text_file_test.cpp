@@ -1,5 +1,6 @@
 #include "proto/base/text_file.h"
 
+#include <cstdio>
 #include <string>
 #include <vector>
 
@@ -90,5 +91,33 @@ TEST_CASE("JSON errors name the place and the cause, and never the text") {
           "f: JSON is nested deeper than the limit of 64 levels");
 }
 
+// The secret, or the error.
+std::string secret_in(std::string bytes) {
+    std::FILE* in = ::fmemopen(bytes.data(), bytes.size(), "r");
+    REQUIRE(in != nullptr);
+    const Result<std::string> line = read_secret_line(*in, "f", 16);
+    (void)std::fclose(in);
+    return line ? *line : line.error().message;
+}
+
 }  // namespace
+
+TEST_CASE("A secret is the first line in any encoding, with its blanks") {
+    // U+4E0A and U+0A05 each have the byte of LF.
+    const std::string secret = " #\xE4\xB8\x8A\xE0\xA8\x85 x\t";
+    for (const char* end : {"", "\n", "\r\n", "\r", "\r\r\n", "\nmore\n", "\rmore\r"}) {
+        CHECK(secret_in(secret + end) == secret);
+        CHECK(secret_in("\xEF\xBB\xBF" + secret + end) == secret);
+    }
+    for (const bool big_endian : {false, true}) {
+        CHECK(secret_in(utf16(u"\uFEFF #\u4E0A\u0A05 x\t\r\nmore", big_endian)) == secret);
+        CHECK(secret_in(utf16(u" #\u4E0A\u0A05 x\t", big_endian)) == secret);
+    }
+    CHECK(secret_in("a\rb\xFF\n") == "a\rb\xFF");
+    CHECK(secret_in(std::string(16, 'x') + "\r\n") == std::string(16, 'x'));
+    for (const std::size_t size : {17U, 1000U}) {
+        CHECK(secret_in(std::string(size, 'x')) ==
+              "f:1: the line is longer than the limit of 16 bytes");
+    }
+}
 }  // namespace quorate
