@@ -1,19 +1,22 @@
 #include "broker/auth/password_file.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
-#include "broker/auth/secret.h"
 #include "proto/base/hash.h"
 #include "proto/base/text.h"
+#include "proto/base/user_line.h"
+#include "proto/base/warnings.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
 namespace {
 
-constexpr std::size_t kFileBytesMax = 256U << 20;
-constexpr std::size_t kLineBytesMax = 4096;
+constexpr std::size_t kUserBytesMax = 4096;
 constexpr std::size_t kGroupsMax = 64;
 
 std::optional<std::vector<std::string>> parse_groups(std::string_view text) {
@@ -21,7 +24,7 @@ std::optional<std::vector<std::string>> parse_groups(std::string_view text) {
     for (;;) {
         const std::size_t comma = std::min(text.find(','), text.size());
         const std::string_view name = text.substr(0, comma);
-        if (!is_printable_name(name, kLineBytesMax) ||
+        if (!is_printable_name(name, kUserBytesMax) ||
             name.find_first_of(" :") != std::string_view::npos || groups.size() == kGroupsMax) {
             return std::nullopt;
         }
@@ -31,69 +34,194 @@ std::optional<std::vector<std::string>> parse_groups(std::string_view text) {
     }
 }
 
-// What was expected, when the line is not a user.
-std::optional<std::string> parse_user(std::string_view line, PasswordUser& user) {
-    if (line.size() > kLineBytesMax)
-        return fmt::format("a line of at most {} bytes", kLineBytesMax);
-    const std::size_t colon = line.find(':');
-    const std::string_view name = line.substr(0, colon);
-    if (colon == std::string_view::npos || !is_printable_name(name, kLineBytesMax)) {
-        return "name:HASH or name:HASH:group,group";
+// Why `text` is no hash, without showing it.
+std::string hash_problem(std::string_view text) {
+    const char* cause = "the hash is damaged, of another kind, or too costly to check";
+    if (text.empty()) {
+        cause = "the user has no password";
+    } else if (text.find_first_of("\"'") != std::string_view::npos && text.find('$') != text.npos) {
+        cause = "remove the quotes";
+    } else if (!text.starts_with('$')) {
+        cause =
+            "this looks like a plain-text password; `mosquitto_passwd -U FILE` hashes a file of "
+            "them";
     }
-    std::string_view hash = line.substr(colon + 1);
-    if (const std::size_t end = hash.find(':'); end != std::string_view::npos) {
-        auto groups = parse_groups(hash.substr(end + 1));
-        if (!groups) return fmt::format("at most {} comma-separated groups", kGroupsMax);
-        user.groups = std::move(*groups);
-        hash = hash.substr(0, end);
-    }
-    const auto parsed = PasswordHash::parse(hash);
-    if (!parsed) {
-        return "a hash made by quorate --hash-password ($argon2id$) or mosquitto_passwd ($7$, $6$)";
-    }
-    user.name = name;
-    user.hash = *parsed;
-    return std::nullopt;
+    return fmt::format(
+        "expected a hash made by quorate --hash-password ($argon2id$) or "
+        "mosquitto_passwd ($7$, $6$): {}",
+        cause);
 }
+
+// `entry` is "HASH" or "HASH:group,group".
+Result<PasswordUser> parse_user(std::string_view name, std::string_view entry, const TextLine& at) {
+    if (name.size() + 1 + entry.size() > kUserBytesMax)
+        return at.error(fmt::format("expected a line of at most {} bytes", kUserBytesMax));
+    if (!is_printable_name(name, kUserBytesMax))
+        return at.error("expected a user name without control characters before the colon");
+    const std::size_t colon = entry.find(':');
+    auto hash = PasswordHash::parse(entry.substr(0, colon));
+    if (!hash) return at.error(hash_problem(entry.substr(0, colon)));
+    PasswordUser user{std::string(name), std::move(*hash), {}};
+    if (colon == std::string_view::npos) return user;
+    auto groups = parse_groups(entry.substr(colon + 1));
+    if (!groups) {
+        return at.error(fmt::format(
+            "expected at most {} comma-separated groups, without spaces or colons in their names",
+            kGroupsMax));
+    }
+    user.groups = std::move(*groups);
+    return user;
+}
+
+constexpr std::string_view kUserForm = "expected name:HASH or name:HASH:group,group";
+
+// Collects the users of a file that people edit.
+class SavedUsers {
+  public:
+    Status take(const TextLine& line) {
+        const std::optional<UserLine> written = split_user_line(line);
+        if (!written) {
+            // As in mosquitto. Such a line grants nothing, so skipping it is safe.
+            if (first_skipped_ == 0) first_skipped_ = line.number;
+            warn(line, fmt::format("the line has no colon and is skipped; {}", kUserForm));
+            return {};
+        }
+        Result<PasswordUser> user = parse_user(written->name, written->entry, line);
+        if (!user) return user.error();
+        review_name(*user, written->entry, line);
+        return add(std::move(*user), line);
+    }
+
+    // Sorted by name.
+    Result<std::vector<PasswordUser>> finish(std::string_view file) {
+        // Not a password file at all.
+        if (by_name_.empty() && first_skipped_ != 0)
+            return TextLine{file, first_skipped_, {}}.error(kUserForm);
+        if (by_name_.empty())
+            warn({file, 1, {}}, "the file has no users, so nobody can log in with it");
+        by_name_.merge(trimmed_);  // never in place of a user who is written so
+        std::vector<PasswordUser> users;
+        users.reserve(by_name_.size());
+        for (auto& [name, listed] : by_name_)
+            users.push_back(std::move(listed.user));
+        return users;
+    }
+
+    [[nodiscard]] std::vector<std::string> warnings() const { return warnings_.list(); }
+
+  private:
+    struct Listed {
+        PasswordUser user;
+        std::size_t line = 0;
+    };
+
+    void warn(const TextLine& line, std::string_view cause) {
+        warnings_.add(line.error(cause).message);
+    }
+
+    void review_name(const PasswordUser& user, std::string_view entry, const TextLine& line) {
+        const std::string& name = user.name;
+        const std::string_view bare = trim_blanks(name);
+        if (!mqtt::valid_utf8(name)) {
+            warn(line,
+                 "the user name is not UTF-8, so no client can send it; save the file as UTF-8");
+        } else if (name.size() > 1 && name.front() == name.back() &&
+                   (name.front() == '"' || name.front() == '\'')) {
+            warn(line,
+                 "the quotes are part of the user name; remove them unless the client sends them");
+        } else if (bare != name && !bare.empty() &&
+                   (entry.starts_with("$6$") || entry.starts_with("$7$"))) {
+            // mosquitto trims the name, so its clients send it without the spaces.
+            warn(line,
+                 "the user name is accepted with and without the spaces around it; remove them");
+            PasswordUser same = user;
+            same.name = bare;
+            trimmed_.insert_or_assign(std::string(bare), Listed{std::move(same), line.number});
+        } else if (bare != name) {
+            warn(line,
+                 "the spaces around the user name are part of it; remove them unless the client "
+                 "sends them");
+        }
+    }
+
+    // Appending a line is the usual way to change a password.
+    Status add(PasswordUser user, const TextLine& line) {
+        Listed& listed = by_name_[user.name];
+        // Losing a group by accident could lift a deny rule.
+        if (!listed.user.groups.empty() && user.groups.empty()) {
+            return line.error(fmt::format(
+                "the same user has groups on line {0} and none here; copy the groups to this line, "
+                "or remove line {0}",
+                listed.line));
+        }
+        if (listed.line != 0) {
+            warn(line, fmt::format(
+                           "this line replaces line {0}, which has the same user; remove line {0}",
+                           listed.line));
+        }
+        listed = {std::move(user), line.number};
+        return {};
+    }
+
+    std::map<std::string, Listed> by_name_;
+    std::map<std::string, Listed> trimmed_;
+    std::size_t first_skipped_ = 0;
+    Warnings warnings_;
+};
 
 }  // namespace
 
-Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::string& file,
-                                         uint64_t seed) {
-    const auto refused = [&file](std::size_t line, const std::string& expected) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}:{}: expected {}", file, line, expected)};
-    };
-    PasswordFile out;
-    out.seed_ = seed;
-    std::size_t number = 0;
-    while (!text.empty()) {
-        ++number;
-        const std::string_view line = take_line(text);
-        if (line.empty() || line.starts_with('#')) continue;
-        PasswordUser user;
-        if (const auto expected = parse_user(line, user)) return refused(number, *expected);
+PasswordFile::PasswordFile(std::vector<PasswordUser> users, uint64_t seed)
+    : users_(std::move(users)), seed_(seed) {
+    for (PasswordUser& user : users_) {
         user.entry = hash64(user.name, seed ^ user.hash.mark());
         for (const std::string& group : user.groups)
             user.entry = hash64(group, user.entry);
         for (const ScramHash hash : kScramHashes)
-            out.offers_[static_cast<size_t>(hash)] |= user.hash.scram(hash).has_value();
-        out.users_.push_back(std::move(user));
+            offers_[static_cast<size_t>(hash)] |= user.hash.scram(hash).has_value();
     }
-    if (out.users_.empty()) return refused(number + 1, "at least one user");
-    std::ranges::sort(out.users_, {}, &PasswordUser::name);
-    const auto twice = std::ranges::adjacent_find(out.users_, {}, &PasswordUser::name);
-    if (twice != out.users_.end()) {
+}
+
+Result<PasswordFile> PasswordFile::parse(std::string_view text, const std::string& file,
+                                         uint64_t seed) {
+    std::vector<PasswordUser> users;
+    TextLine line{file, 1, {}};
+    for (; !text.empty(); ++line.number) {
+        line.text = take_line(text);
+        if (line.text.empty() || line.text.starts_with('#')) continue;
+        const std::size_t colon = line.text.find(':');
+        if (colon == std::string_view::npos) return line.error(kUserForm);
+        auto user = parse_user(line.text.substr(0, colon), line.text.substr(colon + 1), line);
+        if (!user) return user.error();
+        users.push_back(std::move(*user));
+    }
+    if (users.empty()) return line.error("expected at least one user");
+    std::ranges::sort(users, {}, &PasswordUser::name);
+    const auto twice = std::ranges::adjacent_find(users, {}, &PasswordUser::name);
+    if (twice != users.end()) {
         return Error{ErrorCode::InvalidArgument,
                      fmt::format("{}: user \"{}\" is listed more than once", file, twice->name)};
     }
+    return PasswordFile(std::move(users), seed);
+}
+
+Result<PasswordFile> PasswordFile::parse_saved(std::string_view bytes, const std::string& file,
+                                               uint64_t seed) {
+    SavedUsers saved;
+    const Status read =
+        for_each_line(bytes, file, [&saved](const TextLine& line) { return saved.take(line); });
+    if (!read.ok()) return read.error();
+    Result<std::vector<PasswordUser>> users = saved.finish(file);
+    if (!users) return users.error();
+    PasswordFile out(std::move(*users), seed);
+    out.warnings_ = saved.warnings();
     return out;
 }
 
 Result<PasswordFile> PasswordFile::load(const std::string& file, uint64_t seed) {
-    const Result<std::string> text = read_secret_file(file, kFileBytesMax);
-    if (!text) return text.error();
-    return parse(*text, file, seed);
+    const Result<std::string> bytes = read_file_bytes(file, kPasswordFileBytesMax);
+    if (!bytes) return bytes.error();
+    return parse_saved(*bytes, file, seed);
 }
 
 const PasswordUser* PasswordFile::find(std::string_view name) const {

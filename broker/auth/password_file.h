@@ -1,9 +1,8 @@
 // The users of a password file: a line each, `name:HASH` or `name:HASH:group,group`; files of
-// mosquitto_passwd are such. Empty lines and those that begin with # say nothing. The users of the
-// cluster are written in the same way.
+// mosquitto_passwd are such. The users of the cluster are stored as the same lines.
 //
-// Thread: any; immutable. Owner: the AuthChain. Errors: one bad line, a name twice or no user at
-// all refuse the whole file, with its line and what was expected, never with what stands there.
+// Thread: any; immutable. Owner: the AuthChain. Errors: one bad entry refuses the whole file, with
+// its line and what was expected, never with what stands there. Bounded: kPasswordFileBytesMax.
 #pragma once
 
 #include <array>
@@ -28,24 +27,37 @@ struct PasswordUser {
 
 class PasswordFile {
   public:
+    // Lines in the exact form that the cluster stores, which every release must read alike: at
+    // least one user, and no name twice.
     // `file` is for messages; `seed` is secret and stays the same while the process runs.
     [[nodiscard]] static Result<PasswordFile> parse(std::string_view text, const std::string& file,
                                                     uint64_t seed);
+    // A file as people save it. It may be empty, and the last line of a name counts.
+    [[nodiscard]] static Result<PasswordFile> parse_saved(std::string_view bytes,
+                                                          const std::string& file, uint64_t seed);
+    // Reads the file, then parse_saved.
     [[nodiscard]] static Result<PasswordFile> load(const std::string& file, uint64_t seed);
 
     // Null: unknown.
     [[nodiscard]] const PasswordUser* find(std::string_view name) const;
     // A user against whom an unknown one is checked, to be refused whatever comes out: so that
     // nobody learns from the time it takes who is known. Always the same for a name.
+    // Requires: size() > 0.
     [[nodiscard]] const PasswordUser& stand_in(std::string_view name) const;
     [[nodiscard]] std::size_t size() const { return users_.size(); }
     // Whether some user can use SCRAM with this hash.
     [[nodiscard]] bool offers(ScramHash hash) const { return offers_[static_cast<size_t>(hash)]; }
+    // Lines that are skipped or likely misread, each as "FILE:LINE: cause".
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
   private:
+    // `users` are sorted by name.
+    PasswordFile(std::vector<PasswordUser> users, uint64_t seed);
+
     std::vector<PasswordUser> users_;  // sorted by name
     uint64_t seed_ = 0;
     std::array<bool, kScramHashes.size()> offers_{};
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace quorate::broker

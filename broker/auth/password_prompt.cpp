@@ -1,7 +1,6 @@
 #include "broker/auth/password_prompt.h"
 
 #include <cstdio>
-#include <optional>
 
 #include <termios.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 
 #include "broker/auth/password_file.h"
 #include "broker/auth/password_hash.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -38,17 +38,11 @@ class SilentTerminal {
     bool changed_ = false;
 };
 
-// Up to the end of the line, which is no part of it; nothing when that is too far.
-std::optional<std::string> read_line() {
-    std::string line;
-    for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar()) {
-        if (line.size() == kPasswordBytesMax) return std::nullopt;
-        line.push_back(static_cast<char>(c));
-    }
-    return line;
+Result<std::string> read_line() {
+    return read_secret_line(*stdin, "standard input", kPasswordBytesMax);
 }
 
-std::optional<std::string> ask(const std::string& prompt) {
+Result<std::string> ask(const std::string& prompt) {
     std::fputs(prompt.c_str(), stderr);
     const SilentTerminal silent;
     return read_line();
@@ -69,13 +63,23 @@ int hash_password(const std::string& user, const std::string& form) {
     };
     const bool typed = ::isatty(STDIN_FILENO) != 0;
     auto password = typed ? ask(fmt::format("Password for {}: ", user)) : read_line();
-    if (!password || password->empty()) return fail("a password of 1 to 65535 bytes");
-    if (typed && ask("Repeat the password: ") != password) return fail("the same password twice");
+    if (!password) {
+        fmt::print(stderr, "quorate: {}\n", password.error().message);
+        return 2;
+    }
+    if (password->empty()) return fail("a password of 1 to 65535 bytes on the first line");
+    if (typed) {
+        const Result<std::string> again = ask("Repeat the password: ");
+        if (!again || *again != *password) return fail("the same password twice");
+    }
+    if (trim_blanks(*password) != *password) {
+        std::fputs("quorate: warning: the blanks around the password are part of it\n", stderr);
+    }
     const std::string line = user + ":" + hash_as(form, *password);
     OPENSSL_cleanse(password->data(), password->size());
     // What a broker would say of the line.
     if (!PasswordFile::parse(line, "", 0)) {
-        return fail("a user name without colons or control characters");
+        return fail("a user name without colons, control characters or a leading #");
     }
     fmt::print("{}\n", line);
     return 0;

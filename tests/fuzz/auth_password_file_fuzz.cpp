@@ -31,6 +31,18 @@ void read_file(std::string_view text) {
     ASSERT(plain(user.name) && file->find(user.name) == &user, "a user is found by its name");
 }
 
+void read_saved_file(std::string_view bytes) {
+    const auto file = PasswordFile::parse_saved(bytes, "users", 1);
+    if (!file) {
+        ASSERT(file.error().message.starts_with("users:"), "told with its place");
+    } else if (file->size() == 0) {
+        ASSERT(!file->warnings().empty(), "an empty file is reported");
+    } else {
+        const PasswordUser& user = file->stand_in(bytes);
+        ASSERT(plain(user.name) && file->find(user.name) == &user, "a user is found by its name");
+    }
+}
+
 void read_certificate(std::string_view text) {
     AuthOptions options;
     options.chains = {{AuthMethod::Certificate}};
@@ -52,6 +64,7 @@ void read_certificate(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view text(reinterpret_cast<const char*>(data), size);
     read_file(text);
+    read_saved_file(text);
     read_certificate(text);
     return 0;
 }

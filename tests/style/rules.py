@@ -76,7 +76,7 @@ MAY_INCLUDE = {
     "cluster": (),
     "broker/net": ("proto/mqtt", "broker/mqtt/channel.h"),
     "broker/mqtt": ("proto/mqtt",),
-    "broker/auth": ("proto/mqtt/topic.h", "broker/net/address.h",
+    "broker/auth": ("proto/mqtt/topic.h", "proto/mqtt/utf8.h", "broker/net/address.h",
                     "broker/net/stages/tls_context.h"),
     "broker/access": ("proto/mqtt", "broker/auth/principal.h", "broker/config/rule_list.h",
                       "broker/net/address.h"),

@@ -135,7 +135,7 @@ class Reload(UsersCase):
         alice = hashed("alice", "a")
         broker = self.start(alice)
         client = self.attempt(broker, "alice", "a")
-        for bad in ("", alice + "bob:CANARY\n", alice + alice):
+        for bad in ("CANARY\n", alice + "bob:CANARY\n"):
             self.write_users(broker, bad)
             lines = "\n".join(broker.hang_up("failed"))
             self.assertIn("auth.password_file", lines)
@@ -170,7 +170,7 @@ class Start(unittest.TestCase):
         self.addCleanup(broker.stop)
         broker.write()
         for text, expected in ((None, 'cannot read "users"'),
-                               ("", "expected at least one user"),
+                               ("CANARY\n", "users:1: expected name:HASH"),
                                ("a:CANARY\n", "users:1: expected a hash")):
             if text is not None:
                 UsersCase.write_users(broker, text)

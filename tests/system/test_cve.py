@@ -87,8 +87,11 @@ class Files(UsersCase):
             self.refused("auth.acl", text)
 
     def test_cve_2018_12551_a_malformed_line_is_no_user(self):
-        for line in (":", "alice", ":$7$1$a$b", "alice:", "\0:x"):
+        for line in (":", ":$7$1$a$b", "alice:", "\0:x"):
             self.refused("auth.password_file", hashed("bob", "b") + line + "\n")
+        broker = self.start(hashed("bob", "b") + "alice\n")
+        for password in (None, "", "b"):
+            self.assertEqual(self.code(broker, "alice", password), 0x86)
 
     def test_cve_2017_7650_a_name_that_is_a_filter_opens_nothing(self):
         broker = FileBroker({"auth.acl": "acl"})

@@ -12,14 +12,14 @@ namespace {
 const std::string kHash = "$6$c2FsdHNhbHQ=$" + std::string(86, 'A') + "==";
 
 PasswordFile good(const std::string& text) {
-    auto parsed = PasswordFile::parse(text, "users", 1);
+    auto parsed = PasswordFile::parse_saved(text, "users", 1);
     INFO((parsed ? std::string() : parsed.error().message));
     REQUIRE(parsed.ok());
     return std::move(parsed).value();
 }
 
 std::string bad(const std::string& text) {
-    const auto parsed = PasswordFile::parse(text, "users", 1);
+    const auto parsed = PasswordFile::parse_saved(text, "users", 1);
     REQUIRE_FALSE(parsed.ok());
     return parsed.error().message;
 }
@@ -44,8 +44,7 @@ TEST_CASE("A password file has a user a line, with groups or without", "[auth]")
 
 TEST_CASE("One bad line refuses the whole file, is named, and not shown", "[auth]") {
     const std::string two = line("a") + line("b");
-    for (const char* wrong :
-         {"c", "c:", ":$6$x", "c:CANARY", "c:$6$CANARY$CANARY", "a b\x01:CANARY"}) {
+    for (const char* wrong : {"c:", ":$6$x", "c:CANARY", "c:$6$CANARY$CANARY", "a b\x01:CANARY"}) {
         INFO(wrong);
         const std::string message = bad(two + wrong + "\n" + line("d"));
         CHECK(message.starts_with("users:3: expected "));
@@ -56,12 +55,77 @@ TEST_CASE("One bad line refuses the whole file, is named, and not shown", "[auth
     CHECK(bad(line("a", ",")).starts_with("users:1: "));
     CHECK(bad(line(std::string(5000, 'a')))
               .starts_with("users:1: expected a line of at most 4096 bytes"));
-    CHECK(bad(line("a") + line("b") + line("a")) == "users: user \"a\" is listed more than once");
+    CHECK(bad("a:CANARY\n").find("plain-text password") != std::string::npos);
+    CHECK(bad("a:\n").ends_with("the user has no password"));
+    CHECK(bad("\"a:" + kHash + "\"\n").ends_with("remove the quotes"));
 }
 
-TEST_CASE("A password file without users is refused, not taken for nobody's", "[auth]") {
-    CHECK(bad("") == "users:1: expected at least one user");
-    CHECK(bad("# later\n\n") == "users:3: expected at least one user");
+TEST_CASE("Blanks and comments around a hash and its groups change nothing", "[auth]") {
+    const uint64_t clean = good(line("a b", "x,#y")).find("a b")->entry;
+    for (const std::string& text :
+         {"a b:" + kHash + ":x,#y \t\r\n", "\ta b\t: " + kHash + " : x ,#y",
+          "\xEF\xBB\xBF  # old\ra b:" + kHash + ":x,#y\t# since May: ops\r"}) {
+        INFO(text);
+        const PasswordFile file = good(text);
+        REQUIRE(file.find("a b") != nullptr);
+        CHECK(file.find("a b")->entry == clean);
+        CHECK(file.warnings().empty());
+    }
+}
+
+TEST_CASE("A line without a colon is skipped with a warning that does not show it", "[auth]") {
+    const PasswordFile file = good(line("a") + "CANARY\n");
+    CHECK(file.size() == 1);
+    CHECK(file.warnings() ==
+          std::vector<std::string>{"users:2: the line has no colon and is skipped; expected "
+                                   "name:HASH or name:HASH:group,group"});
+    CHECK(bad("# users\nalice CANARY\n") == "users:2: expected name:HASH or name:HASH:group,group");
+    std::string many = line("a");
+    for (int i = 0; i < 1000; ++i)
+        many += "x\n";
+    CHECK(good(many).warnings().size() == 21);
+}
+
+TEST_CASE("The last line of a user counts, unless it would lose the groups", "[auth]") {
+    const PasswordFile file = good(line("a", "old") + line("b") + line("a", "new"));
+    CHECK(file.find("a")->groups == std::vector<std::string>{"new"});
+    CHECK(file.warnings().at(0).starts_with("users:3: this line replaces line 1"));
+    CHECK(bad(line("a", "guests") + line("a"))
+              .starts_with("users:2: the same user has groups on line 1 and none here"));
+}
+
+TEST_CASE("Spaces and quotes stay in a user name, with a warning", "[auth]") {
+    for (const char* name : {" a", "a ", "\"a\"", "m\xFCller"}) {
+        INFO(name);
+        const PasswordFile file = good(line(name));
+        CHECK(file.find(name) != nullptr);
+        CHECK(file.warnings().size() == 1);
+    }
+    // Only mosquitto's lines also give the trimmed name, and never that of another user.
+    CHECK(good(line(" a")).find("a") != nullptr);
+    CHECK(good(line("a", "own") + line(" a")).find("a")->groups.size() == 1);
+    CHECK(good(" a:" + PasswordHash::make_scram("x", ScramHash::Sha256)).find("a") == nullptr);
+}
+
+TEST_CASE("Stored users are read exactly, so that older nodes read what is stored", "[auth]") {
+    const auto stored = [](const std::string& text) { return PasswordFile::parse(text, "u", 1); };
+    const auto users = stored(line(" a") + line("a") + line(" #b") +
+                              line("\xEF\xBB\xBF"
+                                   "c"));
+    REQUIRE(users.ok());
+    CHECK(users->size() == 4);
+    CHECK(users->find(" #b") != nullptr);
+    CHECK(users->find("c") == nullptr);
+    for (const std::string& text : {std::string(), "a:" + kHash + " ", line("a") + line("a"),
+                                    line("a", "x, y"), line("a") + "b\n"}) {
+        INFO(text);
+        CHECK_FALSE(stored(text).ok());
+    }
+}
+
+TEST_CASE("A password file may be empty, but not missing", "[auth]") {
+    CHECK(good("").size() == 0);
+    CHECK(good("# later\n\n").warnings().at(0).starts_with("users:1: the file has no users"));
     const TempDir dir;
     CHECK_FALSE(PasswordFile::load(dir.file("missing"), 1).ok());
     CHECK_FALSE(PasswordFile::load(dir.file("."), 1).ok());
