@@ -12,8 +12,8 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
-#include "broker/auth/secret.h"
 #include "proto/base/environment.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -49,6 +49,7 @@ std::string in_hex(const std::array<unsigned char, 32>& bytes) {
 bool read_hash(std::string_view text, std::array<unsigned char, 32>& out) {
     const auto digit = [](char c) {
         if (c >= '0' && c <= '9') return c - '0';
+        if (c >= 'A' && c <= 'F') return c - 'A' + 10;
         return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
     };
     if (text.size() != 2 * out.size()) return false;
@@ -59,6 +60,13 @@ bool read_hash(std::string_view text, std::array<unsigned char, 32>& out) {
         out[at] = static_cast<unsigned char>(high * 16 + low);
     }
     return true;
+}
+
+// Removes what stands before the first colon, and the colon.
+std::string_view take_token_field(std::string_view& rest) {
+    const std::string_view field = rest.substr(0, rest.find(':'));
+    rest.remove_prefix(std::min(rest.size(), field.size() + 1));
+    return trim_blanks(field);
 }
 
 grpc::Status unknown(const char* text) {
@@ -96,34 +104,55 @@ Result<std::string> make_token(IssuedToken& record) {
 
 Result<AdminTokens> AdminTokens::parse(std::string_view text, const std::string& file) {
     AdminTokens out;
-    std::size_t number = 0;
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        std::string_view line = text.substr(0, end);
-        text.remove_prefix(std::min(end + 1, text.size()));
-        ++number;
-        if (line.ends_with('\r')) line.remove_suffix(1);
-        if (line.empty() || line.starts_with('#')) continue;
-        const std::size_t first = std::min(line.find(':'), line.size());
-        const std::size_t second = std::min(line.find(':', first + 1), line.size());
-        const auto role = role_of(line.substr(0, second).substr(std::min(first + 1, second)));
-        Line made{{std::string(line.substr(0, first)), role.value_or(AdminRole::Read)}, {}};
-        const bool good = is_name(made.holder.name) && role &&
-                          read_hash(line.substr(std::min(second + 1, line.size())), made.hash);
-        if (!good || out.lines_.size() == kTokensMax) {
-            return Error{
-                ErrorCode::InvalidArgument,
-                fmt::format("invalid admin tokens file: expected at most {} lines of the form "
-                            "NAME:ROLE:HASH, with the role read, operate or admin; see {}:{}",
-                            kTokensMax, file, number)};
+    const Status read = for_each_line(text, file, [&out](const TextLine& line) -> Status {
+        std::string_view rest =
+            line.text.substr(0, std::min(line.text.find(" #"), line.text.find("\t#")));
+        if (std::ranges::count(rest, ':') != 2)
+            return line.error("expected NAME:ROLE:HASH, as `quorate --hash-token` prints it");
+        const std::string_view name = take_token_field(rest);
+        if (!is_name(name))
+            return line.error("expected a name of 1 to 128 ASCII characters without spaces");
+        std::string role_name(take_token_field(rest));
+        for (char& c : role_name)
+            c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+        const auto role = role_of(role_name);
+        if (!role) return line.error("expected the role read, operate or admin");
+        Line made{{std::string(name), *role}, {}};
+        if (!read_hash(take_token_field(rest), made.hash)) {
+            return line.error(
+                "expected a hash of 64 hexadecimal digits from `quorate --hash-token`");
         }
-        out.lines_.push_back(std::move(made));
-    }
+        if (out.lines_.size() == kTokensMax)
+            return line.error(fmt::format("more tokens than the limit of {}", kTokensMax));
+        out.add(std::move(made), line);
+        return {};
+    });
+    if (!read.ok()) return read.error();
     return out;
 }
 
+void AdminTokens::add(Line made, const TextLine& at) {
+    made.number = at.number;
+    for (const Line& earlier : lines_) {
+        if (earlier.hash == made.hash) {
+            warnings_.add(
+                at
+                    .error(fmt::format(
+                        "this line replaces line {0}, which has the same token; remove line {0}",
+                        earlier.number))
+                    .message);
+        } else if (earlier.holder.name == made.holder.name) {
+            warnings_.add(at.error(fmt::format("line {0} has the same name, and both tokens are "
+                                               "valid; remove line {0} to revoke its token",
+                                               earlier.number))
+                              .message);
+        }
+    }
+    lines_.push_back(std::move(made));
+}
+
 Result<AdminTokens> AdminTokens::read(const std::string& file) {
-    auto text = read_secret_file(file, kFileBytesMax);
+    auto text = read_file_bytes(file, kFileBytesMax);
     if (!text.ok()) return text.error();
     return parse(*text, file);
 }
@@ -138,22 +167,25 @@ const AdminTokens::Holder* AdminTokens::find(std::string_view token) const {
 }
 
 int hash_token(const std::string& name, const std::string& role) {
-    std::string token;
-    for (int c = std::getchar(); c != EOF && c != '\n' && token.size() <= kTokenBytesMax;
-         c = std::getchar()) {
-        token.push_back(static_cast<char>(c));
+    Result<std::string> line = read_secret_line(*stdin, "standard input", kTokenBytesMax);
+    if (!line) {
+        fmt::print(stderr, "quorate: {}\n", line.error().message);
+        return 2;
     }
-    const bool known = is_name(name) && role_of(role);
-    if (!known || token.size() < AdminTokens::kTokenBytesMin || token.size() > kTokenBytesMax) {
+    const std::string_view token = trim_blanks(*line);
+    // gRPC metadata carries nothing else.
+    const bool ascii = std::ranges::all_of(token, [](char c) { return c >= ' ' && c <= '~'; });
+    const bool known = is_name(name) && !name.starts_with('#') && role_of(role);
+    if (!known || !ascii || token.size() < AdminTokens::kTokenBytesMin) {
         fmt::print(stderr,
-                   "quorate: --hash-token needs a name without colons or spaces, and "
-                   "a random token of {} to {} characters on standard input; generate "
+                   "quorate: --hash-token needs a name without colons, spaces or a leading #, and "
+                   "a random token of {} to {} ASCII characters on standard input; generate "
                    "one with `openssl rand -hex 32`\n",
                    AdminTokens::kTokenBytesMin, kTokenBytesMax);
         return 2;
     }
     const std::string hash = in_hex(hash_of(token));
-    OPENSSL_cleanse(token.data(), token.size());
+    OPENSSL_cleanse(line->data(), line->size());
     fmt::print("{}:{}:{}\n", name, role, hash);
     return 0;
 }
@@ -185,7 +217,10 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
         const std::string_view text(given->second.data(), given->second.size());
         if (!text.starts_with(kBearer))
             return unknown("invalid authorization header: expected `Bearer TOKEN`");
-        const auto holder = holder_of(text.substr(kBearer.size()));
+        // As sent first: an existing hash may include the blanks around its token.
+        const std::string_view token = text.substr(kBearer.size());
+        auto holder = holder_of(token);
+        if (!holder && trim_blanks(token) != token) holder = holder_of(trim_blanks(token));
         if (!holder)
             return unknown(
                 "the token is unknown, expired or revoked; check admin.tokens_file "

@@ -24,6 +24,8 @@
 #include <vector>
 
 #include "proto/base/result.h"
+#include "proto/base/text_file.h"
+#include "proto/base/warnings.h"
 
 namespace grpc {
 class ServerContext;
@@ -66,6 +68,8 @@ class AdminTokens {
     [[nodiscard]] static Result<AdminTokens> read(const std::string& file);
     // Null: nobody has it. Takes as long for every token.
     [[nodiscard]] const Holder* find(std::string_view token) const;
+    // About repeated names and tokens, each as "FILE:LINE: cause".
+    [[nodiscard]] std::vector<std::string> warnings() const { return warnings_.list(); }
 
   private:
     using Hash = std::array<unsigned char, 32>;  // SHA-256
@@ -73,8 +77,13 @@ class AdminTokens {
     struct Line {
         Holder holder;
         Hash hash;
+        std::size_t number = 0;
     };
+
+    void add(Line made, const TextLine& at);
+
     std::vector<Line> lines_;
+    Warnings warnings_;
 };
 
 // `quorate --hash-token NAME`: a line for the file, of the token on standard input. Returns the

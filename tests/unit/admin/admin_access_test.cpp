@@ -81,6 +81,16 @@ TEST_CASE("a token has the role of its line, and no other token has any", "[admi
     CHECK(tokens->find(kToken + " ") == nullptr);
 }
 
+TEST_CASE("a file of tokens may have blanks and comments, and repeats are reported", "[admin]") {
+    const auto tokens = AdminTokens::parse(
+        "ops:read:" + std::string(64, 'A') + "\n\tops : Admin : " + kHash + "  # new: May\n",
+        "file");
+    REQUIRE(tokens.ok());
+    REQUIRE(tokens->find(kToken) != nullptr);
+    CHECK(tokens->find(kToken)->role == AdminRole::Admin);
+    CHECK(tokens->warnings().at(0).starts_with("file:2: line 1 has the same name"));
+}
+
 TEST_CASE("a damaged line of the file of tokens is named, and shows nothing of it", "[admin]") {
     for (const std::string& line :
          {std::string("ops"), "ops:root:" + kHash, ":read:" + kHash, "ops:read:" + kHash + "0",
@@ -88,7 +98,7 @@ TEST_CASE("a damaged line of the file of tokens is named, and shows nothing of i
         CAPTURE(line);
         const auto tokens = AdminTokens::parse("\n" + line + "\n", "tokens");
         REQUIRE_FALSE(tokens.ok());
-        CHECK(tokens.error().message.ends_with("see tokens:2"));
+        CHECK(tokens.error().message.starts_with("tokens:2: expected "));
     }
 }
 
