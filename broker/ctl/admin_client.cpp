@@ -15,7 +15,9 @@
 
 #include "broker/ctl/files.h"
 #include "broker/ctl/progress.h"
+#include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::ctl {
 namespace {
@@ -45,10 +47,19 @@ constexpr const char* kChooseServer =
     "choose a node's admin.listen address with --server, QUORATECTL_SERVER or `quoratectl context "
     "use`";
 
-std::string file_text(const std::string& path) {
-    if (path.empty()) return {};
-    const Answer<std::string> text = read_input(path, kAnswerBytesMax);
-    return std::holds_alternative<Refusal>(text) ? "" : std::get<std::string>(text);
+constexpr std::size_t kAdminTokenBytesMax = 4096;
+constexpr std::size_t kPemBytesMax = 16U << 20U;
+
+// The server may not need the file, so the call goes on without it.
+std::string or_warning(Answer<std::string> text) {
+    const auto* refusal = std::get_if<Refusal>(&text);
+    if (refusal == nullptr) return std::get<std::string>(std::move(text));
+    remark("warning: " + refusal->text);
+    return {};
+}
+
+std::string pem_text(const std::string& path) {
+    return path.empty() ? "" : or_warning(read_text_input(path, kPemBytesMax));
 }
 
 ExitCode exit_code_of(grpc::StatusCode code) {
@@ -149,18 +160,35 @@ AdminClient::AdminClient(Endpoint endpoint, std::chrono::milliseconds timeout)
     gpr_set_log_function([](gpr_log_func_args*) {});
 }
 
-std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
-    if (server == connected_) return channel_;
-    // Files are read once, because they may be pipes.
+std::optional<Refusal> AdminClient::read_credentials() {
     if (!credentials_) {
-        token_ = endpoint_.token.empty() ? file_text(endpoint_.token_file) : endpoint_.token;
+        token_ = endpoint_.token;
+        if (token_.empty() && !endpoint_.token_file.empty()) {
+            Answer<std::string> line = read_secret_input(endpoint_.token_file, kAdminTokenBytesMax);
+            if (const auto* text = std::get_if<std::string>(&line);
+                text != nullptr && text->empty())
+                line = Refusal{ExitCode::Usage, endpoint_.token_file + ":1: the token is empty"};
+            token_ = or_warning(std::move(line));
+        }
         token_.resize(std::min(token_.find_first_of("\r\n"), token_.size()));
+        // Spaces are sent, since the server's hash may include them.
+        if (token_.find('\t') != std::string::npos) token_ = std::string(trim_blanks(token_));
         credentials_ =
             endpoint_.tls_ca.empty()
                 ? grpc::InsecureChannelCredentials()
-                : grpc::SslCredentials({file_text(endpoint_.tls_ca), file_text(endpoint_.tls_key),
-                                        file_text(endpoint_.tls_cert)});
+                : grpc::SslCredentials({pem_text(endpoint_.tls_ca), pem_text(endpoint_.tls_key),
+                                        pem_text(endpoint_.tls_cert)});
     }
+    // gRPC aborts on other metadata.
+    if (std::ranges::all_of(token_, [](char c) { return c >= ' ' && c <= '~'; }))
+        return std::nullopt;
+    return Refusal{ExitCode::Usage,
+                   (endpoint_.token.empty() ? endpoint_.token_file + ":1" : "QUORATECTL_TOKEN") +
+                       ": expected a token of printable ASCII characters"};
+}
+
+std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
+    if (server == connected_) return channel_;
     grpc::ChannelArguments arguments;
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
@@ -171,6 +199,7 @@ std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
 
 std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
                                          google::protobuf::Message& reply) {
+    if (auto refusal = read_credentials()) return refusal;
     const auto deadline =
         std::chrono::system_clock::now() + (what.limit.count() == 0 ? timeout_ : what.limit);
     std::vector<std::string> unreachable;

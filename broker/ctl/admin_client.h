@@ -66,6 +66,8 @@ class AdminClient {
     [[nodiscard]] std::string node_name(uint32_t id);
 
   private:
+    // Once, because the files may be pipes.
+    [[nodiscard]] std::optional<Refusal> read_credentials();
     [[nodiscard]] std::shared_ptr<grpc::Channel> connect(const std::string& server);
 
     const Endpoint endpoint_;

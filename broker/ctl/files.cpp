@@ -6,13 +6,20 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include <unistd.h>
 
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::ctl {
+
+std::string input_name(const std::string& path) {
+    return path.empty() || path == "-" ? "standard input" : path;
+}
+
 Refusal file_error(const std::string& path, ExitCode code) {
     return {code, path + ": " + std::strerror(errno)};
 }
@@ -24,18 +31,34 @@ InputFile open_input(const std::string& path) {
 }
 
 Answer<std::string> read_input(const std::string& path, std::size_t bytes_max) {
-    const bool piped = path.empty() || path == "-";
-    const std::string name = piped ? "standard input" : path;
-    const InputFile in = open_input(piped ? "-" : path);
+    const std::string name = input_name(path);
+    const InputFile in = open_input(path.empty() ? "-" : path);
     if (!in) return file_error(name, ExitCode::Usage);
     std::string out;
     std::array<char, 16 << 10> piece{};
     while (const std::size_t size = std::fread(piece.data(), 1, piece.size(), in.get())) {
         if (out.append(piece.data(), size).size() > bytes_max)
-            return Refusal{ExitCode::Usage, name + " is larger than " + human_bytes(bytes_max)};
+            return Refusal{ExitCode::Usage,
+                           name + " is larger than the limit of " + human_bytes(bytes_max)};
     }
     if (std::ferror(in.get()) != 0) return file_error(name, ExitCode::Usage);
     return out;
+}
+
+Answer<std::string> read_text_input(const std::string& path, std::size_t bytes_max) {
+    const Answer<std::string> bytes = read_input(path, bytes_max);
+    if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
+    Result<std::string> text = decode_text(std::get<std::string>(bytes), input_name(path));
+    if (!text) return Refusal{ExitCode::Usage, text.error().message};
+    return std::move(*text);
+}
+
+Answer<std::string> read_secret_input(const std::string& path, std::size_t bytes_max) {
+    const InputFile in = open_input(path);
+    if (!in) return file_error(input_name(path), ExitCode::Usage);
+    Result<std::string> line = read_secret_line(*in, input_name(path), bytes_max);
+    if (!line) return Refusal{ExitCode::Usage, line.error().message};
+    return std::move(*line);
 }
 
 Answer<std::string> rereadable(const std::string& path) {

@@ -14,12 +14,18 @@ namespace quorate::ctl {
 
 using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
 
+// For messages: the path, or "standard input".
+[[nodiscard]] std::string input_name(const std::string& path);
 // With the text of errno.
 [[nodiscard]] Refusal file_error(const std::string& path, ExitCode code = ExitCode::Failure);
 // Null on failure, with errno set.
 [[nodiscard]] InputFile open_input(const std::string& path);
 // The whole content. An empty path is standard input too.
 [[nodiscard]] Answer<std::string> read_input(const std::string& path, std::size_t bytes_max);
+// The same, decoded by decode_text.
+[[nodiscard]] Answer<std::string> read_text_input(const std::string& path, std::size_t bytes_max);
+// The first line, by read_secret_line.
+[[nodiscard]] Answer<std::string> read_secret_input(const std::string& path, std::size_t bytes_max);
 // A path that this process and its children can read more than once. Standard input is copied to
 // a temporary file, which lasts until the process exits.
 [[nodiscard]] Answer<std::string> rereadable(const std::string& path);

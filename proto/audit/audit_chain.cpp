@@ -9,6 +9,8 @@
 #include <nlohmann/json.hpp>
 #include <openssl/sha.h>
 
+#include "proto/base/json_text.h"
+
 namespace quorate {
 namespace {
 
@@ -43,6 +45,7 @@ struct Parsed {
 };
 
 std::optional<Parsed> parse(std::string_view line) {
+    if (scan_json(line) == JsonScan::TooDeep) return std::nullopt;
     const Json json = Json::parse(line, nullptr, false);
     if (!json.is_object()) return std::nullopt;
     const auto number = json.find("n");
@@ -109,6 +112,12 @@ std::optional<AuditTail> audit_tail(std::string_view bytes) {
 
 Status AuditReader::add(std::string_view line) {
     const auto parsed = parse(line);
+    // No crash leaves such a line behind.
+    if (!parsed && scan_json(line) == JsonScan::TooDeep) {
+        return Error{
+            ErrorCode::InvalidArgument,
+            fmt::format("JSON is nested deeper than the limit of {} levels", kJsonNestingMax)};
+    }
     if (!parsed) {
         ++open_torn_;
         return {};

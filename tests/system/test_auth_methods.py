@@ -327,7 +327,7 @@ class ClusterUsers(UsersCase):
         for bad in ("bob", "bob:CANARY", ":x", "#b:x:"):
             code, _, err = ctl(broker, "user", "put", given=f"{good}\n{bad}x\n")
             self.assertNotIn("CANARY", err + broker.output())
-            self.assertEqual((code, "line 3: " in err), (0, False) if bad[0] == "#" else (2, True))
+            self.assertEqual((code, "input:3: " in err), (0, False) if bad[0] == "#" else (2, True))
         self.assertEqual(ctl(broker, "user", "remove", "bob")[0], 3)
         self.assertEqual(ctl(broker, "user", "put")[0], 2)
 

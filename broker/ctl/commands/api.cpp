@@ -12,6 +12,7 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
+#include "proto/base/json_text.h"
 #include "proto/base/metrics.h"
 
 namespace quorate::ctl {
@@ -80,6 +81,22 @@ void add_metric(v1::Explanations& out, const MetricRow& row) {
     add(out, std::string(row.name), kind, std::string(row.help));
 }
 
+// protobuf also takes unquoted keys and trailing commas, so check_json only explains its failures.
+std::optional<Refusal> parse_request(const std::string& json, const std::string& source,
+                                     pb::Message& out) {
+    if (scan_json(json) == JsonScan::TooDeep) {
+        return Refusal{ExitCode::Usage,
+                       fmt::format("{}: JSON is nested deeper than the limit of {} levels", source,
+                                   kJsonNestingMax)};
+    }
+    const auto read = pb::util::JsonStringToMessage(json, &out);
+    if (read.ok()) return std::nullopt;
+    std::string text = "invalid JSON request: " + read.message().ToString();
+    if (const Status syntax = check_json(json, source); !syntax.ok())
+        text = syntax.error().message + "; " + text.substr(0, text.find('\n'));
+    return Refusal{ExitCode::Usage, std::move(text)};
+}
+
 Answer<ExitCode> call_method(AdminClient& client, const Request& request) {
     const pb::MethodDescriptor* method = find_method(request.name);
     if (method == nullptr)
@@ -88,11 +105,10 @@ Answer<ExitCode> call_method(AdminClient& client, const Request& request) {
     const auto asked = make(method->input_type());
     const Answer<std::string> json =
         request.file.empty() ? Answer<std::string>(request.value.empty() ? "{}" : request.value)
-                             : read_input(request.file, kRequestBytesMax);
+                             : read_text_input(request.file, kRequestBytesMax);
     if (const auto* refusal = std::get_if<Refusal>(&json)) return *refusal;
-    const auto read = pb::util::JsonStringToMessage(std::get<std::string>(json), asked.get());
-    if (!read.ok())
-        return Refusal{ExitCode::Usage, "invalid JSON request: " + read.message().ToString()};
+    const std::string source = request.file.empty() ? "--data" : input_name(request.file);
+    if (auto refusal = parse_request(std::get<std::string>(json), source, *asked)) return *refusal;
     const auto reply = make(method->output_type());
     const Output form = request.output.whole() ? request.output : Output(OutputForm::Json);
     const auto each = [&] { return print(streamed(*reply, "", form)); };

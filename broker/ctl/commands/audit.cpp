@@ -1,6 +1,6 @@
 // `audit`: the end of the audit log, and whether it is whole.
 #include <cstdio>
-#include <cstdlib>
+#include <string>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -12,37 +12,40 @@
 namespace quorate::ctl {
 namespace {
 
-// One line after the other, without its end. What has no end is still being written.
-class Lines {
-  public:
-    explicit Lines(std::FILE& in) : in_(in) {}
-    ~Lines() { std::free(text_); }
-    Lines(const Lines&) = delete;
-    Lines& operator=(const Lines&) = delete;
+// Far above any record, because a crash can leave a long run of zeros.
+constexpr std::size_t kAuditLineMibMax = 16;
 
-    [[nodiscard]] std::optional<std::string_view> next() {
-        const ssize_t size = ::getline(&text_, &room_, &in_);
-        if (size <= 0 || text_[size - 1] != '\n') return std::nullopt;
-        return std::string_view(text_, static_cast<std::size_t>(size) - 1);
-    }
+// What a copy through Windows adds. Records are ASCII without control characters.
+std::string_view without_marks(std::string_view line) {
+    if (line.starts_with("\xEF\xBB\xBF")) line.remove_prefix(3);
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    return line;
+}
 
-  private:
-    std::FILE& in_;
-    char* text_ = nullptr;
-    std::size_t room_ = 0;
-};
-
+// A last line without its end is still being written.
 std::optional<Refusal> read_audit_file(const std::string& file, AuditReader& reader) {
     const InputFile in = open_input(file);
     if (!in) return file_error(file, ExitCode::NotFound);
-    Lines lines(*in);
-    for (uint64_t number = 1;; ++number) {
-        const auto line = lines.next();
-        if (!line) break;
-        if (const Status sound = reader.add(*line); !sound.ok()) {
-            return Refusal{ExitCode::Failure,
-                           fmt::format("{}:{}: {}", file, number, sound.error().message)};
+    std::string line;
+    uint64_t number = 1;
+    const auto refuse = [&](std::string_view cause) {
+        return Refusal{ExitCode::Failure, fmt::format("{}:{}: {}", file, number, cause)};
+    };
+    for (int c = ::getc_unlocked(in.get()); c != EOF; c = ::getc_unlocked(in.get())) {
+        if (c != '\n') {
+            if (line.size() == kAuditLineMibMax << 20U) {
+                return refuse(
+                    fmt::format("the line is longer than the limit of {} MiB", kAuditLineMibMax));
+            }
+            line.push_back(static_cast<char>(c));
+            continue;
         }
+        if (number == 1 && (line.starts_with("\xFF\xFE") || line.starts_with("\xFE\xFF")))
+            return refuse("the file was converted to UTF-16; verify the original");
+        if (const Status sound = reader.add(without_marks(line)); !sound.ok())
+            return refuse(sound.error().message);
+        line.clear();
+        ++number;
     }
     if (std::ferror(in.get()) == 0) return std::nullopt;
     return file_error(file);

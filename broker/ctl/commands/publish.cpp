@@ -1,7 +1,6 @@
 // `publish`, `subscribe` and `bench`: clients of MQTT 5 whose sessions end with them.
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,6 +10,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/programs.h"
+#include "proto/base/text_file.h"
 #include "proto/mqtt/decoder.h"
 #include "proto/mqtt/encoder.h"
 #include "proto/mqtt/message.h"
@@ -104,13 +104,12 @@ class Client {
         connect.keep_alive_s = kKeepAlive_s;
         connect.client_id = as.client_id;
         if (!as.user.empty()) connect.user_name = as.user;
-        std::string password(kTextBytesMax + 1, '\0');
+        std::string password;
         if (!as.password_file.empty()) {
-            if (!std::ifstream(as.password_file).getline(password.data(), kTextBytesMax + 1)) {
-                return Error{ErrorCode::InvalidArgument,
-                             "cannot read a password from " + as.password_file};
-            }
-            password.resize(std::min(password.find('\0'), password.find('\r')));
+            Result<std::string> line = read_secret_line(as.password_file, kTextBytesMax);
+            if (!line) return Error{ErrorCode::InvalidArgument, line.error().message};
+            password = std::move(*line);
+            if (password.empty()) remark(as.password_file + ":1: warning: the password is empty");
             connect.password = password;
         }
         const bool fits = std::max(as.user.size(), as.client_id.size()) <= kTextBytesMax;

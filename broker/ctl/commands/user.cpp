@@ -1,5 +1,4 @@
 // `user`: the users that the cluster keeps.
-#include <sstream>
 #include <utility>
 
 #include <quorate/v1/admin.pb.h>
@@ -8,11 +7,11 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
+#include "proto/base/user_line.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
 namespace {
-
-constexpr std::size_t kUserFileBytesMax = std::size_t{256} << 20U;
 
 Answer<ExitCode> list_users(AdminClient& client, const Request& request) {
     v1::UserListReply reply;
@@ -27,26 +26,36 @@ Answer<ExitCode> list_users(AdminClient& client, const Request& request) {
     return tell(request, reply, std::move(out));
 }
 
+std::optional<Refusal> put_user(AdminClient& client, const Request& request, const TextLine& line) {
+    const std::optional<UserLine> user = split_user_line(line);
+    if (!user) return Refusal{ExitCode::Usage, "expected name:HASH or name:HASH:group,group"};
+    if (!mqtt::valid_utf8(user->name) || !mqtt::valid_utf8(user->entry))
+        return Refusal{ExitCode::Usage, "the line is not UTF-8; save the file as UTF-8"};
+    if (trim_blanks(user->name) != user->name)
+        remark(line.error("warning: the spaces around the user name are part of it").message);
+    v1::UserPutRequest asked;
+    asked.set_line(user->name + ":" + user->entry);
+    asked.set_dry_run(request.dry_run);
+    v1::UserReply reply;
+    return client.call({"Admin.UserPut"}, asked, reply);
+}
+
 // Every line, until one is refused.
 Answer<ExitCode> put_users(AdminClient& client, const Request& request) {
-    const Answer<std::string> text = read_input(request.file, kUserFileBytesMax);
-    if (const auto* refusal = std::get_if<Refusal>(&text)) return *refusal;
-    std::istringstream lines(std::get<std::string>(text));
+    const Answer<std::string> bytes = read_input(request.file, kPasswordFileBytesMax);
+    if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
+    const std::string file = input_name(request.file);
     Progress progress(request, "");
-    std::size_t number = 0;
     std::size_t done = 0;
-    for (std::string line; std::getline(lines, line);) {
-        ++number;
-        if (line.ends_with('\r')) line.pop_back();
-        if (line.empty() || line.starts_with('#')) continue;
-        v1::UserPutRequest asked;
-        asked.set_line(line);
-        asked.set_dry_run(request.dry_run);
-        v1::UserReply reply;
-        if (auto refusal = client.call({"Admin.UserPut"}, asked, reply))
-            return Refusal{refusal->code, fmt::format("line {}: {}", number, refusal->text)};
-        progress.update(counted(++done, "user") + " processed");
-    }
+    std::optional<Refusal> refused;
+    const Status read =
+        for_each_line(std::get<std::string>(bytes), file, [&](const TextLine& line) {
+            refused = put_user(client, request, line);
+            if (refused) return Status(line.error(refused->text));
+            progress.update(counted(++done, "user") + " processed");
+            return Status();
+        });
+    if (!read.ok()) return Refusal{refused ? refused->code : ExitCode::Usage, read.error().message};
     if (done > 0) return ExitCode::Ok;
     return Refusal{ExitCode::Usage,
                    "the input has no users; expected lines such as name:HASH, from `quorate "
