@@ -5,7 +5,8 @@
 
 namespace quorate::broker {
 
-ContentRules::ContentRules(std::vector<ContentRule> rules) : rules_(std::move(rules)) {
+ContentRules::ContentRules(std::vector<ContentRule> rules, std::vector<std::string> warnings)
+    : rules_(std::move(rules)), warnings_(std::move(warnings)) {
     for (uint32_t place = 0; place < rules_.size(); ++place) {
         for (const std::string& topic : rules_[place].topics)
             by_topic_.get_or_insert(topic).push_back(place);

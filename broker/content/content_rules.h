@@ -39,14 +39,17 @@ struct ContentFault {
 
 class ContentRules {
   public:
-    explicit ContentRules(std::vector<ContentRule> rules);
+    explicit ContentRules(std::vector<ContentRule> rules, std::vector<std::string> warnings = {});
 
     // Nothing: the message may be as it is.
     [[nodiscard]] std::optional<ContentFault> fault(const mqtt::MessageView& message) const;
+    // Rules that check nothing or are likely misread, each as "FILE:LINE: cause".
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
   private:
     std::vector<ContentRule> rules_;
     mqtt::FilterTree<std::vector<uint32_t>> by_topic_;  // places in rules_
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace quorate::broker

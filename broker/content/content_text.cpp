@@ -9,18 +9,38 @@
 
 #include "broker/config/rule_list.h"
 #include "broker/config/units.h"
+#include "proto/base/text_file.h"
+#include "proto/base/warnings.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
+
+// Why a valid filter is unlikely to match what its author meant; null if there is no reason.
+const char* filter_doubt(std::string_view filter) {
+    const auto has = [filter](std::string_view part) { return filter.find(part) != filter.npos; };
+    if (filter.starts_with("$queue/"))
+        return "no message has a topic below $queue/; write the topic without that prefix";
+    if (has("*")) return "* is not a wildcard; use + for one level or # for all below";
+    if (has("${") || has("%c") || has("%u"))
+        return "placeholders are not replaced in content rules; use +";
+    if (has(", ")) return "a comma does not separate filters; write a list such as [a, b]";
+    if (trim_blanks(filter) != filter) return "the blanks around the filter are part of it";
+    return nullptr;
+}
 
 class ContentReader final : public RuleReader {
   public:
     explicit ContentReader(const ContentText& from) : from_(from) {}
 
     std::vector<ContentRule> rules;
+    Warnings warnings;
 
   private:
+    void warn(const YAML::Node& at, std::string_view cause) {
+        warnings.add(fmt::format("{}:{}: {}", from_.file, at.Mark().line + 1, cause));
+    }
+
     void begin(uint32_t line) override {
         rule_ = {};
         rule_.line = line;
@@ -31,6 +51,11 @@ class ContentReader final : public RuleReader {
     void add(const std::string& key, const YAML::Node& node, Result<PayloadCheck> check) {
         if (!check.ok()) return fail(node, key + ": " + check.error().message);
         rule_.checks.push_back(std::move(check).value());
+    }
+
+    void add_parser(PayloadCheck check) {
+        parses_ = true;
+        rule_.checks.push_back(std::move(check));
     }
 
     void take(const std::string& key, const YAML::Node& name, const YAML::Node& value) override {
@@ -46,18 +71,14 @@ class ContentReader final : public RuleReader {
                 fail(value, "text: expected always or declared");
             rule_.checks.push_back(text_check(what == "declared"));
         } else if (key == "json") {
-            parses_ = true;
-            if (flag(key, value)) rule_.checks.push_back(json_check());
+            if (flag(key, value)) add_parser(json_check());
         } else if (key == "json_schema") {
-            parses_ = true;
-            const auto schema = from_.read(text(key, value));
-            add(key, value, schema.ok() ? json_schema_check(*schema) : schema.error());
+            take_schema(value);
         } else if (key == "protobuf") {
             parses_ = true;
             take_protobuf(value);
         } else if (key == "sparkplug") {
-            parses_ = true;
-            if (flag(key, value)) rule_.checks.push_back(sparkplug_check());
+            if (flag(key, value)) add_parser(sparkplug_check());
         } else if (key == "forbid") {
             add(key, value, pattern_check(texts(key, value)));
         } else if (key == "action") {
@@ -86,6 +107,20 @@ class ContentReader final : public RuleReader {
             return mqtt::valid_topic_filter(topic) && !topic.starts_with("$share/");
         });
         if (!good) fail(node, "topic: expected valid topic filters without $share/");
+        for (const std::string& topic : rule_.topics) {
+            if (const char* doubt = filter_doubt(topic))
+                warn(node, fmt::format("topic: {}", doubt));
+        }
+    }
+
+    void take_schema(const YAML::Node& node) {
+        const std::string name = text("json_schema", node);
+        const Result<std::string> bytes = from_.read(name);
+        Result<JsonSchema> schema = bytes ? JsonSchema::parse(*bytes, name) : bytes.error();
+        if (!schema) return fail(node, "json_schema: " + schema.error().message);
+        for (const std::string& each : schema->warnings())
+            warn(node, "json_schema: " + each);
+        add_parser(json_schema_check(std::move(*schema)));
     }
 
     void take_protobuf(const YAML::Node& node) {
@@ -111,8 +146,11 @@ class ContentReader final : public RuleReader {
             rule_.checks.insert(rule_.checks.begin(),
                                 size_check(max_size_.value_or(kParsedBytesMax)));
         }
-        if (rule_.checks.empty())
+        if (rule_.checks.empty() && (has("json") || has("sparkplug"))) {
+            warn(node, "the rule checks nothing; false does not exempt a topic from other rules");
+        } else if (rule_.checks.empty()) {
             fail(node, "expected at least one check, such as max_size or json");
+        }
         rules.push_back(std::move(rule_));
     }
 
@@ -129,7 +167,7 @@ Result<ContentRules> parse_content_rules(const ContentText& from) {
     const Status read =
         reader.read({from.text, from.file, kContentRulesMax, "{topic: \"a/#\", json: true}"});
     if (!read.ok()) return read.error();
-    return ContentRules(std::move(reader.rules));
+    return ContentRules(std::move(reader.rules), reader.warnings.list());
 }
 
 }  // namespace quorate::broker

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cmath>
 #include <deque>
 #include <map>
@@ -20,6 +21,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "proto/base/json_text.h"
+#include "proto/base/text_file.h"
+#include "proto/base/warnings.h"
+
 namespace quorate::broker {
 
 // valijson has no bound on its recursion and no place to count it. So it gets each subschema as a
@@ -31,6 +36,7 @@ struct JsonSchema::Compiled {
     };
     std::deque<Part> parts;  // the first is the whole
     std::map<std::string, re2::RE2, std::less<>> patterns;
+    Warnings warnings;
 };
 
 namespace {
@@ -40,7 +46,7 @@ using Json = nlohmann::json;
 using Value = valijson::adapters::NlohmannJsonAdapter;
 
 constexpr int64_t kPatternBytesMax = 1 << 20;
-constexpr uint32_t kNestedMax = 4 * kJsonDepthMax;
+constexpr uint32_t kNestedMax = 4 * kJsonNestingMax;
 constexpr std::size_t kBytesAStep = 256;
 constexpr const char* kLink = "x-part";
 
@@ -75,25 +81,29 @@ constexpr std::array kSilent = {
     "title",    "description", "default",  "examples",        "deprecated",
     "readOnly", "writeOnly",   "format",   "contentEncoding", "contentMediaType"};
 
-// Not too deep, and without NUL, which the parser would take for the end.
-bool may_be_parsed(std::string_view text) {
-    uint32_t depth = 0;
-    bool quoted = false;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const char c = text[i];
-        if (c == '\0') return false;
-        if (quoted) {
-            if (c == '\\') ++i;
-            quoted = c != '"';
-        } else if (c == '"') {
-            quoted = true;
-        } else if (c == '[' || c == '{') {
-            if (++depth > kJsonDepthMax) return false;
-        } else if ((c == ']' || c == '}') && depth > 0) {
-            --depth;
-        }
+constexpr const char* kNotJson = "payload is not JSON";
+
+// Why a payload must not reach the parser, or null.
+const char* scan_fault(std::string_view payload) {
+    static_assert(kJsonNestingMax == 64, "the message names the limit");
+    const JsonScan scan = scan_json(payload);
+    if (scan == JsonScan::TooDeep)
+        return "payload is nested deeper than the limit of 64 JSON levels";
+    return scan == JsonScan::HasNul ? kNotJson : nullptr;
+}
+
+// RFC 3986 §2.1. A % without two hexadecimal digits stands for itself.
+std::string percent_decoded(std::string_view text) {
+    std::string out;
+    for (; !text.empty(); text.remove_prefix(1)) {
+        uint8_t byte = 0;
+        const bool escape =
+            text.size() >= 3 && text[0] == '%' &&
+            std::from_chars(&text[1], text.data() + 3, byte, 16).ptr == text.data() + 3;
+        out += escape ? static_cast<char>(byte) : text[0];
+        if (escape) text.remove_prefix(2);
     }
-    return true;
+    return out;
 }
 
 // valijson takes 1.0 for no integer, and 2^63 and more for negative.
@@ -335,7 +345,8 @@ class LinkBuilder final : public valijson::ConstraintBuilder {
 // Cuts a schema into parts, and refuses what valijson would pass over. Throws, as that does.
 class Cutter {
   public:
-    Cutter(const Json& root, JsonSchema::Compiled& whole) : root_(root), whole_(whole) {}
+    Cutter(const Json& root, std::string_view file, JsonSchema::Compiled& whole)
+        : root_(root), file_(file), whole_(whole) {}
 
     void run() {
         valijson::SchemaParser parser(valijson::SchemaParser::kDraft7);
@@ -369,15 +380,36 @@ class Cutter {
         Json out = Json::object();
         for (const auto& [key, value] : schema.items())
             take(key, value, out);
+        if (schema.contains("$ref") && out.size() > 1 && declares_old_draft()) {
+            whole_.warnings.add(fmt::format(
+                "{}: keywords beside the $ref {:.80} are checked, although the declared draft "
+                "ignores them; move the $ref into an allOf, or remove them",
+                file_, schema["$ref"].dump(-1, ' ', true)));
+        }
         return out;
+    }
+
+    // Drafts 3 to 7. Later ones check the keywords beside a $ref.
+    [[nodiscard]] bool declares_old_draft() const {
+        const auto uri = root_.find("$schema");
+        return uri != root_.end() && uri->is_string() &&
+               uri->get_ref<const std::string&>().find("/draft-0") != std::string::npos;
+    }
+
+    // A $ref is a URI, so it is percent-encoded; not every author knows.
+    [[nodiscard]] const Json& target_of(const Json& ref) const {
+        const auto text = ref.get<std::string>();
+        expect(text.starts_with('#'), "a local $ref that starts with #", ref);
+        Json::json_pointer pointer(percent_decoded(text.substr(1)));
+        if (!root_.contains(pointer)) pointer = Json::json_pointer(text.substr(1));
+        expect(root_.contains(pointer), "a $ref to a part of this file", ref);
+        return root_.at(pointer);
     }
 
     void take(const std::string& key, const Json& value, Json& out) {
         const auto among = [&](const auto& keys) { return std::ranges::count(keys, key) > 0; };
         if (key == "$ref") {
-            const auto text = value.get<std::string>();
-            expect(text.starts_with('#'), "a local $ref that starts with #", value);
-            link(out, root_.at(Json::json_pointer(text.substr(1))));
+            link(out, target_of(value));
         } else if (among(kPlain)) {
             if (key == "pattern") add_pattern(value.get<std::string>());
             if (key == "multipleOf") expect(value.get<double>() > 0, "a multipleOf above 0", value);
@@ -412,6 +444,7 @@ class Cutter {
     }
 
     const Json& root_;
+    std::string_view file_;
     JsonSchema::Compiled& whole_;
     std::vector<const Json*> found_;  // by place
     std::map<const Json*, std::size_t> places_;
@@ -419,28 +452,38 @@ class Cutter {
 
 }  // namespace
 
-bool is_json(std::string_view text) {
-    return may_be_parsed(text) && Json::accept(text);
+const char* json_fault(std::string_view payload) {
+    if (const char* why = scan_fault(payload)) return why;
+    return Json::accept(payload) ? nullptr : kNotJson;
 }
 
-Result<JsonSchema> JsonSchema::parse(std::string_view text) {
-    if (!is_json(text))
-        return Error{ErrorCode::InvalidArgument, "JSON Schema: expected valid JSON"};
-    Json root = Json::parse(text);
+Result<JsonSchema> JsonSchema::parse(std::string_view bytes, std::string_view file) {
+    const Result<std::string> text = decode_text(bytes, file);
+    if (!text) return text.error();
+    if (const Status syntax = check_json(*text, file); !syntax.ok()) return syntax.error();
+    Json root = Json::parse(*text);
     mend_numbers(root);
     auto whole = std::make_shared<Compiled>();
+    if (members(root) != members_written(*text)) {
+        whole->warnings.add(
+            fmt::format("{}: an object has a key twice, and only the last one counts", file));
+    }
     try {
-        Cutter(root, *whole).run();
+        Cutter(root, file, *whole).run();
     } catch (const std::exception& failure) {
-        return Error{ErrorCode::InvalidArgument, fmt::format("JSON Schema: {}", failure.what())};
+        return Error{ErrorCode::InvalidArgument, fmt::format("{}: {}", file, failure.what())};
     }
     return JsonSchema(std::move(whole));
 }
 
+std::vector<std::string> JsonSchema::warnings() const {
+    return compiled_->warnings.list();
+}
+
 const char* JsonSchema::fault(std::string_view payload) const {
-    if (!may_be_parsed(payload)) return "payload is not JSON or is nested too deeply";
+    if (const char* why = scan_fault(payload)) return why;
     Json value = Json::parse(payload, nullptr, false);
-    if (value.is_discarded()) return "payload is not JSON";
+    if (value.is_discarded()) return kNotJson;
     // One of them would not be checked, and a subscriber may read just that one.
     if (members(value) != members_written(payload)) return "payload has a duplicate JSON key";
     mend_numbers(value);

@@ -10,18 +10,17 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "proto/base/result.h"
 
 namespace quorate::broker {
 
-// A text of JSON whose arrays and objects stand in each other deeper than this is none for us.
-inline constexpr uint32_t kJsonDepthMax = 64;
-// Whether it is JSON, within that depth.
-[[nodiscard]] bool is_json(std::string_view text);
+// Null when it is JSON within kJsonNestingMax; else what is wrong, a literal.
+[[nodiscard]] const char* json_fault(std::string_view payload);
 
 class JsonSchema {
   public:
@@ -30,7 +29,11 @@ class JsonSchema {
     static constexpr std::size_t kStepsAByte = 32;
     static constexpr std::size_t kStepsMax = 500'000;
 
-    [[nodiscard]] static Result<JsonSchema> parse(std::string_view text);
+    // `bytes` in any encoding that decode_text() reads; `file` is for messages.
+    [[nodiscard]] static Result<JsonSchema> parse(std::string_view bytes,
+                                                  std::string_view file = "JSON Schema");
+    // What other validators read in another way, each as "FILE: cause".
+    [[nodiscard]] std::vector<std::string> warnings() const;
     // Null when the payload is JSON that fits; else what is wrong, a literal.
     [[nodiscard]] const char* fault(std::string_view payload) const;
 

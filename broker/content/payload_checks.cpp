@@ -11,7 +11,6 @@
 
 #include <fmt/format.h>
 
-#include "broker/content/json_schema.h"
 #include "proto/mqtt/properties.h"
 #include "proto/mqtt/utf8.h"
 
@@ -61,16 +60,13 @@ PayloadCheck text_check(bool declared) {
 }
 
 PayloadCheck json_check() {
-    return {ContentCheck::Json, [](const mqtt::MessageView& message) {
-                return is_json(message.payload) ? nullptr : "payload is not JSON";
-            }};
+    return {ContentCheck::Json,
+            [](const mqtt::MessageView& message) { return json_fault(message.payload); }};
 }
 
-Result<PayloadCheck> json_schema_check(std::string_view schema) {
-    Result<JsonSchema> read = JsonSchema::parse(schema);
-    if (!read.ok()) return read.error();
+PayloadCheck json_schema_check(JsonSchema schema) {
     return PayloadCheck{ContentCheck::Schema,
-                        [schema = std::move(read).value()](const mqtt::MessageView& message) {
+                        [schema = std::move(schema)](const mqtt::MessageView& message) {
                             return schema.fault(message.payload);
                         }};
 }

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/content/json_schema.h"
 #include "proto/base/metrics.h"
 #include "proto/base/result.h"
 #include "proto/mqtt/message.h"
@@ -26,8 +27,7 @@ struct PayloadCheck {
 // UTF-8 text. `declared`: only of who says that it is text (Payload Format Indicator 1).
 [[nodiscard]] PayloadCheck text_check(bool declared);
 [[nodiscard]] PayloadCheck json_check();
-// `schema`: a JSON Schema.
-[[nodiscard]] Result<PayloadCheck> json_schema_check(std::string_view schema);
+[[nodiscard]] PayloadCheck json_schema_check(JsonSchema schema);
 // A message of this type of a descriptor set, as `protoc --include_imports --descriptor_set_out`
 // makes one. `unknown`: whether it may have fields that the type does not.
 struct ProtobufType {

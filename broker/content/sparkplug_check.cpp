@@ -55,8 +55,7 @@ const char* fault_of(const mqtt::MessageView& message) {
         levels[count++] = *each;
     }
     if (levels[0] != "spBv1.0") return kNoTopic;
-    if (levels[1] == "STATE" && count == 3)
-        return is_json(message.payload) ? nullptr : "Sparkplug STATE payload is not JSON";
+    if (levels[1] == "STATE" && count == 3) return json_fault(message.payload);
     const auto* const kind = std::ranges::find(kKinds, levels[2], &Kind::name);
     if (kind == kKinds.end() || count != (kind->device ? 5U : 4U)) return kNoTopic;
     Payload payload;

@@ -39,7 +39,8 @@ class QueueRules {
     // Of the whole file. Every CONNECT may be compared with all of them.
     static constexpr std::size_t kPatternsMax = 100'000;
 
-    explicit QueueRules(std::vector<QueueRule> rules) : rules_(std::move(rules)) {}
+    explicit QueueRules(std::vector<QueueRule> rules, std::vector<std::string> warnings = {})
+        : rules_(std::move(rules)), warnings_(std::move(warnings)) {}
 
     // `file` names the text in errors. `defaults` supplies what a rule does not set.
     [[nodiscard]] static Result<QueueRules> parse(std::string_view text, std::string_view file,
@@ -48,9 +49,12 @@ class QueueRules {
     // Nothing when no rule matches: the mqtt.* options apply.
     [[nodiscard]] std::optional<cluster::QueueLimits> resolve(const Principal& who) const;
     [[nodiscard]] const std::vector<QueueRule>& rules() const { return rules_; }
+    // Rules that never decide or are likely misread, each as "FILE:LINE: cause".
+    [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
   private:
     std::vector<QueueRule> rules_;
+    std::vector<std::string> warnings_;
 };
 
 }  // namespace quorate::broker

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,6 +12,8 @@
 #include "broker/config/units.h"
 #include "broker/queues/queue_rules.h"
 #include "proto/base/text.h"
+#include "proto/base/text_file.h"
+#include "proto/base/warnings.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
@@ -54,14 +57,71 @@ std::size_t second_document_line(std::string_view text) {
     return 0;
 }
 
-class QueueRuleReader final : public RuleReader {
-  public:
-    explicit QueueRuleReader(const cluster::QueueLimits& defaults) : defaults_(defaults) {}
+// Why a pattern is unlikely to select whom its author meant; null if there is no reason.
+const char* pattern_doubt(std::string_view pattern) {
+    const auto has = [pattern](std::string_view part) {
+        return pattern.find(part) != pattern.npos;
+    };
+    if (pattern == "#" || pattern == "+" || pattern.ends_with("/#") || pattern.ends_with("/+") ||
+        pattern.starts_with('^') || has("?"))
+        return "only * is a wildcard here; every other character stands for itself";
+    if (has("${") || has("%c") || has("%u")) return "placeholders are not replaced in queue rules";
+    // A certificate's subject has commas too.
+    if (has(",") && !has("="))
+        return "a comma does not separate names; write a list such as [a, b]";
+    if (trim_blanks(pattern) != pattern) return "the blanks around the name are part of it";
+    return nullptr;
+}
 
-    [[nodiscard]] std::vector<QueueRule> take_rules() { return std::move(rules_); }
+// Finds rules that an earlier rule always overrides.
+class ShadowSearch {
+  public:
+    // The first of `earlier` that selects every client that `rule` selects.
+    [[nodiscard]] std::optional<std::size_t> find(const std::vector<QueueRule>& earlier,
+                                                  const QueueRule& rule) {
+        static const std::vector<std::string> kEveryId{"*"};
+        const auto& ids = rule.client_ids.empty() ? kEveryId : rule.client_ids;
+        for (std::size_t at = 0; at < earlier.size() && !exhausted(); ++at) {
+            const QueueRule& other = earlier[at];
+            if (covers(other.users, rule.users) && covers(other.groups, rule.groups) &&
+                covers(other.client_ids, ids))
+                return at;
+        }
+        return std::nullopt;
+    }
 
   private:
-    void begin(uint32_t /*line*/) override {
+    // Enough for some 3,000 rules; the search is quadratic.
+    static constexpr std::size_t kComparisonsMax = 10'000'000;
+
+    [[nodiscard]] bool exhausted() const { return comparisons_ >= kComparisonsMax; }
+
+    // Only a star matches a star, so a pattern that matches another matches all that this does.
+    bool covers(const std::vector<std::string>& wide, const std::vector<std::string>& narrow) {
+        if (wide.empty()) return true;
+        ++comparisons_;
+        return !narrow.empty() && std::ranges::all_of(narrow, [&](const std::string& name) {
+            return std::ranges::any_of(wide, [&](const std::string& pattern) {
+                return ++comparisons_ < kComparisonsMax && matches_pattern(pattern, name);
+            });
+        });
+    }
+
+    std::size_t comparisons_ = 0;
+};
+
+class QueueRuleReader final : public RuleReader {
+  public:
+    QueueRuleReader(std::string_view file, const cluster::QueueLimits& defaults)
+        : file_(file), defaults_(defaults) {}
+
+    [[nodiscard]] QueueRules take_rules() {
+        return QueueRules(std::move(rules_), warnings_.list());
+    }
+
+  private:
+    void begin(uint32_t line) override {
+        lines_.push_back(line);
         rule_ = {};
         rule_.limits = defaults_;
     }
@@ -107,6 +167,12 @@ class QueueRuleReader final : public RuleReader {
         if (!has("max_queued_messages") && !has("max_queued_bytes") && !has("queue_full")) {
             fail(node, "expected max_queued_messages, max_queued_bytes or queue_full");
         }
+        if (const auto earlier = shadows_.find(rules_, rule_)) {
+            warn(node,
+                 fmt::format("the rule never applies, because the rule on line {} selects its "
+                             "clients first; move it above that rule",
+                             lines_[*earlier]));
+        }
         rules_.push_back(std::move(rule_));
     }
 
@@ -114,6 +180,9 @@ class QueueRuleReader final : public RuleReader {
         std::vector<std::string> all = texts(key, value);
         if (!std::ranges::all_of(all, mqtt::valid_utf8)) {
             fail(value, key + ": expected UTF-8 text; save the file as UTF-8");
+        }
+        for (const std::string& each : all) {
+            if (const char* doubt = pattern_doubt(each)) warn(value, key + ": " + doubt);
         }
         pattern_count_ += all.size();
         if (pattern_count_ > QueueRules::kPatternsMax) {
@@ -123,6 +192,10 @@ class QueueRuleReader final : public RuleReader {
         return all;
     }
 
+    void warn(const YAML::Node& at, std::string_view cause) {
+        warnings_.add(fmt::format("{}:{}: {}", file_, at.Mark().line + 1, cause));
+    }
+
     void refuse(const YAML::Node& name, const YAML::Node& value, std::string_view expected) {
         fail(name, fmt::format("{}: expected {}, got \"{}\"", name.Scalar(), expected,
                                scalar_of(value).substr(0, kShownMax)));
@@ -130,17 +203,21 @@ class QueueRuleReader final : public RuleReader {
 
     static constexpr std::size_t kShownMax = 40;
 
+    std::string_view file_;
     cluster::QueueLimits defaults_;
     QueueRule rule_;
     std::vector<QueueRule> rules_;
+    std::vector<uint32_t> lines_;  // of rules_
     std::size_t pattern_count_ = 0;
+    ShadowSearch shadows_;
+    Warnings warnings_;
 };
 
 }  // namespace
 
 Result<QueueRules> QueueRules::parse(std::string_view text, std::string_view file,
                                      const cluster::QueueLimits& defaults) {
-    QueueRuleReader reader(defaults);
+    QueueRuleReader reader(file, defaults);
     const Status read =
         reader.read({text, file, kRulesMax, "{user: archiver, max_queued_bytes: 50GiB}"});
     if (!read.ok()) return read.error();
@@ -149,7 +226,7 @@ Result<QueueRules> QueueRules::parse(std::string_view text, std::string_view fil
                      fmt::format("{}:{}: expected one YAML document; remove the --- or ... above",
                                  file, line)};
     }
-    return QueueRules(reader.take_rules());
+    return reader.take_rules();
 }
 
 }  // namespace quorate::broker

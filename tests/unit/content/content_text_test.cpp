@@ -52,6 +52,19 @@ TEST_CASE("what is parsed has a greatest size, and is not looked at above it", "
     CHECK_FALSE(fault(*rules, "b", large).has_value());
 }
 
+TEST_CASE("a rule that checks nothing, or not what it seems to, is reported", "[content]") {
+    for (const char* rule :
+         {"{topic: 'a/*', json: true}", "{topic: a/%c, json: true}", "{topic: 'a, b', json: true}",
+          "{topic: $queue/a, json: true}", "{topic: a, json: false}"}) {
+        INFO(rule);
+        const auto rules = read(std::string("rules:\n  - {topic: b/#, json: true}\n  - ") + rule);
+        REQUIRE(rules.ok());
+        REQUIRE(rules->warnings().size() == 1);
+        CHECK(rules->warnings()[0].starts_with("rules:3: "));
+        CHECK_FALSE(fault(*rules, "a", std::string(kParsedBytesMax + 1, 'x')).has_value());
+    }
+}
+
 TEST_CASE("a mistake refuses the whole file and is told with its line", "[content]") {
     CHECK(mistake("{topic: b, text: declared}").empty());
     for (const char* rule :

@@ -117,13 +117,47 @@ TEST_CASE("a schema that is not understood as a whole is refused", "[content]") 
     }
 }
 
+TEST_CASE("a $ref is percent-decoded, or else taken as written", "[content]") {
+    for (const auto& [name, ref] :
+         std::vector<std::pair<std::string, std::string>>{{"A<b>", "A%3Cb%3e"},
+                                                          {"a b", "a b"},
+                                                          {"100%", "100%"},
+                                                          {"%41", "%41"},
+                                                          {"a/b", "a~1b"}}) {
+        INFO(ref);
+        std::string text = R"({"definitions":{")";
+        text.append(name).append(R"(":{"const":1}},"$ref":"#/definitions/)").append(ref);
+        const JsonSchema one = schema(text + "\"}");
+        CHECK(one.fault("1") == nullptr);
+        CHECK(one.fault("2") != nullptr);
+    }
+}
+
+TEST_CASE("what other validators read in another way is reported", "[content]") {
+    const std::string rest = R"("definitions":{"a":true},"$ref":"#/definitions/a")";
+    const std::string draft7 = R"({"$schema":"http://json-schema.org/draft-07/schema#",)" + rest;
+    CHECK(schema(draft7 + R"(,"title":"t"})").warnings().empty());
+    CHECK(schema("{" + rest + R"(,"maximum":2})").warnings().empty());
+    const JsonSchema beside = schema(draft7 + R"(,"maximum":2})");
+    CHECK(beside.warnings().size() == 1);
+    CHECK(beside.fault("3") != nullptr);
+    CHECK(schema(R"({"maximum":1,"maximum":2})").warnings().size() == 1);
+}
+
+TEST_CASE("a syntax error of a schema names its line", "[content]") {
+    CHECK(JsonSchema::parse("\xEF\xBB\xBF{\r\n// note\r\n}", "s").error().message ==
+          "s:2: invalid JSON at column 1: JSON has no comments");
+}
+
 TEST_CASE("no payload overflows the stack or holds up the loop", "[content]") {
     const JsonSchema pattern = schema(R"({"pattern":"^(a|b)*$"})");
     CHECK(pattern.fault('"' + std::string(1'000'000, 'a') + '"') == nullptr);
     const std::string deep = std::string(100'000, '[') + std::string(100'000, ']');
     CHECK(schema("true").fault(deep) != nullptr);
-    CHECK_FALSE(is_json(deep));
-    CHECK(is_json("[\"[[[[\\\"[[\"]"));
+    CHECK(std::string(json_fault(deep)).ends_with("the limit of 64 JSON levels"));
+    CHECK(json_fault("[\"[[[[\\\"[[\"]") == nullptr);
+    CHECK(JsonSchema::parse(deep, "s").error().message ==
+          "s: JSON is nested deeper than the limit of 64 levels");
     const JsonSchema circle = schema(R"({"$ref":"#"})");
     CHECK(circle.fault("1") != nullptr);
     const JsonSchema twice =
@@ -155,7 +189,7 @@ TEST_CASE("nothing hides behind a second member of its name", "[content]") {
 
 TEST_CASE("nothing hides behind a NUL after the JSON", "[content]") {
     const std::string text("{}\0anything", 11);
-    CHECK_FALSE(is_json(text));
+    CHECK(json_fault(text) != nullptr);
     CHECK(schema("true").fault(text) != nullptr);
 }
 

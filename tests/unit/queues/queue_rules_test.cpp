@@ -132,6 +132,23 @@ TEST_CASE("Queue rules in a second YAML document are refused, not ignored") {
     CHECK(error_of("---\n" + one + "---\n") == "accepted");
 }
 
+TEST_CASE("A queue rule that can never apply is reported") {
+    const auto warning = [](const std::string& first, const std::string& second) {
+        const QueueRules rules = rules_of("rules:\n  - {queue_full: pace, " + first +
+                                          "}\n  - {queue_full: reject, " + second + "}\n");
+        return rules.warnings().empty() ? "" : rules.warnings().front();
+    };
+    const std::string hidden = "queues.yaml:3: the rule never applies, because the rule on line 2";
+    CHECK(warning("client_id: '*'", "user: a").starts_with(hidden));
+    CHECK(warning("user: [a, 'b*']", "user: [a, 'bc*'], group: g").starts_with(hidden));
+    CHECK(warning("user: '*'", "client_id: a").empty());
+    CHECK(warning("user: 'bc*'", "user: 'b*'").empty());
+    CHECK(warning("user: a, group: g", "user: a").empty());
+    CHECK(warning("user: a", "user: [a, 'CN=b, O=c']").empty());
+    CHECK(warning("user: a", "user: 'b, c'").starts_with("queues.yaml:3: user: a comma"));
+    CHECK(warning("user: a", "client_id: '#'").starts_with("queues.yaml:3: client_id: only *"));
+}
+
 TEST_CASE("YAML aliases cannot multiply the patterns of queue rules without bound") {
     std::string text = "rules:\n  - {queue_full: pace, user: &all [a";
     for (int i = 1; i < 10'000; ++i)
