@@ -236,7 +236,8 @@ void log_unanswered(LoopContext& loop, Client& client) {
 void log_filter_refused(LoopContext& loop, Client& client, std::string_view filter) {
     const ChannelLimits& limits = loop.channels.limits;
     std::string_view option = "mqtt.max_topic_levels";
-    if (!limits.shared_available && filter.starts_with("$share/")) {
+    const auto parsed = mqtt::parse_client_filter(filter);
+    if (!limits.shared_available && parsed && parsed->shared()) {
         option = "mqtt.shared";
     } else if (!limits.wildcard_available && mqtt::has_wildcard(filter)) {
         option = "mqtt.wildcard";

@@ -185,6 +185,8 @@ class Channel {
     // what it is
     [[nodiscard]] State state() const { return state_; }
     [[nodiscard]] mqtt::ProtocolVersion version() const { return version_; }
+    // See mqtt::Connect::bridge.
+    [[nodiscard]] bool bridge() const { return bridge_; }
     // Valid after CONNECT, for as long as the channel lives.
     [[nodiscard]] std::string_view client_id() const { return client_id_; }
     [[nodiscard]] uint64_t publisher() const { return publisher_; }
@@ -339,6 +341,7 @@ class Channel {
     State state_ = State::WaitingConnect;
     mqtt::ProtocolVersion version_ = mqtt::ProtocolVersion::V311;
     bool durable_ : 1 = false;
+    bool bridge_ : 1 = false;
     bool attached_ : 1 = false;         // attach() was asked: a detach() is owed
     bool blocked_ : 1 = false;          // the packet in front waits for an event
     bool stalled_ : 1 = false;          // on_bytes() left more than the beginning of a packet

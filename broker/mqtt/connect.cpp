@@ -56,6 +56,7 @@ void Channel::on_connect(const mqtt::Frame& frame) {
     mqtt::DecodeResult result =
         mqtt::decode_connect(frame, context_.limits.decode, context_.scratch, connect);
     version_ = connect.version;
+    bridge_ = connect.bridge;
     if (result.ok()) {
         client_packet_max_ = connect.maximum_packet_size;
         result = check_connect(connect);

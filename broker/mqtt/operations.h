@@ -25,6 +25,9 @@ struct Channel::Operations {
         PacketId packet_id;
         mqtt::PacketType answer = mqtt::PacketType::Suback;
         std::vector<mqtt::ReasonCode> codes;  // one per filter; Success where the host decides
+        // Indexes of the `$queue/` filters of an UNSUBSCRIBE. A stored session may hold one as an
+        // ordinary filter, so the host is also asked to remove that, after all other entries.
+        std::vector<std::size_t> literals{};
     };
     std::vector<Operation> waiting;
     uint32_t releases = 0;  // PUBREL of a durable session

@@ -27,13 +27,14 @@ ReasonCode refusal(const mqtt::SubscriptionRequest& request, const ChannelLimits
     return request.refused;
 }
 
-SubscribeEntry entry_of(const mqtt::SubscriptionRequest& request, mqtt::QoS max_qos) {
+SubscribeEntry entry_of(const mqtt::SubscriptionRequest& request, mqtt::QoS max_qos, bool bridge) {
     SubscribeEntry entry;
     entry.filter = request.topic_filter();
     entry.share_name = request.share_name();
     entry.qos = std::min(request.qos, max_qos);
-    entry.no_local = request.no_local;
-    entry.retain_as_published = request.retain_as_published;
+    // A version 3 bridge cannot ask for these options. A shared subscription has no No Local.
+    entry.no_local = request.no_local || (bridge && request.share_prefix == 0);
+    entry.retain_as_published = request.retain_as_published || bridge;
     entry.retain_handling = request.retain_handling;
     return entry;
 }
@@ -67,7 +68,7 @@ Channel::Step Channel::on_subscribe(const mqtt::Frame& frame) {
     for (const mqtt::SubscriptionRequest& asked : packet.requests) {
         codes.push_back(refusal(asked, context_.limits));
         if (codes.back() == ReasonCode::Success) {
-            request.entries.push_back(entry_of(asked, context_.limits.max_qos));
+            request.entries.push_back(entry_of(asked, context_.limits.max_qos, bridge_));
         } else {
             host_.on_filter_refused(asked.filter);
         }
@@ -147,19 +148,25 @@ Channel::Step Channel::on_unsubscribe(const mqtt::Frame& frame) {
     request.packet_id = packet.packet_id;
     std::vector<ReasonCode> codes;
     codes.reserve(packet.filters.size());
+    std::vector<std::size_t> literals;
     for (const std::string_view filter : packet.filters) {
-        const auto parsed = mqtt::parse_filter(filter);
+        const auto parsed = mqtt::parse_client_filter(filter);
+        if (durable_ && parsed && parsed->shared() && filter.starts_with(mqtt::kQueuePrefix))
+            literals.push_back(codes.size());
         codes.push_back(parsed ? ReasonCode::Success : ReasonCode::TopicFilterInvalid);
         if (parsed) {
             request.entries.push_back(
                 UnsubscribeEntry{std::string(parsed->filter), std::string(parsed->share_name)});
         }
     }
+    for (const std::size_t index : literals)
+        request.entries.push_back(UnsubscribeEntry{std::string(packet.filters[index]), {}});
     if (request.entries.empty()) {
         send_codes(packet.packet_id, std::move(codes), PacketType::Unsuback);
         return Step::Done;
     }
-    operations().waiting.push_back({packet.packet_id, PacketType::Unsuback, std::move(codes)});
+    operations().waiting.push_back(
+        {packet.packet_id, PacketType::Unsuback, std::move(codes), std::move(literals)});
     subscribing_ = true;
     host_.unsubscribe(std::move(request));
     return Step::Done;
@@ -183,6 +190,13 @@ void Channel::on_operation(PacketId id, std::span<const ReasonCode> codes, Packe
         if (code != ReasonCode::Success) continue;
         ASSERT(next < codes.size(), "the host gives a code for each entry");
         code = codes[next];
+        ++next;
+    }
+    for (const std::size_t index : operation->literals) {
+        ASSERT(next < codes.size(), "the host gives a code for each entry");
+        ReasonCode& code = operation->codes[index];
+        if (code == ReasonCode::NoSubscriptionExisted || mqtt::is_failure(codes[next]))
+            code = codes[next];
         ++next;
     }
     std::vector<ReasonCode> all = std::move(operation->codes);

@@ -80,7 +80,7 @@ struct FrameScan {
                                       const DecodeLimits& limits, Ack& out);
 
 // On failure `out.version` says in which version to answer. Reasons: 0x84 for a protocol name or
-// level we do not speak (a bridge's level with bit 0x80 is one of those), 0x85 for the client id,
+// level we do not speak, 0x85 for the client id,
 // 0x90 for the Will Topic, 0x81, 0x82, 0x97. Whether version 3 has a code for the reason is what
 // connack_return_code() tells. A password or user name that version 3.1 announces but leaves out at
 // the end of the packet is absent, as that version demands.
@@ -91,7 +91,8 @@ struct FrameScan {
                                           const DecodeLimits& limits, Connack& out);
 
 // A malformed filter or ShareName refuses the packet with 0x8F; a well-formed one that is too long
-// or too deep is marked in its SubscriptionRequest::refused. `$share` is known to every version.
+// or too deep is marked in its SubscriptionRequest::refused. `$share` and `$queue` are known to
+// every version.
 [[nodiscard]] DecodeResult decode_subscribe(ProtocolVersion version, const Frame& frame,
                                             const DecodeLimits& limits, Subscribe& out);
 

@@ -13,22 +13,25 @@ constexpr uint8_t kWillRetainFlag = 0x20;
 constexpr uint8_t kPasswordFlag = 0x40;
 constexpr uint8_t kUserNameFlag = 0x80;
 
-// Protocol Name and level. §3.1.2.1, §3.1.2.2. A level from 0x80 on is a bridge's.
-DecodeResult read_version(WireReader& reader, ProtocolVersion& version) {
+// Protocol Name and level. §3.1.2.1, §3.1.2.2.
+DecodeResult read_version(WireReader& reader, Connect& out) {
+    constexpr uint8_t kBridgeBit = 0x80;
+    ProtocolVersion& version = out.version;
     std::string_view name;
     uint8_t level = 0;
     if (!reader.text(name) || !reader.u8(level))
         return malformed("protocol name or level is missing");
-    if (name == "MQTT" && level == 4) {
+    if (name == "MQTT" && (level == 4 || level == (kBridgeBit | 4))) {
         version = ProtocolVersion::V311;
     } else if (name == "MQTT" && level == 5) {
         version = ProtocolVersion::V5;
-    } else if (name == "MQIsdp" && level == 3) {
+    } else if (name == "MQIsdp" && (level == 3 || level == (kBridgeBit | 3))) {
         version = ProtocolVersion::V31;
     } else {
-        version = level >= 5 && level < 0x80 ? ProtocolVersion::V5 : ProtocolVersion::V311;
+        version = level >= 5 && level < kBridgeBit ? ProtocolVersion::V5 : ProtocolVersion::V311;
         return {ReasonCode::UnsupportedProtocolVersion, "unknown protocol name or level"};
     }
+    out.bridge = (level & kBridgeBit) != 0;
     return {};
 }
 
@@ -173,7 +176,7 @@ DecodeResult decode_connect(const Frame& frame, const DecodeLimits& limits, std:
                             Connect& out) {
     out = Connect{};
     WireReader reader(frame.body);
-    if (const DecodeResult result = read_version(reader, out.version); !result.ok()) return result;
+    if (const DecodeResult result = read_version(reader, out); !result.ok()) return result;
     uint8_t flags = 0;
     if (!reader.u8(flags)) return malformed("connect flags are missing");
     if (const DecodeResult result = check_connect_flags(out.version, flags); !result.ok()) {

@@ -36,7 +36,7 @@ DecodeResult count_filters(WireReader reader, bool with_options, uint32_t limit,
 
 DecodeResult read_filter(WireReader& reader, std::string_view& filter, std::size_t& share_prefix) {
     if (!reader.text(filter)) return malformed("topic filter is truncated");
-    const std::optional<ParsedFilter> parsed = parse_filter(filter);
+    const std::optional<ParsedFilter> parsed = parse_client_filter(filter);
     if (!parsed.has_value()) {
         if (!valid_utf8(filter)) return malformed("topic filter is not valid UTF-8");
         return {ReasonCode::TopicFilterInvalid, "invalid topic filter"};

@@ -245,7 +245,7 @@ void append_pingresp(std::string& out) {
 bool append_connect(std::string& out, const Connect& connect) {
     std::string head;
     append_text(head, connect.version == ProtocolVersion::V31 ? "MQIsdp" : "MQTT");
-    append_u8(head, static_cast<uint8_t>(connect.version));
+    append_u8(head, static_cast<unsigned>(connect.version) | (connect.bridge ? 0x80U : 0U));
     unsigned flags = connect.clean_start ? 0x02U : 0U;
     if (connect.will.has_value()) {
         flags |= 0x04U | (static_cast<unsigned>(connect.will->qos) << 3) |

@@ -37,6 +37,8 @@ struct Will {
 struct Connect {
     // After a failed decode: the version to answer in, V311 when the client's could not be read.
     ProtocolVersion version = ProtocolVersion::V311;
+    // Version 3 with bit 0x80 in its level, as mosquitto's bridges send it (`try_private`).
+    bool bridge = false;
     bool clean_start = true;  // Clean Session in version 3
     uint16_t keep_alive_s = 0;
     std::string_view client_id;
@@ -87,7 +89,7 @@ struct Ack {
 // One Topic Filter of a SUBSCRIBE. §3.8.3.
 struct SubscriptionRequest {
     std::string_view filter;    // as received, with `$share/name/` if it had that
-    uint16_t share_prefix = 0;  // bytes of `$share/name/`, 0 when not shared
+    uint16_t share_prefix = 0;  // bytes of `$share/name/` or `$queue/`, 0 when not shared
     QoS qos = QoS::AtMostOnce;  // maximum QoS
     bool no_local = false;
     bool retain_as_published = false;
@@ -97,7 +99,9 @@ struct SubscriptionRequest {
 
     // The ShareName, empty when not shared, and the filter that topics are matched with. §4.8.2.
     [[nodiscard]] std::string_view share_name() const {
-        return share_prefix == 0 ? std::string_view{} : filter.substr(7, share_prefix - 8U);
+        if (share_prefix == 0) return {};
+        // "$queue/" is its own name. "$share/" is as long, and a name and a slash follow it.
+        return share_prefix == 7 ? filter.substr(0, 6) : filter.substr(7, share_prefix - 8U);
     }
     [[nodiscard]] std::string_view topic_filter() const { return filter.substr(share_prefix); }
 };

@@ -64,6 +64,14 @@ std::optional<ParsedFilter> parse_filter(std::string_view text) {
     return ParsedFilter{name, filter};
 }
 
+std::optional<ParsedFilter> parse_client_filter(std::string_view text) {
+    if (!text.starts_with(kQueuePrefix) || text == kQueuePrefix) return parse_filter(text);
+    const std::string_view filter = text.substr(kQueuePrefix.size());
+    const bool long_form_fits = kSharePrefix.size() + text.size() <= kTopicBytesMax;
+    if (!long_form_fits || !valid_topic_filter(filter)) return std::nullopt;
+    return ParsedFilter{text.substr(0, kQueuePrefix.size() - 1), filter};
+}
+
 bool filter_matches(std::string_view filter, std::string_view topic) {
     const bool begins_with_wildcard = filter.starts_with('+') || filter.starts_with('#');
     if (begins_with_wildcard && topic.starts_with('$')) return false;

@@ -42,6 +42,12 @@ struct ParsedFilter {
 // Nothing when the filter, or the ShareName (empty, or with `+ #`), is invalid: 0x8F.
 [[nodiscard]] std::optional<ParsedFilter> parse_filter(std::string_view text);
 
+// EMQX's `$queue/filter` is short for `$share/$queue/filter`.
+inline constexpr std::string_view kQueuePrefix = "$queue/";
+// parse_filter() for what a client sends, which may be that short form. Sessions store the long
+// one: a stored filter that begins with `$queue/` is an ordinary filter.
+[[nodiscard]] std::optional<ParsedFilter> parse_client_filter(std::string_view text);
+
 // Walks the levels of a topic or filter: `for (Levels l(topic); !l.done(); l.next()) use(*l);`
 class Levels {
   public:

@@ -58,7 +58,7 @@ TEST_CASE("A protocol version we do not speak is told so and closed",
     CHECK(newer.recorder.close_cause->reason == ReasonCode::UnsupportedProtocolVersion);
     const std::string older = after("RAW 10 0d 00 04 4d 51 54 54 03 02 00 00 00 01 61");
     CHECK(contains(older, "<- CONNACK return=1\nclose 0x84"));
-    const std::string bridge = after("RAW 10 0d 00 04 4d 51 54 54 84 02 00 00 00 01 61");
+    const std::string bridge = after("RAW 10 0d 00 04 4d 51 54 54 85 02 00 00 00 01 61");
     CHECK(contains(bridge, "<- CONNACK return=1\nclose 0x84"));
 }
 

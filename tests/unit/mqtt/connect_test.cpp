@@ -96,9 +96,9 @@ TEST_CASE("names and levels we do not speak are 0x84, told in the version they s
     const Row rows[] = {
         {"10 \"MQTT\" 03 02 00 00 \"c\"", ProtocolVersion::V311},
         {"10 \"MQTT\" 06 02 00 00 00 \"c\"", ProtocolVersion::V5},
-        {"10 \"MQTT\" 84 02 00 00 \"c\"", ProtocolVersion::V311},
+        {"10 \"MQTT\" 85 02 00 00 \"c\"", ProtocolVersion::V311},
         {"10 \"MQTT\" 00 02 00 00 \"c\"", ProtocolVersion::V311},
-        {"10 \"MQIsdp\" 83 02 00 00 \"c\"", ProtocolVersion::V311},
+        {"10 \"MQIsdp\" 84 02 00 00 \"c\"", ProtocolVersion::V311},
         {"10 \"MQIsdp\" 04 02 00 00 \"c\"", ProtocolVersion::V311},
         {"10 \"mqtt\" 04 02 00 00 \"c\"", ProtocolVersion::V311},
         {"10 \"MQTX\" 05 02 00 00 00 \"c\"", ProtocolVersion::V5},
