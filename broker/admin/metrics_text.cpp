@@ -186,6 +186,11 @@ std::string MetricsText::page() {
     return prometheus::TextSerializer().Serialize(families);
 }
 
+void MetricsText::refresh() {
+    const std::lock_guard lock(mutex_);
+    if (refresh_) refresh_(shard_);
+}
+
 void MetricsText::refresh_process() {
     shard_.set<Metric::StartTime>(since_epoch(started_));
     shard_.set<Metric::ProcessStartTime>(since_epoch(process_started_));

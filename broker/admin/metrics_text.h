@@ -32,6 +32,8 @@ class MetricsText {
 
     // Prometheus text format 0.0.4, every row and label value, rows in the order of the list.
     [[nodiscard]] std::string page();
+    // Calls `refresh` as a scrape does, for those who read the metrics directly.
+    void refresh();
 
   private:
     void refresh_process();

@@ -5,6 +5,6 @@ quorate_library(quorate_frontend
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
             route_cache.cpp session_deliveries.cpp session_desk.cpp shared_budgets.cpp
-            shared_deliveries.cpp subscription_desk.cpp subscription_rights.cpp
+            shared_deliveries.cpp subscription_desk.cpp subscription_rights.cpp sys_desk.cpp
     DEPS quorate_security quorate_metrics quorate_tracing quorate_channel
     PRIVATE_DEPS fmt::fmt)

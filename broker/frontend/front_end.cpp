@@ -4,6 +4,7 @@
 
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
+#include "broker/mqtt/bridge_state.h"
 
 namespace quorate::broker {
 namespace {
@@ -58,7 +59,12 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
 
 PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
     // The broker's own statistics are not for clients to write.
-    if (publish.message.topic.starts_with("$SYS/")) {
+    const std::string_view topic = publish.message.topic;
+    if (topic.starts_with("$SYS/") &&
+        !is_own_state(topic, publish.message.payload, client.client_id())) [[unlikely]] {
+        // A bridge that is disconnected for it would come back and send it again, for ever.
+        if (client.channel().bridge() || topic.starts_with(kBridgeStatePrefix))
+            return access_.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
     }
     if (publish.message.retain &&
@@ -239,6 +245,7 @@ void FrontEnd::forget_if_over(Client& client) {
 }
 
 void FrontEnd::on_open(Connection& connection) {
+    loop_.metrics.add<Metric::SocketsOpened>();
     loop_.metrics.add<Metric::Sockets>(transport_label(connection.kind()));
     connection.set_user(&add(std::make_unique<SocketClient>(*this, take_slot(), connection)));
 }
@@ -374,6 +381,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     mode_->sweep();
     sessions_.sweep();
     retained_.sweep();
+    sys_.sweep();
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);
     update_metrics();
@@ -409,6 +417,7 @@ void FrontEnd::on_moved(ShardId shard) {
 void FrontEnd::update_metrics() {
     reporter_.report(loop_.metrics, loop_.channels.counters, event_loop_);
     loop_.metrics.add<Metric::PublishUnmatched>(publishes_->take_unmatched());
+    loop_.metrics.set<Metric::Subscriptions>(subscriptions_.in_memory());
     loop_.metrics.add<Metric::RetainedLookups>(retained_.take_begun());
     loop_.metrics.add<Metric::Throttled>(LimitLabel::RetainedScans, retained_.take_delayed());
     loop_.metrics.set<Metric::Inflight>(DirectionLabel::In,

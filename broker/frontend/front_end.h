@@ -25,6 +25,7 @@
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/shared_deliveries.h"
 #include "broker/frontend/subscription_desk.h"
+#include "broker/frontend/sys_desk.h"
 #include "broker/frontend/time_wheel.h"
 #include "broker/net/connection.h"
 #include "broker/net/listener.h"
@@ -66,6 +67,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] SessionDesk& sessions() { return sessions_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
+    [[nodiscard]] SysDesk& sys() { return sys_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
     [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
@@ -173,7 +175,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     OrderDesk order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
     RetainedDesk retained_{loop_, access_};
-    SubscriptionDesk subscriptions_{loop_, local_, retained_, sessions_, access_};
+    SysDesk sys_{loop_, access_};
+    SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_};
     SharedDeliveries shared_{loop_, access_};
     std::unique_ptr<NodeMode> mode_;
     std::unique_ptr<PublishDesk> publishes_;

@@ -153,6 +153,8 @@ void report_channel_counters(MetricsShard& metrics, const ChannelCounters& now,
         metrics.add<Metric::PublishDropped>(drop_reason(static_cast<DropCause>(cause)),
                                             now.dropped[cause] - reported.dropped[cause]);
     }
+    metrics.add<Metric::PayloadReceived>(now.payload_in - reported.payload_in);
+    metrics.add<Metric::PayloadDelivered>(now.payload_out - reported.payload_out);
     metrics.add<Metric::Redeliveries>(now.redeliveries - reported.redeliveries);
     reported = now;
 }

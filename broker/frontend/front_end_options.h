@@ -43,6 +43,8 @@ struct NodeStatus {
     SharedBudgets budgets;
     QueueMemory queue_memory;
     TraceHub traces;
+    // Asks for SysDesk::on_values(). Thread: any. Null: none come. Set before the loops run.
+    std::function<void()> want_sys_values;
     const std::atomic<int64_t>* sessions = nullptr;  // of the whole broker; before the loops run
     const cluster::UserTally* users = nullptr;       // null: not counted; before the loops run
 };

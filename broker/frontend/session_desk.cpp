@@ -7,6 +7,7 @@
 
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/limit_events.h"
+#include "broker/mqtt/bridge_state.h"
 #include "broker/security/will_rights.h"
 
 namespace quorate::broker {
@@ -46,6 +47,31 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
     }
 }
 
+bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView& will) {
+    if (!is_own_state(will.topic, will.payload, client.client_id()))
+        return access.may_leave_will(client, will);
+    if (!access.may_publish(client, will)) return false;
+    // So that a change of the ACL can revoke it.
+    client.extras().will_topic = will.topic;
+    client.extras().will_kind = publish_kind(will.qos, will.retain);
+    return true;
+}
+
+// A bridge leaves a will by default, and mosquitto accepts a bridge whose will it would not
+// publish. ACLs written for mosquitto therefore seldom allow that will.
+bool connects_without_will(LoopContext& loop, Client& client, const mqtt::MessageView& will) {
+    if (!client.channel().bridge() && !will.topic.starts_with(kBridgeStatePrefix)) return false;
+    const bool reserved = will.topic.starts_with("$SYS/") &&
+                          !is_own_state(will.topic, will.payload, client.client_id());
+    loop.log.warn({"bridge_will_ignored", "bridge connects without its will"},
+                  {{"client", client.client_id()},
+                   {"topic", will.topic},
+                   {"why", reserved ? "below $SYS/ a client may only write 0 or 1 to "
+                                      "$SYS/broker/connection/CLIENT-ID/state"
+                                    : "the ACL denies the topic"}});
+    return true;
+}
+
 }  // namespace
 
 uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
@@ -56,7 +82,9 @@ uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
 }
 
 void SessionDesk::attach(Client& client, const AttachRequest& request) {
-    if (request.will && !front_end_.access().may_leave_will(client, request.will->message)) {
+    const bool has_will =
+        request.will && may_leave_will(front_end_.access(), client, request.will->message);
+    if (request.will && !has_will && !connects_without_will(loop_, client, request.will->message)) {
         refused_.push_back({client.key(), mqtt::ReasonCode::NotAuthorized,
                             "the ACL denies the will topic, or it is under $SYS/"});
         return;
@@ -64,7 +92,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     mqtt::MessageView message = request.will ? request.will->message : mqtt::MessageView();
     std::string place;
     ContentOutcome content;
-    if (request.will) content = front_end_.access().judge_content(client, message, place);
+    if (has_will) content = front_end_.access().judge_content(client, message, place);
     if (mqtt::is_failure(content.reason)) {
         refused_.push_back({client.key(), content.reason, "a content rule rejects the will"});
         return;
@@ -82,7 +110,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.connection = client.ref();
     body.queue_limits = front_end_.memory_queues().apply_rules(client);
     std::string will;
-    if (request.will && content.goes_on) {
+    if (has_will && content.goes_on) {
         message.publisher = client.publisher();
         WillOrigin origin;
         origin.proof = client.auth.proof.get();
@@ -153,6 +181,7 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
                 std::chrono::nanoseconds(loop_.now - client.opened_at()));
         }
         front_end_.subscriptions().resumed(client, result->subscriptions);
+        front_end_.sys().resumed(client, result->subscriptions);
         window_open(client);
         // Retained messages that an earlier connection of the session did not see queued.
         for (const cluster::OwedReplay& replay : result->replays)

@@ -7,6 +7,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
+#include "broker/frontend/sys_desk.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
@@ -270,6 +271,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     if (!loop_.port->command(shard, token, body)) return;
     request.is_new[index] = known == memberships.end();
     if (known == memberships.end()) {
+        ++memberships_;
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
                                entry.retain_as_published});
     } else {
@@ -284,6 +286,7 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
 
 // A member that stays though its connection is gone would be given messages for ever.
 void SubscriptionDesk::leave_group(Client& client, const std::string& filter, ShardId shard) {
+    --memberships_;
     Leaving leaving{filter, cluster::Destination::to_connection(client.ref()),
                     RouteSerial(next_serial_++)};
     if (leaving_.contains(shard) || !send(shard, leaving)) {
@@ -379,6 +382,7 @@ mqtt::ReasonCode SubscriptionDesk::unsubscribe_one(Client& client, const Subscri
 
 void SubscriptionDesk::drop_all(Client& client) {
     retained_.drop(client);
+    sys_.drop(client);
     held_.erase(client.slot());
     reviews_.erase(client.slot());
     if (const auto left = backlog_.extract(client.slot())) {
@@ -547,8 +551,21 @@ void SubscriptionDesk::answer(uint64_t id) {
         } else {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
+        tell_sys_desk(*client, request);
         if (client->session.durable && client->session.attached) note_held(*client, request);
         loop_.after_event(*client);
+    }
+}
+
+void SubscriptionDesk::tell_sys_desk(Client& client, const Request& request) {
+    for (std::size_t i = 0; i < request.entries.size(); ++i) {
+        const SubscribeEntry& entry = request.entries[i];
+        if (mqtt::is_failure(request.codes[i]) || !matches_broker_topic(entry.filter)) continue;
+        if (request.subscribe) {
+            sys_.subscribed(client, entry, request.subscription_id, request.is_new[i]);
+        } else {
+            sys_.unsubscribed(client, entry);
+        }
     }
 }
 

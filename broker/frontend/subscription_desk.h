@@ -28,12 +28,18 @@
 namespace quorate::broker {
 
 class RetainedDesk;
+class SysDesk;
 
 class SubscriptionDesk {
   public:
     SubscriptionDesk(LoopContext& loop, LocalSubscriptions& local, RetainedDesk& retained,
-                     SessionDesk& sessions, AccessDesk& access)
-        : loop_(loop), local_(local), retained_(retained), sessions_(sessions), access_(access) {}
+                     SysDesk& sys, SessionDesk& sessions, AccessDesk& access)
+        : loop_(loop),
+          local_(local),
+          retained_(retained),
+          sys_(sys),
+          sessions_(sessions),
+          access_(access) {}
 
     void subscribe(Client& client, SubscribeRequest&& request);
     void unsubscribe(Client& client, const UnsubscribeRequest& request);
@@ -48,6 +54,8 @@ class SubscriptionDesk {
     void look_again(Client& client);
     [[nodiscard]] bool reviewing() const { return !reviews_.empty(); }
     [[nodiscard]] std::size_t count_of(const Client& client) const;
+    // Subscriptions of this loop's memory sessions, shared ones included.
+    [[nodiscard]] uint64_t in_memory() const { return local_.size() + memberships_; }
 
     bool on_answer(uint64_t token, const cluster::Answer& answer);
     void on_shown(uint64_t token);
@@ -164,6 +172,7 @@ class SubscriptionDesk {
     [[nodiscard]] bool named_since(uint64_t id, const Request& request,
                                    const SubscribeEntry& entry) const;
     // Unless an UNSUBSCRIBE has come before the answer.
+    void tell_sys_desk(Client& client, const Request& request);
     void replay_retained(Client& client, const Request& request);
     // Of a memory session.
     [[nodiscard]] bool subscribed(const Client& client, const std::string& filter);
@@ -172,6 +181,7 @@ class SubscriptionDesk {
     LoopContext& loop_;
     LocalSubscriptions& local_;
     RetainedDesk& retained_;
+    SysDesk& sys_;
     SessionDesk& sessions_;
     AccessDesk& access_;
     const SubscriptionLimits& limits_ = loop_.options.subscriptions;
@@ -200,6 +210,7 @@ class SubscriptionDesk {
     std::unordered_map<uint64_t, Route> routes_;        // by the token it was asked with
     std::unordered_map<std::string, uint64_t> adding_;  // the last token, by filter
     uint64_t next_serial_ = 1;                          // of this loop's memberships
+    uint64_t memberships_ = 0;
 };
 
 }  // namespace quorate::broker

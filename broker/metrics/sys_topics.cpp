@@ -35,7 +35,7 @@ void SysTopics::publish(uint64_t uptime_s, const Publish& publish) {
     number("/clients/connected", connected, publish);
     number("/clients/disconnected", offline, publish);
     number("/clients/total", connected + offline, publish);
-    number("/subscriptions/count", counts.shards.subscriptions + counts.filters, publish);
+    number("/subscriptions/count", metrics_.total(Metric::Subscriptions), publish);
     number("/shared_subscriptions/count", counts.shards.groups, publish);
     number("/retained messages/count", counts.shards.retained, publish);
     number("/store/messages/count", counts.shards.queued_messages, publish);

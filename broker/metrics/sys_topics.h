@@ -1,5 +1,5 @@
 // The `$SYS` topics: what the broker says of itself to people who subscribe to `$SYS/#`; a node of
-// a cluster below its own name.
+// a cluster below its own name. The rest of `$SYS/broker/` is not stored: see broker_topics.h.
 //
 // They are retained, so a new subscriber sees them at once; a value is published when it has
 // changed. Names follow the custom of other brokers where one exists. The topics of a dead node

@@ -139,6 +139,7 @@ bool Channel::write(mqtt::PublishFields& fields) {
     if (aliases_out_) aliases_out_->sent(choice, topic);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(fields.qos)];
+    context_.counters.payload_out += fields.payload.size();
     if (context_.traced || fields.stamp != 0) [[unlikely]] {
         fields.topic = topic;
         host_.on_sent(fields);
@@ -167,6 +168,7 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     host_.commit(size);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(offer.qos)];
+    context_.counters.payload_out += offer.message->payload.size();
     if (context_.traced || offer.message->stamp != 0) [[unlikely]] {
         mqtt::PublishFields fields = fields_of(*offer.message);
         fields.qos = offer.qos;

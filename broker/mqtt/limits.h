@@ -99,6 +99,8 @@ struct ChannelCounters {
     std::array<uint64_t, 3> publish_in{};    // by QoS, accepted from clients
     std::array<uint64_t, 3> publish_out{};   // by QoS, written to clients
     std::array<uint64_t, kDropCauses> dropped{};
+    uint64_t payload_in = 0;          // bytes, of publish_in
+    uint64_t payload_out = 0;         // bytes, of publish_out
     uint64_t in_flight = 0;           // QoS 1 and 2 out to clients now: the one that falls as well
     uint64_t queued_bytes = 0;        // in pending queues now; falls as well
     uint64_t burst_bytes = 0;         // in the outputs that hold a burst of QoS 0 now; the same

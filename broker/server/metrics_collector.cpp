@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/frontend/front_end_metrics.h"
+#include "broker/metrics/memory_watch.h"
 #include "cluster/link/transport.h"
 
 namespace quorate::broker {
@@ -26,20 +27,32 @@ void MetricsCollector::open(cluster::Cluster& cluster, const CredentialStore& cr
     cluster_ = &cluster;
     credentials_ = &credentials;
     sys_topics_.emplace(node_.metrics, cluster, node_.build.version, node_.deployment.sys_prefix);
+    sys_publisher_.emplace(node_, parts_.loops, cluster);
+    node_.status.want_sys_values = [this] { sys_publisher_->want_values(); };
 }
 
 void MetricsCollector::supervise() {
     node_.figures.look(*cluster_, node_.clock.now());
     if (const WorkPool* passwords = credentials_->passwords())
         node_.own_metrics.set<Metric::QueueDepth>(StageLabel::Pool, passwords->waiting());
-    publish_sys_topics();
+    sample_peaks();
+    const bool sys_enabled = node_.config.mqtt.sys_interval != kNever && node_.config.mqtt.retain;
+    if (sys_enabled) publish_sys_topics();
+    sys_publisher_->supervise(sys_enabled);
+}
+
+void MetricsCollector::sample_peaks() {
+    connections_peak_ = std::max(connections_peak_, node_.metrics.total(Metric::Connections));
+    memory_peak_ = std::max(memory_peak_, resident_bytes());
+    node_.own_metrics.set<Metric::ConnectionsPeak>(connections_peak_);
+    node_.own_metrics.set<Metric::MemoryPeak>(memory_peak_);
 }
 
 std::string MetricsCollector::metrics_page() {
     const cluster::Cluster* const cluster = parts_.health.serving();
     const std::string named =
         cluster != nullptr ? node_.figures.scrape(*cluster, parts_.listeners.groups()) : "";
-    return text_.page() + named;
+    return text_.page() + loads_.page() + named;
 }
 
 std::string MetricsCollector::groups_page() const {
@@ -63,10 +76,11 @@ void MetricsCollector::refresh_drain(MetricsShard& shard) const {
 void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     if (parts_.health.serving() == nullptr) return;  // its parts are still being made
     const cluster::ClusterCounts counts = cluster_->counts();
-    const uint64_t offline = counts.shards.sessions - counts.shards.attached;
+    const uint64_t offline =
+        counts.shards.sessions - std::min(counts.shards.sessions, counts.shards.attached);
     shard.set<Metric::Sessions>(SessionStateLabel::Connected, counts.shards.attached);
     shard.set<Metric::Sessions>(SessionStateLabel::Offline, offline);
-    shard.set<Metric::Subscriptions>(counts.shards.subscriptions + counts.filters);
+    shard.set<Metric::Subscriptions>(counts.shards.subscriptions);  // the loops add theirs
     shard.set<Metric::SharedGroups>(counts.shards.groups);
     shard.set<Metric::WillsPending>(counts.shards.wills_pending);
     shard.set<Metric::QueuedMessages>(counts.shards.queued_messages);
@@ -126,14 +140,19 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
 }
 
 void MetricsCollector::publish_sys_topics() {
-    if (node_.config.mqtt.sys_interval == kNever || !node_.config.mqtt.retain) return;
     const auto now = node_.clock.now();
     if (now - sys_published_ < node_.config.mqtt.sys_interval && sys_published_.count() != 0)
         return;
     sys_published_ = now;
+    text_.refresh();  // what the shards count reaches the metrics only then
+    loads_.sample(node_.metrics, now - node_.started);
     // What went to owners that were not there is published again, whether or not it has changed.
     const bool ready = parts_.health.readiness().ready;
     const bool again = !std::exchange(was_ready_, ready) && ready;
+    if (node_.deployment.has_peers && ready && clearings_left_ > 0) {
+        --clearings_left_;
+        sys_publisher_->clear_stored_values();
+    }
     const auto uptime =
         std::chrono::duration_cast<std::chrono::seconds>(now - node_.started).count();
     FrontEnd& front_end = *parts_.loops.front_ends().front();

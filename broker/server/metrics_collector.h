@@ -7,11 +7,13 @@
 #include <string>
 #include <vector>
 
+#include "broker/metrics/load_averages.h"
 #include "broker/metrics/sys_topics.h"
 #include "broker/security/credential_store.h"
 #include "broker/security/will_rights.h"
 #include "broker/server/listener_set.h"
 #include "broker/server/node_health.h"
+#include "broker/server/sys_publisher.h"
 
 namespace quorate::broker {
 
@@ -37,6 +39,7 @@ class MetricsCollector {
   private:
     void refresh_metrics(MetricsShard& shard);
     void refresh_drain(MetricsShard& shard) const;
+    void sample_peaks();
     void publish_sys_topics();
 
     NodeContext& node_;
@@ -50,6 +53,13 @@ class MetricsCollector {
     std::vector<ListenerCounts> reported_listeners_;
     uint64_t reported_wills_denied_ = 0;
 
+    LoadAverages loads_;
+    uint64_t connections_peak_ = 0;
+    uint64_t memory_peak_ = 0;
+
+    std::optional<SysPublisher> sys_publisher_;
+    // Intervals in which to look for stored values. Several, since leaders move after a start.
+    int clearings_left_ = 3;
     std::optional<SysTopics> sys_topics_;
     std::chrono::nanoseconds sys_published_{0};
     bool was_ready_ = false;  // when the $SYS topics were last published

@@ -217,6 +217,8 @@
            "File descriptors this process may open.") \
     METRIC(MemoryLimit, GaugeSet, Bytes, "quorate_memory_limit_bytes", NoLabel, \
            "Memory limit from which the overload levels are derived; 0: no limit.") \
+    METRIC(MemoryPeak, GaugeSet, Bytes, "quorate_memory_peak_bytes", NoLabel, \
+           "Most resident memory since the start, sampled every second.") \
     METRIC(MemoryUsed, GaugeSet, Bytes, "quorate_memory_used_bytes", MemoryLabel, \
            "Memory used by the buffers and caches that grow with the load.") \
     METRIC(DiskFree, GaugeSet, Bytes, "quorate_disk_free_bytes", NoLabel, \
@@ -260,6 +262,12 @@
            "Connected clients.") \
     METRIC(Sockets, Gauge, None, "quorate_sockets", TransportLabel, \
            "Open client sockets, including those that have no session yet.") \
+    METRIC(SocketsOpened, Counter, None, "quorate_sockets_opened_total", NoLabel, \
+           "Client sockets opened.") \
+    METRIC(ConnectionsPeak, GaugeSet, None, "quorate_connections_peak", NoLabel, \
+           "Most clients connected at once since the start, sampled every second.") \
+    METRIC(SysSubscribers, Gauge, None, "quorate_sys_subscribers", NoLabel, \
+           "Connected clients that subscribe to statistics below $SYS/broker/.") \
     METRIC(ConnectionLimit, GaugeSet, None, "quorate_connection_limit", NoLabel, \
            "Sum of max_connections over all listeners.") \
     METRIC(Connects, Counter, None, "quorate_connects_total", ConnectResult, \
@@ -344,6 +352,10 @@
            "PUBLISH packets accepted from clients.") \
     METRIC(PublishDelivered, Counter, None, "quorate_publish_delivered_total", QosLabel, \
            "PUBLISH packets sent to clients.") \
+    METRIC(PayloadReceived, Counter, Bytes, "quorate_payload_received_bytes_total", NoLabel, \
+           "Payload bytes of the PUBLISH packets accepted from clients.") \
+    METRIC(PayloadDelivered, Counter, Bytes, "quorate_payload_delivered_bytes_total", NoLabel, \
+           "Payload bytes of the PUBLISH packets sent to clients.") \
     METRIC(PublishDropped, Counter, None, "quorate_publish_dropped_total", DropReason, \
            "Messages that were not delivered to a subscriber, by reason.") \
     METRIC(PublishUnmatched, Counter, None, "quorate_publish_unmatched_total", NoLabel, \

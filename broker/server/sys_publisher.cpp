@@ -1,0 +1,118 @@
+#include "broker/server/sys_publisher.h"
+
+#include <csignal>
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include <quorate/v1/inspect.pb.h>
+#include <unistd.h>
+
+#include "cluster/runtime/node_look.h"
+
+namespace quorate::broker {
+
+// One question to every running node.
+struct SysPublisher::Round {
+    bool periodic = false;
+    std::mutex mutex;  // guards what follows
+    std::size_t awaited = 0;
+    std::map<NodeId, std::string> answers;
+
+    [[nodiscard]] bool complete() {
+        const std::lock_guard lock(mutex);
+        return awaited == 0;
+    }
+};
+
+void SysPublisher::want_values() {
+    if (!wanted_.exchange(true)) ::kill(::getpid(), SIGUSR1);
+}
+
+void SysPublisher::supervise(bool enabled) {
+    if (round_ != nullptr) {
+        if (!round_->complete()) return;
+        finish_round(*std::exchange(round_, nullptr));
+    }
+    const auto now = node_.clock.now();
+    const bool wanted = wanted_.exchange(false);
+    if (!enabled) {
+        if (wanted) give_to_loops(std::make_shared<const SysValues>());
+        return;
+    }
+    if (node_.metrics.total(Metric::SysSubscribers) == 0) interval_began_ = now;
+    const bool due = now - interval_began_ >= node_.config.mqtt.sys_interval;
+    if (due) interval_began_ = now;
+    if (due || wanted) begin_round(due);
+}
+
+void SysPublisher::begin_round(bool periodic) {
+    const std::vector<NodeId> nodes = cluster_.running();
+    round_ = std::make_shared<Round>();
+    round_->periodic = periodic;
+    round_->awaited = nodes.size();
+    v1::NodeQuestion question;
+    question.mutable_upkeep()->mutable_metrics();
+    for (const NodeId node : nodes) {
+        cluster_.ask_broker(node, question.SerializeAsString(),
+                            [round = round_, node](Result<std::string> answer) {
+                                const std::lock_guard lock(round->mutex);
+                                if (answer.ok()) round->answers[node] = std::move(answer).value();
+                                if (--round->awaited == 0) ::kill(::getpid(), SIGUSR1);
+                            });
+    }
+}
+
+void SysPublisher::finish_round(const Round& round) {
+    std::vector<NodeSamples> nodes;
+    NodeId publisher;
+    for (const auto& [node, bytes] : round.answers) {
+        v1::MetricListReply reply;
+        if (!reply.ParseFromString(bytes)) continue;
+        NodeSamples& samples = nodes.emplace_back();
+        for (const v1::Sample& sample : reply.samples())
+            samples.add(sample.metric(), sample.value());
+        if (publisher == NodeId() && samples.get("quorate_sys_subscribers") > 0) publisher = node;
+    }
+    if (nodes.empty()) return;  // loops that wait ask again
+    SysValues values = broker_topics(nodes, node_.build.version, node_.clock.wall());
+    if (!node_.deployment.has_peers) {
+        std::erase_if(values,
+                      [](const SysValue& each) { return stored_when_standalone(each.topic); });
+    }
+    auto shared = std::make_shared<const SysValues>(std::move(values));
+    wanted_.store(false);
+    give_to_loops(shared);
+    if (round.periodic && publisher == node_of(cluster_.incarnation()))
+        publish(std::move(shared), false);
+}
+
+void SysPublisher::clear_stored_values() {
+    SysValues stale;
+    for (SysValue& value : broker_topics({}, {}, {})) {
+        if (!stored_when_standalone(value.topic)) continue;
+        const auto owner = cluster_.look().topic(value.topic).owner;
+        if (owner && owner->retained_bytes) stale.push_back({std::move(value.topic), {}});
+    }
+    if (!stale.empty()) publish(std::make_shared<const SysValues>(std::move(stale)), true);
+}
+
+void SysPublisher::give_to_loops(const std::shared_ptr<const SysValues>& values) {
+    for (FrontEnd* loop : loops_.front_ends())
+        loop->post([loop, values] { loop->sys().on_values(values); });
+}
+
+void SysPublisher::publish(std::shared_ptr<const SysValues> values, bool retain) {
+    FrontEnd* const loop = loops_.front_ends().front();
+    loop->post([loop, all = std::move(values), retain] {
+        for (const SysValue& value : *all) {
+            mqtt::MessageView message;
+            message.topic = value.topic;
+            message.payload = value.payload;
+            message.retain = retain;
+            loop->publishes().publish_own(message);
+        }
+    });
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,49 @@
+// Gathers the metrics of all nodes for the statistics below `$SYS/broker/`, while a client of this
+// node subscribes to them. New subscribers get the values from their loop's SysDesk. Every
+// mqtt.sys_interval, the lowest node that has a subscriber publishes them for the whole cluster, at
+// QoS 0 and not retained. So nothing is written to disk, and no node's failure needs an election.
+//
+// Thread: the main thread, unless a method says otherwise; it never waits for another node.
+// Owner: the metrics collector. Errors: a node that does not answer is left out of the sums.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+
+#include "broker/metrics/broker_topics.h"
+#include "broker/server/loop_group.h"
+#include "broker/server/node_context.h"
+
+namespace quorate::broker {
+
+class SysPublisher {
+  public:
+    SysPublisher(NodeContext& node, const LoopGroup& loops, cluster::Cluster& cluster)
+        : node_(node), loops_(loops), cluster_(cluster) {}
+
+    // A loop has a new subscriber and no recent values. Thread: any.
+    void want_values();
+    // About once a second, and soon after SIGUSR1. `enabled`: the options allow `$SYS` topics.
+    void supervise(bool enabled);
+    // A cluster that was restored from the backup of a standalone node has that node's last values
+    // as retained messages. Clears those of the shards that are led here.
+    void clear_stored_values();
+
+  private:
+    struct Round;
+
+    void begin_round(bool periodic);
+    void finish_round(const Round& round);
+    void give_to_loops(const std::shared_ptr<const SysValues>& values);
+    void publish(std::shared_ptr<const SysValues> values, bool retain);
+
+    NodeContext& node_;
+    const LoopGroup& loops_;
+    cluster::Cluster& cluster_;
+    std::atomic<bool> wanted_{false};
+    std::shared_ptr<Round> round_;  // under way; shared with the replies
+    std::chrono::nanoseconds interval_began_{0};
+};
+
+}  // namespace quorate::broker
