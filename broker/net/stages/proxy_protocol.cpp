@@ -34,6 +34,18 @@ bool parse_host(std::string_view text, PeerAddress::Family family, PeerAddress& 
     return inet_pton(kind, zero_ended.c_str(), into.bytes.data()) == 1;
 }
 
+// A proxy with a dual-stack socket reports an IPv4 client as ::ffff:a.b.c.d (RFC 4291 §2.5.5.2).
+PeerAddress unmapped(const PeerAddress& address) {
+    constexpr std::array<uint8_t, 12> kPrefix = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
+    if (address.family != PeerAddress::Family::V6 ||
+        !std::equal(kPrefix.begin(), kPrefix.end(), address.bytes.begin())) {
+        return address;
+    }
+    PeerAddress four{{}, address.port, PeerAddress::Family::V4};
+    std::memcpy(four.bytes.data(), &address.bytes[kPrefix.size()], 4);
+    return four;
+}
+
 std::vector<std::string_view> split(std::string_view line) {
     std::vector<std::string_view> fields;
     while (true) {
@@ -107,7 +119,7 @@ void ProxyParser::parse_text() {
         static_cast<void>(fail("PROXY header: malformed addresses"));
         return;
     }
-    source_ = source;
+    source_ = unmapped(source);
     state_ = State::Done;
 }
 
@@ -161,7 +173,7 @@ void ProxyParser::parse_binary() {
         std::memcpy(source.bytes.data(), addresses, 16);
         source.port = big_endian(addresses + 32);
     }
-    source_ = source;
+    source_ = unmapped(source);
     state_ = State::Done;
 }
 
