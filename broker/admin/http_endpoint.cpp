@@ -163,7 +163,8 @@ void HttpConnection::take_request(size_t head_bytes, HttpOutput& out) {
     parser.put(boost::asio::buffer(buffer_.data(), head_bytes), failure);
     const bool has_body =
         parser.is_header_done() && (parser.chunked() || parser.content_length().value_or(0) > 0);
-    if (failure || !parser.is_header_done() || has_body || parser.upgrade()) {
+    // An offer to upgrade, as to h2c, is ignored (RFC 9110 §7.8).
+    if (failure || !parser.is_header_done() || has_body) {
         refuse(400, out);
         return;
     }
@@ -186,9 +187,8 @@ void HttpConnection::take_request(size_t head_bytes, HttpOutput& out) {
 
 void HttpConnection::refuse(unsigned status, HttpOutput& out) {
     endpoint_.shard_.add<Metric::HttpRequests>(label_of(status));
-    const char* text = status == 431
-                           ? "the request header exceeds limits.http_header"
-                           : "the request is malformed, has a body or asks for an upgrade";
+    const char* text = status == 431 ? "the request header exceeds limits.http_header"
+                                     : "the request is malformed or has a body";
     out.bytes += response(plain(status, text), false, false);
     closed_ = true;
 }

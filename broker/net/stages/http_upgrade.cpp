@@ -89,6 +89,22 @@ bool is_this_machine(std::string_view host) {
             host.find_first_not_of("0123456789.") == std::string_view::npos);
 }
 
+// Paho and other libraries send the address that they dial as Origin. So does a page whose name was
+// rebound to this broker, but a page cannot keep its browser from sending User-Agent.
+bool is_library(const http::fields& request, const UpgradeRules& rules) {
+    if (request.count(http::field::user_agent) != 0) return false;
+    const std::string_view origin = view_of(request[http::field::origin]);
+    const std::size_t scheme = origin.find("://");
+    if (scheme == std::string_view::npos) return false;
+    const std::string_view dialed = origin.substr(scheme + 3);
+    const std::string_view host = view_of(request[http::field::host]);
+    // A reverse proxy may drop the port from Host.
+    if (!same_without_case(dialed, host) && !same_without_case(without_port(dialed), host))
+        return false;
+    // Rebinding cannot reach a broker from an https page, which may only open verified connections.
+    return !rules.local || origin.starts_with("https:") || is_this_machine(without_port(host));
+}
+
 bool may_connect(std::string_view origin, std::string_view host, const UpgradeRules& rules) {
     if (!rules.origins.empty()) {
         return std::ranges::any_of(rules.origins, [&](const std::string& allowed) {
@@ -144,10 +160,10 @@ void HttpUpgrade::decide(OutputBuffer& out) {
     subprotocol_ = choose_subprotocol(request);
 
     if (request.method() != http::verb::get || request.version() != 11 ||
-        request.count(http::field::host) != 1 || request.has_content_length() ||
+        request.count(http::field::host) != 1 || parser.content_length().value_or(0) != 0 ||
         request.chunked()) {
         refuse(400, "not a WebSocket request", out);
-    } else if (path != rules_->path && path != "/") {
+    } else if (path != rules_->path && path != "/" && rules_->path != "/*") {
         refuse(404, "no such path", out);
     } else if (!has_token(request, http::field::upgrade, "websocket") ||
                !has_token(request, http::field::connection, "upgrade")) {
@@ -156,7 +172,8 @@ void HttpUpgrade::decide(OutputBuffer& out) {
         refuse(426, "WebSocket version is not 13", out);
     } else if (!is_valid_key(key)) {
         refuse(400, "malformed Sec-WebSocket-Key", out);
-    } else if (!origin.empty() && !may_connect(origin, host, *rules_)) {
+    } else if (!origin.empty() && !may_connect(origin, host, *rules_) &&
+               !is_library(request, *rules_)) {
         refuse(403, "Origin is not allowed by the listener's `origins`", out);
     } else if (subprotocol_.empty()) {
         refuse(400, "Sec-WebSocket-Protocol does not offer mqtt", out);

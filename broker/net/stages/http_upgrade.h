@@ -15,10 +15,11 @@
 namespace quorate::broker {
 
 struct UpgradeRules {
-    std::string path = "/mqtt";  // "/" is always accepted too
+    std::string path = "/mqtt";  // "/" is always accepted too; "/*": every path
     // Values of Origin that may connect, compared without case; "*": any. Empty: pages of the host
     // that the request is for, or a page of any site could connect in the name of who looks at it.
-    // A request without Origin does not come from a browser and is not concerned.
+    // A request without Origin does not come from a browser and is not concerned; nor is
+    // one without User-Agent whose Origin is the address that it dials.
     std::vector<std::string> origins;
     // Only this machine reaches the listener: a name that resolves to it now may be anybody's.
     bool local = false;
