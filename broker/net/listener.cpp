@@ -187,6 +187,9 @@ Status ListenerGroup::bind_unix() {
     if (!fd || ::bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) != 0)
         return failed(options_.address, "", errno);
     unlink_on_close_ = true;
+    // Nobody can connect before listen(), so the mode that bind() gave opens no gap.
+    if (::chmod(path.c_str(), options_.socket_mode) != 0)
+        return failed(options_.address, "cannot set socket_mode", errno);
     sockets_.push_back(std::move(fd));
     return {};
 }

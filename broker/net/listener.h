@@ -37,6 +37,7 @@ struct ListenerOptions {
     // Sockets of the node that have no session yet; outlives the listener. Null: not counted.
     const std::atomic<uint64_t>* unauthenticated = nullptr;
     uint32_t reserved_descriptors = 256;  // accepting pauses when only so many are left
+    uint32_t socket_mode = 0700;          // of a Unix socket's file
     // Of WebSocket listeners: `path` is the address's.
     UpgradeRules websocket;
 };

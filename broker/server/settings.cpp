@@ -52,6 +52,10 @@ TransportKind transport_kind(Transport transport) {
     return TransportKind::Tcp;
 }
 
+TlsVersion tls_version(TlsVersionOption version) {
+    return version == TlsVersionOption::Tls12 ? TlsVersion::Tls12 : TlsVersion::Tls13;
+}
+
 cluster::SharedStrategy strategy(SharedStrategy from) {
     switch (from) {
         case SharedStrategy::RoundRobin:
@@ -316,6 +320,7 @@ ListenerOptions listener_options(const Config& config, const ListenerConfig& lis
     options.address.port = listener.url.port;
     options.address.path = listener.url.path;
     options.proxy_protocol = listener.proxy_protocol;
+    options.socket_mode = listener.socket_mode;
     options.connections_max = listener.max_connections;
     options.connect_limits = connect_limits(config);
     options.websocket.origins = listener.origins;
@@ -368,7 +373,14 @@ TlsOptions tls_options(const TlsFiles& files) {
         options.others.push_back({each.cert, each.key, each.key_password_file, each.ocsp});
     options.psk_file = files.psk_file;
     options.ca_file = files.ca;
+    options.ca_dir = files.ca_dir;
     options.crl_file = files.crl;
+    options.psk_hint = files.psk_hint;
+    options.min_version = tls_version(files.min_version);
+    options.max_version = tls_version(files.max_version);
+    options.ciphers = files.ciphers;
+    options.ciphersuites = files.ciphersuites;
+    options.groups = files.groups;
     switch (files.verify_client) {
         case VerifyClient::None:
             options.verify_client = ClientCertificate::None;

@@ -23,29 +23,19 @@ constexpr uint64_t kMib = 1U << 20;
 void check_tls(const TlsFiles& files, const std::string& section,
                std::vector<ConfigProblem>& problems) {
     for (const TlsFault& fault : check_tls_files(tls_options(files))) {
-        std::string_view key;
-        switch (fault.option) {
-            case TlsFault::Option::Certificate:
-                key = "cert";
-                break;
-            case TlsFault::Option::Key:
-                key = "key";
-                break;
-            case TlsFault::Option::Authority:
-                key = "ca";
-                break;
-            case TlsFault::Option::Revocations:
-                key = "crl";
-                break;
-            case TlsFault::Option::Other:
-                key = "sni";
-                break;
-            case TlsFault::Option::PresharedKeys:
-                key = "psk_file";
-                break;
-        }
-        problems.push_back({fmt::format("{}.{}", section, key), fault.expected});
+        problems.push_back({fmt::format("{}.{}", section, option_name(fault.option)),
+                            fault.expected, "", fault.warning});
     }
+}
+
+// Of a gRPC service that the broker calls.
+void check_client_tls(const std::string& cert, const std::string& key, const std::string& ca,
+                      const std::string& section, std::vector<ConfigProblem>& problems) {
+    TlsFiles files;
+    files.cert = cert;
+    files.key = key;
+    files.ca = ca;
+    check_tls(files, section, problems);
 }
 
 // Only that it names some node: a renamed node may still run under the name in its certificate.
@@ -170,12 +160,9 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
         problems.push_back({"auth.client_ids", rule.error().message});
     }
     const HookConfig& hook = config.auth.hook;
-    check_file(hook.ca, R_OK, "auth.hook.ca", problems);
-    check_file(hook.cert, R_OK, "auth.hook.cert", problems);
-    check_file(hook.key, R_OK, "auth.hook.key", problems);
-    check_file(config.tracing.ca, R_OK, "tracing.ca", problems);
-    check_file(config.tracing.cert, R_OK, "tracing.cert", problems);
-    check_file(config.tracing.key, R_OK, "tracing.key", problems);
+    check_client_tls(hook.cert, hook.key, hook.ca, "auth.hook", problems);
+    const auto& tracing = config.tracing;
+    check_client_tls(tracing.cert, tracing.key, tracing.ca, "tracing", problems);
     check_memory(config, problems);
     return problems;
 }

@@ -1,9 +1,7 @@
 #include "broker/net/stages/psk_keys.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
-#include <fstream>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,14 +9,12 @@
 #include <openssl/ssl.h>
 
 #include "proto/base/text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr unsigned char kAes128GcmSha256[] = {0x13, 0x01};
-// A shared key goes with suites of SHA-256 alone, so these come first.
-constexpr const char* kSuites13 =
-    "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384";
 
 int slot_of_keys() {
     static const int index =
@@ -74,19 +70,42 @@ int digit(char c) {
     return -1;
 }
 
-// Empty when it is no key.
-std::string from_hex(std::string_view text) {
-    std::string out;
-    if (text.size() % 2 != 0 || text.size() < 2 * PskKeys::kKeyBytesMin ||
-        text.size() > 2 * PskKeys::kKeyBytesMax) {
-        return out;
-    }
-    out.reserve(text.size() / 2);
-    for (std::size_t i = 0; i < text.size(); i += 2) {
-        const int high = digit(text[i]);
-        const int low = digit(text[i + 1]);
-        if (high < 0 || low < 0) return {};
-        out.push_back(static_cast<char>(high * 16 + low));
+std::string_view unquoted(std::string_view text) {
+    text = trim_blanks(text);
+    const bool quoted = text.size() >= 2 && text.front() == text.back() &&
+                        (text.front() == '"' || text.front() == '\'');
+    return quoted ? text.substr(1, text.size() - 2) : text;
+}
+
+struct Entry {
+    std::string_view identity;
+    std::string_view digits;  // empty: the text does not end in a colon and a key
+};
+
+// An identity may contain colons.
+Entry split_entry(std::string_view text) {
+    const std::size_t colon = text.rfind(':');
+    if (colon == std::string_view::npos) return {};
+    std::string_view digits = unquoted(text.substr(colon + 1));
+    if (digits.starts_with("0x") || digits.starts_with("0X")) digits.remove_prefix(2);
+    if (std::ranges::any_of(digits, [](char c) { return digit(c) < 0; })) return {};
+    return {unquoted(text.substr(0, colon)), digits};
+}
+
+// A # begins a comment only after a key, since an identity may contain one too.
+Entry entry_of(std::string_view line) {
+    const std::size_t comment = std::min(line.find(" #"), line.find("\t#"));
+    const Entry entry = split_entry(line.substr(0, comment));
+    return entry.digits.empty() ? split_entry(line) : entry;
+}
+
+// As in mosquitto, an odd number of digits has a 0 in front.
+std::string from_hex(std::string_view digits) {
+    std::string out((digits.size() + 1) / 2, '\0');
+    std::size_t at = digits.size() % 2;
+    for (const char each : digits) {
+        char& byte = out[at++ / 2];
+        byte = static_cast<char>(byte * 16 + digit(each));
     }
     return out;
 }
@@ -94,41 +113,45 @@ std::string from_hex(std::string_view text) {
 }  // namespace
 
 Result<std::unique_ptr<const PskKeys>> PskKeys::load(const std::string& file) {
-    errno = 0;
-    std::ifstream in(file, std::ios::binary);
-    std::string text(kBytesMax + 1, '\0');
-    in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    text.resize(static_cast<std::size_t>(in.gcount()));
-    if (in.bad() || (text.empty() && errno != 0)) {
-        return Error{ErrorCode::InvalidArgument, fmt::format("{}: {}", file, std::strerror(errno))};
-    }
+    Result<std::string> content = read_file_bytes(file, kBytesMax);
+    if (!content) return Error{ErrorCode::InvalidArgument, content.error().message};
+    auto keys = parse(*content, file);
+    OPENSSL_cleanse(content->data(), content->size());
+    return keys;
+}
+
+Result<std::unique_ptr<const PskKeys>> PskKeys::parse(std::string_view content,
+                                                      const std::string& file) {
     auto made = std::make_unique<PskKeys>(Passkey{});
-    const Status read = text.size() > kBytesMax
-                            ? Error{ErrorCode::InvalidArgument, file + ": expected at most 16 MiB"}
-                            : made->parse(text, file);
-    OPENSSL_cleanse(text.data(), text.size());
-    if (!read.ok()) return read.error();
+    const Status read =
+        for_each_line(content, file, [&made](const TextLine& line) { return made->add(line); });
+    if (!read) return read.error();
+    if (made->keys_.empty())
+        return Error{ErrorCode::InvalidArgument,
+                     file + ": expected at least one identity:KEY line"};
     return std::unique_ptr<const PskKeys>(std::move(made));
 }
 
-Status PskKeys::parse(std::string_view text, const std::string& file) {
-    for (std::size_t line = 1; !text.empty(); ++line) {
-        const std::string_view item = take_line(text);
-        if (item.empty() || item.starts_with('#')) continue;
-        const std::size_t colon = std::min(item.rfind(':'), item.size());
-        const std::string_view identity = item.substr(0, colon);
-        std::string key = from_hex(item.substr(std::min(colon + 1, item.size())));
-        if (!is_printable_name(identity, kIdentityBytesMax) || key.empty() ||
-            keys_.contains(identity)) {
-            return Error{ErrorCode::InvalidArgument,
-                         fmt::format("{}:{}: expected identity:KEY with a unique identity and a "
-                                     "key of 32 to 128 hexadecimal digits",
-                                     file, line)};
-        }
-        keys_.emplace(identity, std::move(key));
+Status PskKeys::add(const TextLine& line) {
+    const Entry entry = entry_of(line.text);
+    if (entry.digits.empty())
+        return line.error("expected identity:KEY, with the key in hexadecimal digits");
+    if (!is_printable_name(entry.identity, kIdentityBytesMax)) {
+        return line.error(fmt::format(
+            "expected an identity of 1 to {} bytes without control characters", kIdentityBytesMax));
     }
-    if (!keys_.empty()) return {};
-    return Error{ErrorCode::InvalidArgument, file + ": expected at least one identity:KEY line"};
+    if (entry.digits.size() > 2 * kKeyBytesMax)
+        return line.error(fmt::format("expected a key of at most {} bytes", kKeyBytesMax));
+    if (keys_.contains(entry.identity))
+        return line.error("expected each identity once; an earlier line has this one");
+    const std::string& key = keys_.emplace(entry.identity, from_hex(entry.digits)).first->second;
+    if (key.size() < kKeyBytesAdvised && warning_.empty()) {
+        warning_ = line.error(fmt::format("a key of fewer than {} bytes can be guessed from a "
+                                          "recorded handshake",
+                                          kKeyBytesAdvised))
+                       .message;
+    }
+    return {};
 }
 
 PskKeys::~PskKeys() {
@@ -140,7 +163,6 @@ void PskKeys::install(ssl_ctx_st* context) const {
     SSL_CTX_set_ex_data(context, slot_of_keys(), const_cast<PskKeys*>(this));
     SSL_CTX_set_psk_find_session_callback(context, find_session);
     SSL_CTX_set_psk_server_callback(context, find_key);
-    SSL_CTX_set_ciphersuites(context, kSuites13);
     SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
     SSL_CTX_set_num_tickets(context, 0);
 }

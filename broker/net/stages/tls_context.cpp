@@ -9,39 +9,20 @@
 #include <fmt/format.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/sha.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 
+#include "broker/net/stages/tls_protocol.h"
 #include "broker/net/stages/tls_stream.h"
 #include "proto/base/hash.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::broker {
 
 namespace {
 
-// TLS 1.2: forward secrecy and authenticated encryption only (RFC 9325 §4.2). TLS 1.3 has no other.
-constexpr const char* kCiphers12 = "ECDHE+AESGCM:ECDHE+CHACHA20";
-constexpr const char* kGroups = "X25519:P-256";
 constexpr std::string_view kSessionIdContext = "quorate";
-// The same of a shared key, for devices that do not speak 1.3.
-constexpr const char* kCiphers12Psk = "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE-PSK-CHACHA20-POLY1305";
-
-// In the place of a callback, without which OpenSSL would ask the terminal.
-void* no_password() {
-    return const_cast<char*>("");
-}
-
-using X509Ptr = std::unique_ptr<X509, decltype(&X509_free)>;
-using PrivateKeyPtr = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
-using BioPtr = std::unique_ptr<BIO, decltype(&BIO_free_all)>;
-
-// Null when there is none; OpenSSL's queue says why.
-X509* read_certificate(const std::string& file) {
-    const BioPtr in(BIO_new_file(file.c_str(), "re"), BIO_free_all);
-    return in ? PEM_read_bio_X509(in.get(), nullptr, nullptr, no_password()) : nullptr;
-}
 
 // A list has to speak of the client's certificate; of the authorities above it one may.
 int list_is_optional_above(int good, X509_STORE_CTX* chain) noexcept {
@@ -53,23 +34,63 @@ int list_is_optional_above(int good, X509_STORE_CTX* chain) noexcept {
     return 1;
 }
 
+Error rejected_settings() {
+    return {ErrorCode::InvalidArgument,
+            fmt::format("TLS: OpenSSL rejected the settings: {}", pem::openssl_reason())};
+}
+
+bool add_to_store(X509_STORE* store, const pem::Bundle& bundle) {
+    const auto add_certificate = [store](const pem::Certificate& each) {
+        return X509_STORE_add_cert(store, each.get()) == 1;
+    };
+    const auto add_crl = [store](const pem::Crl& each) {
+        return X509_STORE_add_crl(store, each.get()) == 1;
+    };
+    return std::ranges::all_of(bundle.certificates, add_certificate) &&
+           std::ranges::all_of(bundle.crls, add_crl);
+}
+
+// Clients choose their certificate by these names.
+bool announce_authorities(SSL_CTX* context, const pem::Bundle& bundle) {
+    std::vector<const X509_NAME*> announced;
+    for (const pem::Certificate& each : bundle.certificates) {
+        const X509_NAME* const name = X509_get_subject_name(each.get());
+        const auto same = [name](const X509_NAME* other) {
+            return X509_NAME_cmp(name, other) == 0;
+        };
+        if (std::ranges::any_of(announced, same)) continue;
+        announced.push_back(name);
+        if (SSL_CTX_add_client_CA(context, each.get()) != 1) return false;
+    }
+    return true;
+}
+
 Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
     if (options.verify_client == ClientCertificate::None) return {};
-    if (options.ca_file.empty()) {
+    if (options.ca_file.empty() && options.ca_dir.empty()) {
         return Error{ErrorCode::InvalidArgument,
-                     "TLS: verify_client requires a CA file; set the ca option"};
+                     "TLS: verify_client requires a CA; set the ca or ca_dir option"};
     }
-    if (SSL_CTX_load_verify_file(context, options.ca_file.c_str()) != 1)
-        return unusable_file("ca", options.ca_file);
-    STACK_OF(X509_NAME)* names = SSL_load_client_CA_file(options.ca_file.c_str());
-    if (names == nullptr) return unusable_file("ca", options.ca_file);
-    SSL_CTX_set_client_CA_list(context, names);  // takes them over
+    X509_STORE* const store = SSL_CTX_get_cert_store(context);
+    if (!options.ca_file.empty()) {
+        const auto bundle = pem::read_authorities(options.ca_file);
+        if (!bundle) return tls_error(bundle.error());
+        if (!add_to_store(store, *bundle)) return rejected_settings();
+        // The names of a directory may not fit a device's buffer, and a part would mislead clients.
+        if (options.ca_dir.empty() && !announce_authorities(context, *bundle))
+            return rejected_settings();
+    }
+    if (!options.ca_dir.empty()) {
+        auto bundle = pem::read_authority_directory(options.ca_dir);
+        if (!bundle) return tls_error(bundle.error());
+        if (options.crl_file.empty()) bundle->crls.clear();
+        if (!add_to_store(store, *bundle)) return rejected_settings();
+    }
     if (!options.crl_file.empty()) {
-        X509_STORE* store = SSL_CTX_get_cert_store(context);
-        X509_LOOKUP* lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
-        if (lookup == nullptr ||
-            X509_load_crl_file(lookup, options.crl_file.c_str(), X509_FILETYPE_PEM) < 1)
-            return unusable_file("crl", options.crl_file);
+        auto bundle = pem::read_crls(options.crl_file);
+        if (!bundle) return tls_error(bundle.error());
+        bundle->certificates.clear();  // being in this file does not make one trusted
+        if (!add_to_store(store, *bundle)) return rejected_settings();
         X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
     }
     int mode = SSL_VERIFY_PEER;
@@ -79,18 +100,14 @@ Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
     return {};
 }
 
-bool set_rules(SSL_CTX* context, const char* ciphers) {
+bool set_rules(SSL_CTX* context, const TlsOptions& options) {
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     // An idle connection gives its record buffers back: 22 KB instead of 55.
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);  // tickets only
     SSL_CTX_set_num_tickets(context, 1);
-    SSL_CTX_set_default_passwd_cb_userdata(context, no_password());
-    return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
-           SSL_CTX_set_cipher_list(context, ciphers) == 1 &&
-           SSL_CTX_set1_groups_list(context, kGroups) == 1 &&
-           SSL_CTX_set_max_early_data(context, 0) == 1 &&
+    return set_tls_protocol(context, options) && SSL_CTX_set_max_early_data(context, 0) == 1 &&
            SSL_CTX_set_session_id_context(
                context, reinterpret_cast<const unsigned char*>(kSessionIdContext.data()),
                static_cast<unsigned>(kSessionIdContext.size())) == 1;
@@ -146,20 +163,23 @@ TlsContext::~TlsContext() {
 Status TlsContext::add(const TlsIdentityFiles& files, const TlsOptions& options) {
     TlsIdentity& identity = *identities_.emplace_back(std::make_unique<TlsIdentity>());
     SSL_CTX* const context = identity.context();
-    if (context == nullptr ||
-        !set_rules(context, psk_keys_ != nullptr ? kCiphers12Psk : kCiphers12) ||
-        !ticket_keys_->install(context)) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("TLS: OpenSSL rejected the settings: {}", openssl_reason())};
-    }
+    if (context == nullptr || !set_rules(context, options) || !ticket_keys_->install(context))
+        return rejected_settings();
     if (psk_keys_ != nullptr) psk_keys_->install(context);
     const bool shown = psk_keys_ == nullptr || !files.certificate_file.empty();
     if (Status status = shown ? identity.load(files) : Status(); !status) return status;
-    return load_client_authority(context, options);
+    if (Status status = load_client_authority(context, options); !status) return status;
+    // With pre-shared keys there are no tickets.
+    if (psk_keys_ == nullptr && !ticket_expiry_.install(context)) return rejected_settings();
+    return {};
 }
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& options) {
     ERR_clear_error();
+    if (const std::vector<TlsFault> faults = check_tls_protocol(options); !faults.empty()) {
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("TLS: {}: {}", option_name(faults[0].option), faults[0].expected)};
+    }
     auto made = std::make_shared<TlsContext>(Passkey{});
     made->bio_method_ = TlsStream::make_bio_method();
     if (made->bio_method_ == nullptr)
@@ -213,47 +233,61 @@ uint64_t TlsContext::shared_key_mark(std::string_view identity) const {
     return mark_of_bytes(digest.data(), digest.size(), hash64(identity));
 }
 
+std::string_view option_name(TlsFault::Option option) {
+    using Option = TlsFault::Option;
+    switch (option) {
+        case Option::Certificate:
+            return "cert";
+        case Option::Key:
+            return "key";
+        case Option::Authority:
+            return "ca";
+        case Option::Revocations:
+            return "crl";
+        case Option::Other:
+            return "sni";
+        case Option::PresharedKeys:
+            return "psk_file";
+        case Option::AuthorityDirectory:
+            return "ca_dir";
+        case Option::PskHint:
+            return "psk_hint";
+        case Option::MinVersion:
+            return "min_version";
+        case Option::Ciphers:
+            return "ciphers";
+        case Option::Ciphersuites:
+            return "ciphersuites";
+        case Option::Groups:
+            return "groups";
+    }
+    return "cert";
+}
+
 std::vector<TlsFault> check_tls_files(const TlsOptions& options) {
     using Option = TlsFault::Option;
-    std::vector<TlsFault> faults;
-    const auto add = [&](Option option, std::string_view expected, const std::string& file) {
-        const std::string reason = openssl_reason();
-        faults.push_back(
-            {option, fmt::format("expected {} in \"{}\": {}", expected, file, reason)});
+    std::vector<TlsFault> faults = check_tls_protocol(options);
+    const auto check = [&faults](Option option, const auto& read) {
+        if (!read) faults.push_back({option, read.error().message});
     };
-    ERR_clear_error();
-    X509Ptr leaf(nullptr, X509_free);
-    if (const std::string& file = options.certificate_file; !file.empty()) {
-        leaf.reset(read_certificate(file));
-        if (!leaf) add(Option::Certificate, "a PEM certificate", file);
+    pem::Certificate leaf;
+    if (!options.certificate_file.empty()) {
+        auto chain = pem::read_chain(options.certificate_file);
+        check(Option::Certificate, chain);
+        if (chain) leaf = std::move(chain->certificates.front());
     }
-    if (const std::string& file = options.key_file; !file.empty()) {
-        const std::string& password = options.key_password_file;
-        const PrivateKeyPtr key(read_private_key(file, password), EVP_PKEY_free);
-        if (!key) {
-            add(Option::Key,
-                password.empty() ? "an unencrypted PEM private key (or set key_password_file)"
-                                 : "a PEM private key that key_password_file decrypts",
-                file);
-        } else if (leaf && X509_check_private_key(leaf.get(), key.get()) != 1) {
-            add(Option::Key, "the private key that matches the certificate", file);
-        }
-    }
-    if (const std::string& file = options.ca_file; !file.empty()) {
-        const X509Ptr authority(read_certificate(file), X509_free);
-        if (!authority) add(Option::Authority, "PEM CA certificates", file);
-    }
-    if (const std::string& file = options.crl_file; !file.empty()) {
-        const BioPtr in(BIO_new_file(file.c_str(), "re"), BIO_free_all);
-        X509_CRL* const list =
-            in ? PEM_read_bio_X509_CRL(in.get(), nullptr, nullptr, no_password()) : nullptr;
-        if (list == nullptr) add(Option::Revocations, "a PEM revocation list (CRL)", file);
-        X509_CRL_free(list);
-    }
+    if (const std::string& file = options.key_file; !file.empty())
+        check(Option::Key, pem::read_private_key(file, options.key_password_file, leaf.get()));
+    if (!options.ca_file.empty()) check(Option::Authority, pem::read_authorities(options.ca_file));
+    if (!options.ca_dir.empty())
+        check(Option::AuthorityDirectory, pem::read_authority_directory(options.ca_dir));
+    if (!options.crl_file.empty()) check(Option::Revocations, pem::read_crls(options.crl_file));
     if (const std::string& file = options.psk_file; !file.empty()) {
         if (const auto keys = PskKeys::load(file); !keys) {
             faults.push_back(
                 {Option::PresharedKeys, "expected valid pre-shared keys: " + keys.error().message});
+        } else if (const std::string& warning = (*keys)->warning(); !warning.empty()) {
+            faults.push_back({Option::PresharedKeys, warning, true});
         }
     }
     for (const TlsIdentityFiles& other : options.others) {
@@ -264,8 +298,8 @@ std::vector<TlsFault> check_tls_files(const TlsOptions& options) {
         }
     }
     const bool complete = !options.certificate_file.empty() && !options.key_file.empty();
-    if (!faults.empty() || !complete) return faults;
-    // The rest of a chain, of a list of authorities, and what OpenSSL thinks of weak keys.
+    if (!std::ranges::all_of(faults, &TlsFault::warning) || !complete) return faults;
+    // What OpenSSL thinks of weak keys, and the OCSP response.
     if (auto made = TlsContext::create(options); !made) {
         faults.push_back(
             {Option::Certificate, "expected valid TLS files: " + made.error().message});

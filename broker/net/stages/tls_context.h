@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/net/stages/psk_keys.h"
+#include "broker/net/stages/ticket_expiry.h"
 #include "broker/net/stages/ticket_keys.h"
 #include "broker/net/stages/tls_identity.h"
 #include "proto/base/result.h"
@@ -20,6 +21,7 @@ struct x509_st;
 namespace quorate::broker {
 
 enum class ClientCertificate : uint8_t { None, Optional, Require };
+enum class TlsVersion : uint8_t { Tls12, Tls13 };
 
 // The files of its own are for whoever asks for no name, or for one that no other certificate has.
 struct TlsOptions : TlsIdentityFiles {
@@ -28,14 +30,39 @@ struct TlsOptions : TlsIdentityFiles {
     ClientCertificate verify_client = ClientCertificate::None;
     std::vector<TlsIdentityFiles> others;  // chosen by the name that a client asks for (SNI)
     std::string psk_file;                  // see PskKeys; then a certificate may be missing
+    std::string psk_hint;                  // sent to clients of TLS 1.2
+    std::string ca_dir;                    // its PEM files count as part of `ca_file`
+    TlsVersion min_version = TlsVersion::Tls12;
+    TlsVersion max_version = TlsVersion::Tls13;
+    // Lists in OpenSSL's syntax; empty: the defaults of tls_protocol.cpp.
+    std::string ciphers;       // of TLS 1.2
+    std::string ciphersuites;  // of TLS 1.3
+    std::string groups;
 };
 
-// A file of TlsOptions that cannot be used: which option, and "expected ..., got ...".
+// A value of TlsOptions that cannot be used: which option, and "expected ..., got ...".
 struct TlsFault {
-    enum class Option : uint8_t { Certificate, Key, Authority, Revocations, Other, PresharedKeys };
+    enum class Option : uint8_t {
+        Certificate,
+        Key,
+        Authority,
+        Revocations,
+        Other,
+        PresharedKeys,
+        AuthorityDirectory,
+        PskHint,
+        MinVersion,
+        Ciphers,
+        Ciphersuites,
+        Groups
+    };
     Option option = Option::Certificate;
     std::string expected;
+    bool warning = false;  // it can be used, but is unwise
 };
+
+// The name below a listener's `tls`, such as "ca_dir".
+[[nodiscard]] std::string_view option_name(TlsFault::Option option);
 
 // Opens and parses every file that is named, whether or not the other options would have it read.
 // Thread: any.
@@ -53,8 +80,8 @@ struct TlsPeer {
     std::string psk_identity;  // whose shared key it has; empty: it showed none
 };
 
-// An immutable TLS configuration: TLS 1.2 (ECDHE and AEAD only) and 1.3, X25519 and P-256, no
-// renegotiation, no compression, no early data.
+// An immutable TLS configuration: TLS 1.2 and 1.3 as in tls_protocol.h, no renegotiation, no
+// compression, no early data.
 //
 // Thread: any, after creation. Owner: shared, since connections made with an old context keep it
 // after a reload. Errors: create() names the file and what is wrong with it.
@@ -92,6 +119,7 @@ class TlsContext {
     [[nodiscard]] Status add(const TlsIdentityFiles& files, const TlsOptions& options);
 
     std::unique_ptr<TicketKeys> ticket_keys_;
+    TicketExpiry ticket_expiry_;
     std::unique_ptr<const PskKeys> psk_keys_;               // null: none
     std::vector<std::unique_ptr<TlsIdentity>> identities_;  // connections begin with the first
     bio_method_st* bio_method_ = nullptr;                   // owned

@@ -1,28 +1,28 @@
 #include "broker/net/stages/tls_identity.h"
 
-#include <array>
-#include <cstring>
-#include <fstream>
 #include <utility>
 
 #include <fmt/format.h>
-#include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ocsp.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+
+#include "proto/base/text_file.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::broker {
 namespace {
 
-using BioPtr = std::unique_ptr<BIO, decltype(&BIO_free_all)>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
 using ResponsePtr = std::unique_ptr<OCSP_RESPONSE, decltype(&OCSP_RESPONSE_free)>;
 using BasicPtr = std::unique_ptr<OCSP_BASICRESP, decltype(&OCSP_BASICRESP_free)>;
 
-constexpr std::size_t kPasswordBytesMax = 1024;
-constexpr long kStatusBytesMax = 64L << 10;
+constexpr std::size_t kStatusBytesMax = 64U << 10U;
+
+Error unusable_file(std::string_view what, const std::string& file) {
+    return {ErrorCode::InvalidArgument,
+            fmt::format("TLS: {} '{}' cannot be used: {}", what, file, pem::openssl_reason())};
+}
 
 int staple(SSL* ssl, void* identity) noexcept {
     const std::string_view status = static_cast<const TlsIdentity*>(identity)->status_now();
@@ -48,32 +48,8 @@ OCSP_SINGLERESP* said_of(OCSP_BASICRESP* basic, const X509* certificate) {
 
 }  // namespace
 
-std::string openssl_reason() {
-    const unsigned long code = ERR_peek_last_error();
-    const char* reason = ERR_reason_error_string(code);
-    std::string text = reason != nullptr ? reason : "unknown reason";
-    ERR_clear_error();
-    return text;
-}
-
-Error unusable_file(std::string_view what, const std::string& file) {
-    return {ErrorCode::InvalidArgument,
-            fmt::format("TLS: {} '{}' cannot be used: {}", what, file, openssl_reason())};
-}
-
-EVP_PKEY* read_private_key(const std::string& file, const std::string& password_file) {
-    const BioPtr in(BIO_new_file(file.c_str(), "re"), BIO_free_all);
-    if (!in) return nullptr;
-    std::array<char, kPasswordBytesMax> password{};
-    if (!password_file.empty()) {
-        std::ifstream line(password_file, std::ios::binary);
-        line.getline(password.data(), static_cast<std::streamsize>(password.size()));
-        if (char* end = std::strchr(password.data(), '\r')) *end = '\0';
-    }
-    // A text in the place of a callback is the password; without one OpenSSL asks the terminal.
-    EVP_PKEY* const key = PEM_read_bio_PrivateKey(in.get(), nullptr, nullptr, password.data());
-    OPENSSL_cleanse(password.data(), password.size());
-    return key;
+Error tls_error(const Error& error) {
+    return {ErrorCode::InvalidArgument, "TLS: " + error.message};
 }
 
 TlsIdentity::TlsIdentity() : context_(SSL_CTX_new(TLS_server_method())) {}
@@ -84,13 +60,18 @@ TlsIdentity::~TlsIdentity() {
 }
 
 Status TlsIdentity::load(const TlsIdentityFiles& files) {
-    if (SSL_CTX_use_certificate_chain_file(context_, files.certificate_file.c_str()) != 1)
-        return unusable_file("certificate", files.certificate_file);
-    const KeyPtr key(read_private_key(files.key_file, files.key_password_file), EVP_PKEY_free);
-    if (!key || SSL_CTX_use_PrivateKey(context_, key.get()) != 1 ||
-        SSL_CTX_check_private_key(context_) != 1) {
-        return unusable_file("key", files.key_file);
+    const auto chain = pem::read_chain(files.certificate_file);
+    if (!chain) return tls_error(chain.error());
+    X509* const leaf = chain->certificates.front().get();
+    for (const pem::Certificate& each : chain->certificates) {
+        const bool taken = each.get() == leaf ? SSL_CTX_use_certificate(context_, leaf) == 1
+                                              : SSL_CTX_add1_chain_cert(context_, each.get()) == 1;
+        if (!taken) return unusable_file("certificate", files.certificate_file);
     }
+    const auto key = pem::read_private_key(files.key_file, files.key_password_file, leaf);
+    if (!key) return tls_error(key.error());
+    if (SSL_CTX_use_PrivateKey(context_, key->get()) != 1)
+        return unusable_file("key", files.key_file);
     return files.ocsp_file.empty() ? Status() : load_status(files.ocsp_file);
 }
 
@@ -100,11 +81,9 @@ Status TlsIdentity::load_status(const std::string& file) {
         return Error{ErrorCode::InvalidArgument,
                      fmt::format("TLS: OCSP response '{}' cannot be used: {}", file, why)};
     };
-    std::ifstream in(file, std::ios::binary);
-    status_.resize(kStatusBytesMax + 1);
-    in.read(status_.data(), static_cast<std::streamsize>(status_.size()));
-    status_.resize(static_cast<std::size_t>(in.gcount()));
-    if (status_.size() > kStatusBytesMax) return wrong("the file is larger than 64 KiB");
+    Result<std::string> bytes = read_file_bytes(file, kStatusBytesMax);
+    if (!bytes) return wrong(bytes.error().message);
+    status_ = std::move(*bytes);
     const auto* at = reinterpret_cast<const unsigned char*>(status_.data());
     const ResponsePtr response(d2i_OCSP_RESPONSE(nullptr, &at, static_cast<long>(status_.size())),
                                OCSP_RESPONSE_free);

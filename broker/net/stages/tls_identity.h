@@ -12,7 +12,6 @@
 #include "proto/base/result.h"
 
 struct asn1_string_st;
-struct evp_pkey_st;
 struct ssl_ctx_st;
 
 namespace quorate::broker {
@@ -49,13 +48,7 @@ class TlsIdentity {
     asn1_string_st* status_until_ = nullptr;  // owned; null: it says nothing of an end
 };
 
-// Null when there is no such key in the file, or the password does not open it; OpenSSL's queue
-// says why. Never asks a terminal. The caller frees it.
-[[nodiscard]] evp_pkey_st* read_private_key(const std::string& file,
-                                            const std::string& password_file);
-// What OpenSSL says of the last failure on this thread; empties its queue.
-[[nodiscard]] std::string openssl_reason();
-// "TLS: key 'server.key' cannot be used: ...".
-[[nodiscard]] Error unusable_file(std::string_view what, const std::string& file);
+// The error of a file, as that of a listener's TLS.
+[[nodiscard]] Error tls_error(const Error& error);
 
 }  // namespace quorate::broker
