@@ -76,11 +76,11 @@ std::unique_ptr<const Proof> proof_of(const v1::HookQuestion& question,
 
 class AuthHook::Impl {
   public:
-    Impl(const HookOptions& options, std::unique_ptr<v1::AuthHook::Stub> stub, const Log& log)
+    Impl(const HookOptions& options, std::unique_ptr<ServiceChannel> channel, const Log& log)
         : options_(options),
           log_(log),
           secret_(fmt::format("{:x}{:x}", system_seed(), system_seed())),
-          stub_(std::move(stub)),
+          channel_(std::move(channel)),
           known_(kKnownMax, options.remember) {}
 
     bool ask(const HookClient& client, Then then) {
@@ -102,7 +102,8 @@ class AuthHook::Impl {
             calls_[number] = std::move(call);
         }
         asked.context.set_deadline(std::chrono::system_clock::now() + options_.timeout);
-        stub_->async()->Authenticate(
+        const std::unique_ptr<v1::AuthHook::Stub> stub = v1::AuthHook::NewStub(channel_->current());
+        stub->async()->Authenticate(
             &asked.context, &asked.question, &asked.answer,
             [this, number](const grpc::Status& status) { answered(number, status); });
         return true;
@@ -121,7 +122,7 @@ class AuthHook::Impl {
         over_.wait(lock, [this] { return calls_.empty(); });
     }
 
-    [[nodiscard]] bool failing() const { return failing_.load(); }
+    [[nodiscard]] bool failing() const { return failing_.load() || channel_->lost(); }
 
   private:
     struct Call {
@@ -152,6 +153,7 @@ class AuthHook::Impl {
             const std::lock_guard lock(mutex_);
             call = calls_.at(number).get();
         }
+        channel_->note(status);
         tell_failing(status);
         HookVerdict verdict;
         verdict.answered = status.ok();
@@ -182,7 +184,7 @@ class AuthHook::Impl {
     const Log log_;
     const std::string secret_;
     const SystemClock clock_;
-    const std::unique_ptr<v1::AuthHook::Stub> stub_;
+    const std::unique_ptr<ServiceChannel> channel_;
     std::atomic<bool> failing_{false};
     std::mutex mutex_;
     std::condition_variable over_;
@@ -199,11 +201,10 @@ AuthHook::~AuthHook() {
 }
 
 Result<std::unique_ptr<AuthHook>> AuthHook::open(const HookOptions& options, const Log& log) {
-    auto channel = open_service_channel(options, kAnswerBytesMax);
+    auto channel = ServiceChannel::open(options, kAnswerBytesMax, log);
     if (!channel.ok()) return channel.error();
-    auto stub = v1::AuthHook::NewStub(*channel);
     return std::make_unique<AuthHook>(Passkey{},
-                                      std::make_unique<Impl>(options, std::move(stub), log));
+                                      std::make_unique<Impl>(options, std::move(*channel), log));
 }
 
 bool AuthHook::ask(const HookClient& client, Then then) {

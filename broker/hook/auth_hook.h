@@ -74,7 +74,7 @@ class AuthHook {
     [[nodiscard]] bool ask(const HookClient& client, Then then);
     // Everybody is asked about again.
     void forget();
-    // The last question had no answer.
+    // The last question had no answer, or the service has fallen silent since.
     [[nodiscard]] bool failing() const;
     // Once it returns no `then` runs.
     void stop();

@@ -95,9 +95,9 @@ bool may_pass(grpc::StatusCode code) {
 
 class SpanExporter::Impl {
   public:
-    Impl(const SpanExporterOptions& options, std::unique_ptr<otlp::TraceService::Stub> stub,
+    Impl(const SpanExporterOptions& options, std::unique_ptr<ServiceChannel> channel,
          const Log& log)
-        : options_(options), log_(log), stub_(std::move(stub)), thread_([this] { run(); }) {}
+        : options_(options), log_(log), channel_(std::move(channel)), thread_([this] { run(); }) {}
 
     void add(MessageSpan span) {
         const std::size_t bytes = bytes_of(span);
@@ -167,7 +167,9 @@ class SpanExporter::Impl {
         otlp::ExportTraceServiceResponse answer;
         grpc::ClientContext context;
         context.set_deadline(std::chrono::system_clock::now() + kAnswerWithin);
-        const grpc::Status status = stub_->Export(&context, request, &answer);
+        const grpc::Status status =
+            otlp::TraceService::Stub(channel_->current()).Export(&context, request, &answer);
+        channel_->note(status);
         tell(status);
         if (!status.ok() && may_pass(status.error_code())) return false;
         const auto refused = status.ok()
@@ -195,7 +197,7 @@ class SpanExporter::Impl {
 
     const SpanExporterOptions options_;
     const Log log_;
-    const std::unique_ptr<otlp::TraceService::Stub> stub_;
+    const std::unique_ptr<ServiceChannel> channel_;
     Random random_{system_seed()};  // of the thread, as what follows
     bool failing_ = false;
 
@@ -217,10 +219,10 @@ SpanExporter::~SpanExporter() {
 
 Result<std::unique_ptr<SpanExporter>> SpanExporter::open(const SpanExporterOptions& options,
                                                          const Log& log) {
-    auto channel = open_service_channel(options, kAnswerBytesMax);
+    auto channel = ServiceChannel::open(options, kAnswerBytesMax, log);
     if (!channel.ok()) return channel.error();
     return std::make_unique<SpanExporter>(
-        Passkey{}, std::make_unique<Impl>(options, otlp::TraceService::NewStub(*channel), log));
+        Passkey{}, std::make_unique<Impl>(options, std::move(*channel), log));
 }
 
 void SpanExporter::add(MessageSpan span) {
