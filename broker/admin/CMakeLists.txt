@@ -11,4 +11,4 @@ quorate_library(quorate_admin
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_runtime quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core quorate_beast nlohmann_json::nlohmann_json
-                 quorate_wire OpenSSL::Crypto)
+                 quorate_pem quorate_wire OpenSSL::Crypto)

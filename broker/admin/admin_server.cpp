@@ -3,7 +3,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <fstream>
 #include <future>
 #include <utility>
 
@@ -25,6 +24,7 @@
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
 #include "cluster/link/system/bounded_port.h"
+#include "proto/pem/pem_mirror.h"
 
 namespace quorate::broker {
 namespace {
@@ -84,13 +84,13 @@ std::string told_state(cluster::NodeState state, const std::string& note) {
 }
 
 // style-exempt(shared_ptr): what gRPC hands out.
-Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions& options) {
+Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions& options,
+                                                             pem::Mirror& mirror) {
     if (!options.tls) return grpc::InsecureServerCredentials();
-    const AdminTls& tls = *options.tls;
-    for (const std::string& file : {tls.cert, tls.key, tls.ca}) {
-        if (file.empty() || std::ifstream(file).peek() != EOF) continue;
-        return Error{ErrorCode::InvalidArgument,
-                     "admin.tls: " + file + " is empty or cannot be read"};
+    AdminTls tls = *options.tls;
+    for (std::string* file : {&tls.cert, &tls.key, &tls.ca}) {
+        if (const Status added = mirror.add(*file); !added)
+            return Error{ErrorCode::InvalidArgument, "admin.tls: " + added.error().message};
     }
     // gRPC would abort.
     if (tls.key.empty()) return Error{ErrorCode::InvalidArgument, "admin.tls.key is not set"};
@@ -356,6 +356,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     }
 
     AdminAccess access;
+    pem::Mirror tls_files;
     std::unique_ptr<grpc::Server> server;
     std::optional<link::BoundedPort> listener;
     uint16_t port = 0;
@@ -460,8 +461,6 @@ AdminServer::~AdminServer() {
 Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& options,
                                                        AdminTarget target, const Log& log) {
     constexpr std::size_t kConnectionsMax = 64;
-    auto made = credentials(options);
-    if (!made.ok()) return made.error();
     std::optional<AdminTokens> tokens;
     if (!options.tokens_file.empty()) {
         auto read = AdminTokens::read(options.tokens_file);
@@ -469,6 +468,8 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
         tokens = std::move(*read);
     }
     auto impl = std::make_unique<Impl>(std::move(target), std::move(tokens), log);
+    auto made = credentials(options, impl->tls_files);
+    if (!made.ok()) return made.error();
     grpc::ServerBuilder builder;
     if (!options.listen.empty() &&
         !impl->listener.emplace(kConnectionsMax).listen(*made, options.listen, builder)) {

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
+
+#include "proto/pem/pem_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -45,12 +45,7 @@ void add_certificates(const std::string& use, const TlsContext& context,
 void add_certificate(const std::string& use, const std::string& file,
                      std::vector<CertificateFacts>& out) {
     if (file.empty()) return;
-    if (const Bio bio{BIO_new_file(file.c_str(), "r"), &BIO_free}) {
-        const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-            PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), &X509_free);
-        add(use, certificate.get(), out);
-    }
-    ERR_clear_error();
+    if (const auto chain = pem::read_chain(file)) add(use, chain->certificates.front().get(), out);
 }
 
 }  // namespace quorate::broker

@@ -6,4 +6,4 @@ quorate_library(quorate_link
             system/tsan_annotations.cpp
             wire/batch.cpp wire/handshake.cpp wire/peer.cpp
     DEPS quorate_base
-    PRIVATE_DEPS quorate_wire absl::synchronization OpenSSL::SSL OpenSSL::Crypto)
+    PRIVATE_DEPS quorate_pem quorate_wire absl::synchronization OpenSSL::SSL OpenSSL::Crypto)

@@ -18,6 +18,7 @@
 
 #include "cluster/link/system/tls_files.h"
 #include "cluster/link/wire/batch.h"
+#include "proto/pem/pem_mirror.h"
 
 namespace quorate::link {
 
@@ -85,6 +86,7 @@ struct Transport::Impl {
     std::string listen;
     bool tls = false;
     bool plain_anywhere = false;
+    pem::Mirror tls_files{};
     // style-exempt(shared_ptr): what gRPC hands out and takes.
     std::shared_ptr<grpc::ServerCredentials> server{};
     // style-exempt(shared_ptr): as above.
@@ -134,11 +136,16 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
     if (Status checked = check_tls_files(*options.tls, options.self); !checked) {
         return checked.error();
     }
+    LinkTlsFiles files = *options.tls;
+    for (std::string* file : {&files.cert, &files.key, &files.ca}) {
+        if (const Status added = impl->tls_files.add(*file); !added)
+            return Error{ErrorCode::InvalidArgument, "cluster.tls: " + added.error().message};
+    }
     grpc::experimental::TlsServerCredentialsOptions server(nullptr);
-    share_files(*options.tls, server);
+    share_files(files, server);
     server.set_cert_request_type(GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
     grpc::experimental::TlsChannelCredentialsOptions client;
-    share_files(*options.tls, client);
+    share_files(files, client);
     client.set_verify_server_certs(true);
     client.set_check_call_host(false);
     // The chain is verified all the same; this one only looks at host names.

@@ -5,11 +5,11 @@
 #include <vector>
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
 #include "cluster/link/wire/handshake.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::link {
 
@@ -23,6 +23,10 @@ Error wrong(const std::string& file, const std::string& what) {
     }
     ERR_clear_error();
     return {ErrorCode::InvalidArgument, std::move(text)};
+}
+
+Error unreadable(const Error& error) {
+    return {ErrorCode::InvalidArgument, "cluster.tls: " + error.message};
 }
 
 std::vector<std::string> uris_of(const X509* certificate) {
@@ -46,12 +50,8 @@ std::vector<std::string> uris_of(const X509* certificate) {
 
 bool certificate_names(const LinkTlsFiles& files, std::string_view cluster_id, NodeId node,
                        std::string_view name) {
-    const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(files.cert.c_str(), "r"),
-                                                         &BIO_free);
-    const std::unique_ptr<X509, decltype(&X509_free)> leaf(
-        file ? PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr) : nullptr, &X509_free);
-    ERR_clear_error();
-    return leaf != nullptr && certifies(uris_of(leaf.get()), cluster_id, node, name);
+    const auto chain = pem::read_chain(files.cert);
+    return chain && certifies(uris_of(chain->certificates.front().get()), cluster_id, node, name);
 }
 
 Status check_tls_files(const LinkTlsFiles& files, const Self& self) {
@@ -59,18 +59,15 @@ Status check_tls_files(const LinkTlsFiles& files, const Self& self) {
     const std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)> context(SSL_CTX_new(TLS_method()),
                                                                     &SSL_CTX_free);
     if (context == nullptr) return wrong(files.cert, "cannot create an OpenSSL context");
-    SSL_CTX* tls = context.get();
-    if (SSL_CTX_use_certificate_chain_file(tls, files.cert.c_str()) != 1) {
-        return wrong(files.cert, "expected a certificate chain in PEM format");
-    }
-    if (SSL_CTX_use_PrivateKey_file(tls, files.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-        SSL_CTX_check_private_key(tls) != 1) {
-        return wrong(files.key, "expected the private key of " + files.cert + " in PEM format");
-    }
-    if (SSL_CTX_load_verify_locations(tls, files.ca.c_str(), nullptr) != 1) {
-        return wrong(files.ca, "expected CA certificates in PEM format");
-    }
-    const X509* certificate = SSL_CTX_get0_certificate(tls);
+    const auto chain = pem::read_chain(files.cert);
+    if (!chain) return unreadable(chain.error());
+    X509* const certificate = chain->certificates.front().get();
+    if (SSL_CTX_use_certificate(context.get(), certificate) != 1)
+        return wrong(files.cert, "OpenSSL refuses the certificate");
+    if (const auto key = pem::read_private_key(files.key, "", certificate); !key)
+        return unreadable(key.error());
+    if (const auto authorities = pem::read_authorities(files.ca); !authorities)
+        return unreadable(authorities.error());
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0) {
         return wrong(files.cert, "the certificate has expired");
     }
