@@ -14,16 +14,20 @@ namespace {
 struct Scheme {
     std::string_view name;
     Transport transport;
+    std::string_view port;  // the default
 };
 
-constexpr std::array<Scheme, 5> kSchemes = {{{"tcp", Transport::Tcp},
-                                             {"tls", Transport::Tls},
-                                             {"ws", Transport::WebSocket},
-                                             {"wss", Transport::SecureWebSocket},
-                                             {"unix", Transport::Unix}}};
+// The first of each transport is the one that is written.
+constexpr std::array<Scheme, 8> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
+                                             {"tls", Transport::Tls, "8883"},
+                                             {"ws", Transport::WebSocket, "80"},
+                                             {"wss", Transport::SecureWebSocket, "443"},
+                                             {"unix", Transport::Unix, ""},
+                                             {"mqtt", Transport::Tcp, "1883"},
+                                             {"mqtts", Transport::Tls, "8883"},
+                                             {"ssl", Transport::Tls, "8883"}}};
 
-constexpr size_t kHostBytesMax = 253;      // RFC 1035
-constexpr size_t kUnixPathBytesMax = 107;  // sockaddr_un, with its NUL
+constexpr size_t kHostBytesMax = 253;  // RFC 1035
 constexpr size_t kRequestPathBytesMax = 1024;
 constexpr std::string_view kDefaultRequestPath = "/mqtt";
 
@@ -83,18 +87,21 @@ Result<HostPort> parse_host_port(std::string_view text) {
 
 Result<ListenerUrl> parse_listener_url(std::string_view text) {
     const Error malformed = invalid(
-        "expected tcp://host:port, tls://host:port, ws://host:port/path, wss://host:port/path or "
-        "unix:///path");
+        "expected tcp://host:port (or mqtt://), tls://host:port (or mqtts://), "
+        "ws://host:port/path, wss://host:port/path or unix:///path");
     const size_t mark = text.find("://");
     if (mark == std::string_view::npos) return malformed;
-    const auto scheme = std::ranges::find(kSchemes, text.substr(0, mark), &Scheme::name);
+    const auto scheme =
+        std::ranges::find(kSchemes, lower_case(text.substr(0, mark)), &Scheme::name);
     if (scheme == kSchemes.end()) return malformed;
     const std::string_view rest = text.substr(mark + 3);
 
     ListenerUrl url;
     url.transport = scheme->transport;
     if (url.transport == Transport::Unix) {
-        if (rest.size() < 2 || rest.front() != '/' || rest.size() > kUnixPathBytesMax) {
+        // check_rules() looks at it again after expansion.
+        const bool expands = rest.starts_with("~/") || rest.find("${") != std::string_view::npos;
+        if (!expands && !valid_socket_path(rest)) {
             return invalid("expected unix:// and an absolute path of at most 107 bytes");
         }
         if (rest.find('\0') != std::string_view::npos) return malformed;
@@ -102,7 +109,10 @@ Result<ListenerUrl> parse_listener_url(std::string_view text) {
         return url;
     }
     const size_t slash = rest.find('/');
-    const std::string_view authority = rest.substr(0, slash);
+    std::string authority(rest.substr(0, slash));
+    if (authority.starts_with(':')) authority.insert(0, kDualStackHost);
+    if (authority.ends_with(']') || authority.find(':') == std::string::npos)
+        authority.append(":").append(scheme->port);
     const std::string_view path =
         slash == std::string_view::npos ? std::string_view() : rest.substr(slash);
     Result<HostPort> host_port = parse_host_port(authority);
@@ -110,7 +120,7 @@ Result<ListenerUrl> parse_listener_url(std::string_view text) {
     url.host = host_port->host;
     url.port = host_port->port;
     if (!url.web_socket()) {
-        if (!path.empty()) return invalid("expected nothing after the port");
+        if (path.size() > 1) return invalid("expected nothing after the port");
         return url;
     }
     if (path.size() > kRequestPathBytesMax ||
@@ -157,6 +167,10 @@ HostPort ClusterConfig::listens_at() const {
 
 HostPort ClusterConfig::reached_at() const {
     return advertise.empty() ? listens_at() : advertise;
+}
+
+bool valid_socket_path(std::string_view path) {
+    return path.size() >= 2 && path.front() == '/' && path.size() <= kUnixPathBytesMax;
 }
 
 bool valid_origin(std::string_view text) {

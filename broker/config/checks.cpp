@@ -41,6 +41,10 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
     if (url.transport != Transport::Unix && !can_serve({url.host, url.port})) {
         problems.push_back({option, "expected an IP address or localhost, got " + url.text()});
     }
+    if (url.transport == Transport::Unix && !valid_socket_path(url.path)) {
+        problems.push_back(
+            {option, "expected an absolute path of at most 107 bytes, got " + url.text()});
+    }
     const TlsFiles& tls = listener.tls;
     const bool complete = !tls.cert.empty() && !tls.key.empty();
     const bool needs_none = !tls.psk_file.empty() && tls.cert.empty() && tls.key.empty() &&
@@ -276,6 +280,24 @@ void check_auth(const Config& config, std::vector<ConfigProblem>& problems) {
          fmt::format("listeners[{}]", open - config.listeners.begin())});
 }
 
+// Other brokers write 0 for no limit.
+void warn_of_zeros(const MqttConfig& mqtt, std::vector<ConfigProblem>& problems) {
+    const auto warn = [&problems](bool zero, const char* option, std::string_view effect) {
+        if (!zero) return;
+        problems.push_back(
+            {option, fmt::format("0 does not turn the limit off: {}", effect), "", true});
+    };
+    warn(mqtt.session_expiry_max.count() == 0, "mqtt.session_expiry_max",
+         "sessions end with their connection; never is no limit");
+    warn(mqtt.retain && mqtt.retained_max == 0, "mqtt.retained_max", "no message can be retained");
+    warn(mqtt.retain && mqtt.retained_max_bytes.value == 0, "mqtt.retained_max_bytes",
+         "no message can be retained");
+    warn(mqtt.queue_qos0 && mqtt.max_qos0_queue == 0, "mqtt.max_qos0_queue",
+         "no QoS 0 message is queued");
+    warn(mqtt.shared && mqtt.max_shared_groups == 0, "mqtt.max_shared_groups",
+         "shared subscriptions are refused");
+}
+
 }  // namespace
 
 std::vector<ConfigProblem> check_rules(const Config& config) {
@@ -295,6 +317,7 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
     check_admin(config.admin, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);
     if (config.cluster.clustered()) check_cluster(config, problems);
+    warn_of_zeros(config.mqtt, problems);
     return problems;
 }
 

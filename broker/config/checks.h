@@ -21,7 +21,7 @@ struct ConfigProblem {
 [[nodiscard]] std::vector<AuthMethodOption> configured_methods(const AuthConfig& auth,
                                                                const ListenerAuth& own);
 
-// Empty when the configuration can be used.
+// Only warnings, if anything, when the configuration can be used.
 [[nodiscard]] std::vector<ConfigProblem> check_rules(const Config& config);
 
 }  // namespace quorate::broker

@@ -63,10 +63,11 @@ Result<Config> HeldOptions::over(const Config& loaded, const Config& running) {
     Config out = loaded;
     for (const std::string_view path : held_)
         copy_option(*find_option(path), running, out);
-    if (const std::vector<ConfigProblem> problems = check_rules(out); !problems.empty()) {
-        return Error{ErrorCode::InvalidArgument,
-                     "conflict with options set by quoratectl config set: " +
-                         problem_text(problems.front(), {})};
+    for (const ConfigProblem& problem : check_rules(out)) {
+        if (problem.warning) continue;
+        return Error{
+            ErrorCode::InvalidArgument,
+            "conflict with options set by quoratectl config set: " + problem_text(problem, {})};
     }
     loaded_ = loaded;
     // The file has caught up with these.

@@ -465,8 +465,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "be resumed, and new ones are refused at CONNECT with 0x97 (Quota exceeded). "
            "Simultaneous connects can exceed the limit."),
     OPTION(limits.max_sessions_per_user, 0, kNeverMax, Restart,
-           "Like `limits.max_sessions`, per authenticated user. Small limits are approximate in a "
-           "cluster with more nodes than replicas. Recommended for untrusted clients: `10000`."),
+           "Like `limits.max_sessions`, per authenticated user. 0: no limit. Small limits are "
+           "approximate in a cluster with more nodes than replicas. Recommended for untrusted "
+           "clients: `10000`."),
     OPTION(limits.fd_reserve, 16, 65'535, Live,
            "File descriptors reserved for storage and the admin API. No clients are accepted while "
            "only the reserve is left."),
@@ -493,7 +494,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     CHOICE(log.level, kLevelNames, Live, "Lowest severity that is logged."),
     CHOICE(log.format, kFormatNames, Restart, "Format of log lines."),
     OPTION(log.file, 0, 0, Restart,
-           "File to append the log to, reopened on SIGHUP. Empty: standard output."),
+           "File to append the log to, reopened on SIGHUP, or `stdout` or `stderr`. Empty: "
+           "standard output."),
     OPTION(log.lines_per_second, 0, kCountMax, Restart,
            "Maximum log lines per second with the same cause. Suppressed lines are counted. 0: no "
            "limit."),
@@ -584,16 +586,10 @@ std::string auth_method_names() {
     return fmt::format("`{}`", fmt::join(kMethodNames, "`, `"));
 }
 
-std::optional<std::vector<AuthMethodOption>> auth_methods_of(std::span<const std::string> names) {
-    std::vector<AuthMethodOption> out;
-    for (const std::string& name : names) {
-        const auto found = std::ranges::find(kMethodNames, name);
-        const auto method = static_cast<AuthMethodOption>(found - kMethodNames.begin());
-        const bool again = std::ranges::find(out, method) != out.end();
-        if (found == kMethodNames.end() || again) return std::nullopt;
-        out.push_back(method);
-    }
-    return out;
+std::optional<AuthMethodOption> auth_method_of(std::string_view name) {
+    const auto found = std::ranges::find(kMethodNames, name);
+    if (found == kMethodNames.end()) return std::nullopt;
+    return static_cast<AuthMethodOption>(found - kMethodNames.begin());
 }
 
 const OptionRow* find_option(std::string_view path) {

@@ -63,9 +63,7 @@ struct OptionRow {
 [[nodiscard]] std::string_view auth_method_name(AuthMethodOption method);
 // Their names, with commas between: for messages and the reference.
 [[nodiscard]] std::string auth_method_names();
-// Nothing when one is unknown or named twice.
-[[nodiscard]] std::optional<std::vector<AuthMethodOption>> auth_methods_of(
-    std::span<const std::string> names);
+[[nodiscard]] std::optional<AuthMethodOption> auth_method_of(std::string_view name);
 
 // Null when no option has this path.
 [[nodiscard]] const OptionRow* find_option(std::string_view path);

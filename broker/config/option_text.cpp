@@ -77,9 +77,10 @@ Options are read from the YAML file given with `--config`, then the environment,
 later source overrides an earlier one. `--set mqtt.max_qos=1` and `QUORATE_MQTT__MAX_QOS=1` (a
 double underscore is a dot) set one option to a YAML value. An empty value keeps the default.
 
-Units: durations `250ms`, `30s`, `5m`, `1h`, `7d`, `never`; sizes `64KiB`, `1MiB`, `2GiB` or plain
-bytes; rates `100/s`, `10/min`, or `off` for no limit. "Changes with" says when a new value takes
-effect: on SIGHUP, at the next start, or only when the data directory is created.
+Units: durations `250ms`, `30s`, `1h30m`, `7d`, `2w`, `1y`, `never`; sizes `64KiB`, `1.5GiB`, `10MB`
+or plain bytes; rates `100/s`, `10/min`, or `off` for no limit. Paths may contain `${NAME}` and start
+with `~`. [Configuration](../configuration.md#values) has all spellings. "Changes with" says when a
+new value takes effect: on SIGHUP, at the next start, or only when the data directory is created.
 )";
 
 struct ListenerKey {
@@ -92,7 +93,9 @@ struct ListenerKey {
 constexpr std::array<ListenerKey, 24> kListenerKeys = {{
     {"`url`", "text", "required",
      "`tcp://host:port`, `tls://host:port`, `ws://host:port/path`, `wss://host:port/path` or "
-     "`unix:///path`. The host is an IP address (IPv6 in brackets) or localhost. `[::]` is IPv6 "
+     "`unix:///path`; `mqtt://` is `tcp://`, and `mqtts://` and `ssl://` are `tls://`. The default "
+     "ports are 1883, 8883, 80 and 443. A listener without other keys can be just its URL. The "
+     "host is an IP address (IPv6 in brackets) or localhost. `[::]` is IPv6 "
      "only; `*` is all IPv4 and IPv6 addresses. Port 0 selects a free port. The default WebSocket "
      "path is `/mqtt`; `/*` accepts every path."},
     {"`tls.cert`, `tls.key`", "file name", "",

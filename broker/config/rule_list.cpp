@@ -6,6 +6,9 @@
 #include <fmt/format.h>
 #include <yaml-cpp/yaml.h>
 
+#include "broker/config/units.h"
+#include "broker/config/yaml_document.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -13,26 +16,17 @@ std::size_t line_of(const YAML::Mark& mark) {
     return static_cast<std::size_t>(std::max(mark.line, 0)) + 1;
 }
 
-// The likely cause of a syntax error, where an editor hides it or the parser's words do not name
-// it.
-std::string_view syntax_hint(std::string_view text) {
-    const auto has = [text](std::string_view part) { return text.find(part) != text.npos; };
-    if (has("\r") && !has("\n")) return "; lines end with CR alone, save them with LF";
-    if (has("\n\t")) return "; the file is indented with tabs, use spaces";
-    if (has("\xC2\xA0")) return "; the file has a no-break space (U+00A0), use a plain one";
-    if (text.starts_with("```")) return "; remove the Markdown fence (```)";
-    return "";
-}
-
 }  // namespace
 
 Status RuleReader::read(const RuleText& from) {
     wrong_.reset();
     try {
-        read_list(from, YAML::Load(std::string(from.text)));
+        const Result<YAML::Node> root =
+            from.stored ? YAML::Load(std::string(from.text)) : read_yaml({from.text, from.file});
+        if (!root) return root.error();
+        read_list(from, *root);
     } catch (const YAML::Exception& failure) {
-        wrong_ = Wrong{line_of(failure.mark),
-                       fmt::format("invalid YAML: {}{}", failure.msg, syntax_hint(from.text))};
+        wrong_ = Wrong{line_of(failure.mark), "invalid YAML: " + failure.msg};
     }
     if (!wrong_) return {};
     return Error{ErrorCode::InvalidArgument,
@@ -41,10 +35,22 @@ Status RuleReader::read(const RuleText& from) {
 
 void RuleReader::read_list(const RuleText& from, const YAML::Node& root) {
     constexpr const char* kForm = "expected a list of rules under a single top-level key, rules";
-    if (!root.IsMap() || root.size() != 1 || !root["rules"]) return fail(root, kForm);
+    const std::string empty =
+        fmt::format("the file has no rules; {}, such as rules: [{}]", kForm, from.example);
+    if (root.IsNull()) return fail(root, empty);
+    if (!root.IsMap()) return fail(root, kForm);
+    bool seen = false;
+    for (const auto& item : root) {
+        if (item.first.Scalar() != "rules") return fail(item.first, kForm);
+        if (std::exchange(seen, true))
+            return fail(item.first, "rules: set twice; join the two lists");
+    }
     const YAML::Node list = root["rules"];
-    if (!list.IsSequence() || list.size() == 0 || list.size() > from.rules_max) {
-        return fail(list, kForm);
+    if (!seen || list.IsNull() || (list.IsSequence() && list.size() == 0)) return fail(root, empty);
+    if (!list.IsSequence()) return fail(list, kForm);
+    if (list.size() > from.rules_max) {
+        return fail(list, fmt::format("the file has {} rules, more than the limit of {}",
+                                      list.size(), from.rules_max));
     }
     for (const auto& rule : list) {
         read_rule(from, rule);
@@ -90,9 +96,9 @@ std::vector<std::string> RuleReader::texts(const std::string& key, const YAML::N
 }
 
 bool RuleReader::flag(const std::string& key, const YAML::Node& value) {
-    const std::string word = value.IsScalar() ? value.Scalar() : std::string();
-    if (word != "true" && word != "false") fail(value, key + ": expected true or false");
-    return word == "true";
+    const std::optional<bool> said = parse_boolean(value.Scalar());
+    if (!said) fail(value, key + ": expected true or false");
+    return said.value_or(false);
 }
 
 }  // namespace quorate::broker

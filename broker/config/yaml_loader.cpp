@@ -5,6 +5,7 @@
 #include <charconv>
 #include <set>
 #include <system_error>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,7 +14,10 @@
 #include "broker/config/address.h"
 #include "broker/config/checks.h"
 #include "broker/config/option_list.h"
+#include "broker/config/paths.h"
 #include "broker/config/scalar.h"
+#include "broker/config/units.h"
+#include "broker/config/yaml_document.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -37,6 +41,21 @@ std::string yaml_value_text(const YAML::Node& node) {
     return node.IsMap() ? "a mapping" : node.IsNull() ? "nothing" : "a list";
 }
 
+// The items of a list, for which a single `single` may stand. Nothing for other values, for more
+// than `max` items, and for text with commas, which is a list without its brackets.
+std::optional<std::vector<YAML::Node>> list_items(
+    const YAML::Node& node, size_t max, YAML::NodeType::value single = YAML::NodeType::Scalar) {
+    std::vector<YAML::Node> items;
+    if (node.IsSequence() && node.size() <= max) {
+        for (const auto& item : node)
+            items.push_back(item);
+        return items;
+    }
+    if (node.Type() != single || node.Scalar().find(',') != std::string::npos) return std::nullopt;
+    items.push_back(node);
+    return items;
+}
+
 // What the sources have made so far.
 struct Loading {
     Config config;
@@ -55,6 +74,7 @@ class Reader {
     Reader(Loading& into, std::string place, bool lines)
         : config_(into.config),
           problems_(into.problems),
+          warnings_(into.warnings),
           places_(into.places),
           line_places_(into.line_places),
           place_(std::move(place)),
@@ -125,7 +145,13 @@ class Reader {
 
     void assign(const OptionRow& row, const YAML::Node& node) {
         const OptionRef ref = row.at(config_);
-        places_[std::string(row.path)] = place_of(node);
+        std::string& place = places_[std::string(row.path)];
+        // Once with dots and once in its section.
+        if (!assigned_.insert(row.path).second) {
+            warnings_.push_back(fmt::format("{}: {}: set twice; this replaces the value at {}",
+                                            place_of(node), row.path, place));
+        }
+        place = place_of(node);
         if (auto* const* list = std::get_if<std::vector<ListenerConfig>*>(&ref)) {
             assign_listeners(row, node, **list);
         } else if (auto* const* texts = std::get_if<std::vector<std::string>*>(&ref)) {
@@ -148,13 +174,16 @@ class Reader {
 
     void assign_list(const OptionRow& row, const YAML::Node& node,
                      std::vector<std::string>& value) {
-        if (!node.IsSequence() || node.size() > row.max) {
-            wrong_value(node, row.path,
-                        fmt::format("a list of at most {} host:port addresses", row.max));
+        const auto items = list_items(node, row.max);
+        if (!items) {
+            wrong_value(
+                node, row.path,
+                fmt::format("a list of at most {} host:port addresses, such as [a:7400, b:7400]",
+                            row.max));
             return;
         }
         std::vector<std::string> out;
-        for (const auto& item : node) {
+        for (const YAML::Node& item : *items) {
             const Result<HostPort> at = parse_host_port(item.IsScalar() ? item.Scalar() : "");
             if (at.ok() && at->host != kDualStackHost) {
                 out.push_back(item.Scalar());
@@ -168,14 +197,15 @@ class Reader {
     // Their syntax is MQTT's: see check_surroundings.
     void assign_filters(const OptionRow& row, const YAML::Node& node,
                         std::vector<std::string>& value) {
-        if (!node.IsSequence() || node.size() > row.max) {
+        const auto items = list_items(node, row.max);
+        if (!items) {
             wrong_value(
                 node, row.path,
                 fmt::format("a list of at most {} topic filters, such as [\"a/#\"]", row.max));
             return;
         }
         std::vector<std::string> out;
-        for (const auto& item : node) {
+        for (const YAML::Node& item : *items) {
             if (item.IsScalar() && !item.Scalar().empty()) {
                 out.push_back(item.Scalar());
             } else {
@@ -187,25 +217,29 @@ class Reader {
 
     void read_methods(const YAML::Node& node, std::string_view option,
                       std::vector<AuthMethodOption>& out) {
-        std::vector<std::string> names;
-        for (size_t i = 0; node.IsSequence() && i < node.size(); ++i)
-            names.push_back(node[i].IsScalar() ? node[i].Scalar() : std::string());
-        auto methods = node.IsSequence() ? auth_methods_of(names) : std::nullopt;
-        if (methods) {
-            out = std::move(*methods);
-        } else {
-            wrong_value(node, option, "a list of " + auth_method_names() + ", each at most once");
+        const std::string expected = "a list of " + auth_method_names() + ", each at most once";
+        const auto items = list_items(node, kProblemsMax);
+        if (!items) return wrong_value(node, option, expected);
+        out.clear();
+        for (const YAML::Node& item : *items) {
+            const auto method = auth_method_of(lower_case(item.Scalar()));
+            if (!method || std::ranges::count(out, *method) > 0) {
+                return wrong_value(item, option, expected);
+            }
+            out.push_back(*method);
         }
     }
 
     void assign_listeners(const OptionRow& row, const YAML::Node& node,
                           std::vector<ListenerConfig>& value) {
-        if (!node.IsSequence() || node.size() > row.max) {
+        const auto items =
+            list_items(node, row.max, node.IsMap() ? YAML::NodeType::Map : YAML::NodeType::Scalar);
+        if (!items) {
             wrong_value(node, row.path, fmt::format("a list of at most {} listeners", row.max));
             return;
         }
         std::vector<ListenerConfig> out;
-        for (const auto& item : node) {
+        for (const YAML::Node& item : *items) {
             const std::string option = fmt::format("listeners[{}]", out.size());
             places_[option] = place_of(item);
             out.push_back(read_listener(item, option));
@@ -245,6 +279,10 @@ class Reader {
 
     ListenerConfig read_listener(const YAML::Node& node, const std::string& option) {
         ListenerConfig out;
+        if (node.IsScalar()) {
+            read_url(node, option, out.url);
+            return out;
+        }
         bool has_url = false;
         each_key(
             node, option,
@@ -295,11 +333,12 @@ class Reader {
     void read_origins(const YAML::Node& node, const std::string& here,
                       std::vector<std::string>& out) {
         constexpr size_t kOriginsMax = 256;
-        if (!node.IsSequence() || node.size() > kOriginsMax) {
+        const auto items = list_items(node, kOriginsMax);
+        if (!items) {
             wrong_value(node, here, fmt::format("a list of at most {} origins", kOriginsMax));
             return;
         }
-        for (const auto& item : node) {
+        for (const YAML::Node& item : *items) {
             const std::string origin = item.IsScalar() ? item.Scalar() : std::string();
             if (valid_origin(origin)) {
                 out.push_back(origin);
@@ -363,11 +402,12 @@ class Reader {
     void read_certificates(const YAML::Node& node, const std::string& option,
                            std::vector<TlsCertificate>& out) {
         constexpr size_t kCertificatesMax = 64;
-        if (!node.IsSequence() || node.size() > kCertificatesMax) {
+        const auto items = list_items(node, kCertificatesMax, YAML::NodeType::Map);
+        if (!items) {
             wrong_value(node, option, "a list of at most 64 certificates with their keys");
             return;
         }
-        for (const auto& item : node) {
+        for (const YAML::Node& item : *items) {
             const std::string at = fmt::format("{}[{}]", option, out.size());
             TlsCertificate& made = out.emplace_back();
             each_key(item, at, {"cert", "key", "key_password_file", "ocsp"},
@@ -398,29 +438,26 @@ class Reader {
 
     Config& config_;
     std::vector<std::string>& problems_;
+    std::vector<std::string>& warnings_;
     ConfigPlaces& places_;
     const std::vector<std::string>& line_places_;
     std::string place_;
     bool lines_;
+    std::set<std::string_view> assigned_;
 };
 
 void read_text(std::string_view yaml, const std::string& path, const std::string& place, bool lines,
                Loading& into) {
-    try {
-        // The filter # is a comment in YAML, and an empty value would keep the default.
-        const OptionRow* row = find_option(path);
-        const bool filter = row != nullptr && row->items == ListOf::TopicFilters;
-        const YAML::Node document = filter && yaml.starts_with('#') ? YAML::Node(std::string(yaml))
-                                                                    : YAML::Load(std::string(yaml));
-        // yaml-cpp takes whatever begins with a comma for an empty document.
-        const auto at = static_cast<std::size_t>(document.Mark().pos);
-        if (document.IsNull() && at < yaml.size() && yaml[at] == ',')
-            throw YAML::ParserException(document.Mark(), "the document begins with a comma");
-        Reader(into, place, lines).read(document, path);
-    } catch (const YAML::Exception& failure) {
-        const std::string at =
-            lines && failure.mark.line >= 0 ? fmt::format(":{}", failure.mark.line + 1) : "";
-        into.problems.push_back(fmt::format("{}{}: invalid YAML: {}", place, at, failure.msg));
+    // The filter # is a comment in YAML, and an empty value would keep the default.
+    const OptionRow* row = find_option(path);
+    const bool filter =
+        row != nullptr && row->items == ListOf::TopicFilters && yaml.starts_with('#');
+    const Result<YAML::Node> document =
+        filter ? YAML::Node(std::string(yaml)) : read_yaml({yaml, place, lines});
+    if (document) {
+        Reader(into, place, lines).read(*document, path);
+    } else {
+        into.problems.push_back(document.error().message);
     }
 }
 
@@ -462,13 +499,15 @@ void derive_defaults(Loading& loading) {
     loading.config.mqtt.retained_max_bytes = loading.config.mqtt.max_packet_size;
 }
 
-Result<Config> finish(Loading loaded) {
+void note_problems(const std::vector<ConfigProblem>& found, Loading& into) {
+    for (const ConfigProblem& each : found)
+        (each.warning ? into.warnings : into.problems).push_back(problem_text(each, into.places));
+}
+
+Result<Config> finish(Loading loaded, std::vector<std::string>* warnings = nullptr) {
     std::vector<std::string>& problems = loaded.problems;
-    if (problems.empty()) {
-        for (const ConfigProblem& each : check_rules(loaded.config)) {
-            problems.push_back(problem_text(each, loaded.places));
-        }
-    }
+    if (problems.empty()) note_problems(check_rules(loaded.config), loaded);
+    if (warnings != nullptr) *warnings = std::move(loaded.warnings);
     if (problems.empty()) return std::move(loaded.config);
     if (problems.size() > kProblemsMax) problems.resize(kProblemsMax);
     return Error{ErrorCode::InvalidArgument, fmt::format("{}", fmt::join(problems, "\n"))};
@@ -533,9 +572,9 @@ Result<Config> load_config(const ConfigSources& sources, ConfigPlaces* places,
     for (const std::string& each : sources.sets)
         read_set(each, loading);
     if (places != nullptr) *places = loading.places;
-    if (warnings != nullptr) *warnings = loading.warnings;
     derive_defaults(loading);
-    return finish(std::move(loading));
+    note_problems(resolve_paths(loading.config, sources.environment, sources.file), loading);
+    return finish(std::move(loading), warnings);
 }
 
 }  // namespace quorate::broker

@@ -5,7 +5,7 @@
 // and, for an unknown name, the nearest known one. One problem refuses the whole configuration:
 // nothing of it is used.
 //
-// Thread: any; functions of their arguments (and of the named file). Errors: InvalidArgument with
+// Thread: any; functions of their arguments (and of the named files). Errors: InvalidArgument with
 // one line per problem, at most 20; Io when the file cannot be read.
 #pragma once
 
@@ -33,8 +33,7 @@ struct ConvertedConfig {
 struct ConfigSources {
     std::string file;               // path; empty: none
     std::vector<std::string> sets;  // PATH=YAML, in order
-    // NAME=VALUE as in environ; only names that begin with QUORATE_ are looked at.
-    // QUORATE_NODE__DATA_DIR is node.data_dir.
+    // NAME=VALUE as in environ; QUORATE_NODE__DATA_DIR is node.data_dir, and paths may name any.
     std::vector<std::string> environment;
     // Gets the decoded text of `file`; returns nothing if that is YAML. May be empty.
     std::function<Result<std::optional<ConvertedConfig>>(std::string_view text,
@@ -58,6 +57,7 @@ using ConfigPlaces = std::map<std::string, std::string, std::less<>>;
                                          std::vector<std::string>* warnings = nullptr);
 
 // The same for the text of a file that is already at hand; `file_name` is for messages.
+// Its paths stay as they are written.
 [[nodiscard]] Result<Config> parse_config(std::string_view yaml, std::string_view file_name);
 
 // `config` with what a document and then `sets` say. `places` gets the options that they name.

@@ -167,7 +167,7 @@ const char* store(std::optional<std::chrono::milliseconds>& to, const std::strin
 }
 
 const char* store(std::optional<double>& to, const std::string& text, std::string_view type) {
-    const bool has_unit = text.find_first_of("smhd") != std::string::npos;
+    const bool has_unit = has_time_unit(text);
     to = parse_duration(text);
     if (!to || *to > kBoundMax || (has_unit && type == "NUMBER"))
         return type == "NUMBER" ? "a number" : "a duration, such as 500ms, 5s or 14d";

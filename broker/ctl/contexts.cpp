@@ -5,8 +5,6 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 #include <utility>
 
 #include <fcntl.h>
@@ -15,9 +13,13 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/ctl/files.h"
+#include "proto/base/json_text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::ctl {
 namespace {
+
+constexpr std::size_t kContextsBytesMax = 1U << 20U;
 
 Error cannot(const std::string& path, const std::string& why) {
     return {ErrorCode::InvalidArgument, path + ": " + why};
@@ -58,16 +60,17 @@ std::string contexts_path() {
 
 Result<Contexts> read_contexts(const std::string& path) {
     if (path.empty()) return Contexts();
-    std::ifstream in(path, std::ios::binary);
-    if (!in) {
-        if (errno == ENOENT || errno == ENOTDIR) return Contexts();
-        return cannot(path, std::strerror(errno));
+    if (::access(path.c_str(), F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR))
+        return Contexts();
+    const Result<std::string> text = read_text_file(path, kContextsBytesMax);
+    if (!text) return Error{ErrorCode::InvalidArgument, text.error().message};
+    if (const Status valid = check_json(*text, path); !valid) {
+        return Error{ErrorCode::InvalidArgument,
+                     valid.error().message + "; invalid contexts file; repair or delete it"};
     }
-    std::ostringstream text;
-    text << in.rdbuf();
     Contexts out;
     try {
-        const Json json = Json::parse(text.str());
+        const Json json = Json::parse(*text);
         json.at("current").get_to(out.current);
         for (const auto& [name, endpoint] : json.at("contexts").items())
             out.by_name.emplace(name, endpoint_of(endpoint));

@@ -1,10 +1,10 @@
 #include "broker/ctl/durations.h"
 
-#include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <ctime>
+
+#include "broker/config/units.h"
 
 namespace quorate::ctl {
 namespace {
@@ -18,26 +18,13 @@ constexpr std::array<TimeUnit, 4> kTimeUnits{{{'d', 86'400}, {'h', 3600}, {'m', 
 }  // namespace
 
 std::optional<double> parse_duration(std::string_view text) {
-    const std::size_t whole = text.size();
-    double seconds = 0;
-    do {
-        // from_chars() would also take a sign, inf and nan.
-        if (text.find_first_of(".0123456789") != 0) return std::nullopt;
-        double number = 0;
-        const auto [rest, failure] =
-            std::from_chars(text.data(), text.data() + text.size(), number);
-        if (failure != std::errc()) return std::nullopt;
-        const auto length = static_cast<std::size_t>(rest - text.data());
-        if (length == whole) return number;
-        text.remove_prefix(length);
-        const bool millis = text.starts_with("ms");
-        const auto unit =
-            std::ranges::find(kTimeUnits, text.empty() ? '?' : text[0], &TimeUnit::suffix);
-        if (unit == kTimeUnits.end()) return std::nullopt;
-        seconds += millis ? number / 1000 : number * unit->seconds;
-        text.remove_prefix(millis ? 2 : 1);
-    } while (!text.empty());
-    return seconds;
+    const std::optional<long double> milliseconds = broker::parse_milliseconds(text);
+    if (!milliseconds) return std::nullopt;
+    return static_cast<double>(*milliseconds / 1000);
+}
+
+bool has_time_unit(std::string_view text) {
+    return !broker::is_bare_number(text);
 }
 
 std::optional<uint32_t> parse_seconds(std::string_view text) {

@@ -10,9 +10,11 @@
 
 namespace quorate::ctl {
 
-// In seconds: `30s`, `1h30m`, `1.5d`, `250ms`, or a plain number of seconds.
+// In seconds, written as in the configuration: `30s`, `1h30m`, `1.5d`, `2w`, or a plain number.
 [[nodiscard]] std::optional<double> parse_duration(std::string_view text);
-// The same, rounded to whole seconds; at least 1.
+// Whether a duration ends with a unit.
+[[nodiscard]] bool has_time_unit(std::string_view text);
+// A duration rounded to whole seconds; at least 1.
 [[nodiscard]] std::optional<uint32_t> parse_seconds(std::string_view text);
 // Rounded down to the largest unit that leaves at least 2: `119s`, `2m`, `47h`, `31d`.
 [[nodiscard]] std::string rounded_duration(uint64_t seconds);

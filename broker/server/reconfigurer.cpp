@@ -90,7 +90,10 @@ ReloadOutcome Reconfigurer::reload() {
     // The file first: a rotated log is opened anew whatever the configuration says.
     node_.logger.reopen();
     ConfigPlaces places;
-    auto loaded = load_config(parts_.sources, &places);
+    std::vector<std::string> warnings;
+    auto loaded = load_config(parts_.sources, &places, &warnings);
+    for (const std::string& each : warnings)
+        node_.log.warn({"config_warning", "configuration warning"}, {{"detail", each}});
     if (loaded.ok()) loaded = parts_.held.over(*loaded, node_.config);
     if (!loaded.ok()) {
         node_.own_metrics.add<Metric::ConfigReload>(ResultLabel::Failed);

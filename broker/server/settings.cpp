@@ -336,7 +336,10 @@ LogOptions log_options(const LogConfig& log) {
     LogOptions options;
     options.level = log_level(log.level);
     options.format = log.format == LogFormatOption::Json ? LogFormat::Json : LogFormat::Text;
-    options.file = log.file;
+    // Opening /dev/stdout fails when it is a socket, as under systemd.
+    options.to_stderr = log.file == "stderr" || log.file == "/dev/stderr";
+    const bool to_stdout = log.file == "stdout" || log.file == "/dev/stdout";
+    if (!options.to_stderr && !to_stdout) options.file = log.file;
     options.lines_per_second = log.lines_per_second;
     return options;
 }

@@ -16,6 +16,7 @@ from tree import CPP, code_only, functions, python_code, types
 
 # The only headers of cluster that broker may include.
 CLUSTER_PUBLIC = ("cluster/runtime/cluster.h", "cluster/runtime/node_look.h",
+                  "cluster/runtime/start_check.h", "cluster/link/system/tls_files.h",
                   "cluster/port/loop_port.h", "cluster/sessions/queue_limits.h",
                   "cluster/link/transport.h", "cluster/link/system/bounded_port.h")
 CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "cluster/shard",
@@ -98,7 +99,8 @@ MAY_INCLUDE = {
                        "storage/disk_watch.h", "proto/pem"),
     "broker/server": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                       "broker/import", "broker/inspect", "storage"),
-    "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt"),
+    "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "broker/config/units.h",
+                   "broker/config/yaml_document.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),
 }

@@ -17,7 +17,7 @@ WRONG = [
      'listeners[0].tls.verify_client: expected one of `none`, `optional`, `require`, got "req'),
     ("listeners", [{**URL, "tls": {"cert": ["a", "b"]}}], "listeners[0].tls.cert: expected text"),
     ("listeners", [{**URL, "tls": {"sni": [{"key": {"a": 1}}]}}], "tls.sni[0].key: expected text"),
-    ("listeners", [{**URL, "auth": {"allow_anonymous": "yes"}}], "allow_anonymous: expected one"),
+    ("listeners", [{**URL, "auth": {"allow_anonymous": "all"}}], "allow_anonymous: expected one"),
     ("listeners", [{**URL, "auth": {"chain": {"a": 1}}}], "auth.chain: expected a list"),
     ("listeners", [{**URL, "max_connections": [1]}], "max_connections: expected count"),
     ("listeners", [{**URL, "proxy_protocol": {"a": 1}}], "proxy_protocol: expected true or false"),
@@ -26,7 +26,7 @@ WRONG = [
     ("mqtt.max_topic_bytes", "30s", "mqtt.max_topic_bytes: expected a size"),
     ("mqtt.max_keep_alive", [1], "mqtt.max_keep_alive: expected duration"),
     ("mqtt.queue_full", "drop", "mqtt.queue_full: expected one of"),
-    ("mqtt.ordered_topics", "a/#", "mqtt.ordered_topics: expected a list"),
+    ("mqtt.ordered_topics", "a/#, b", "mqtt.ordered_topics: expected a list"),
     ("limits.publish_rate", 5, "limits.publish_rate: expected a rate"),
     ("cluster.seeds", [{"a": 1}], "cluster.seeds: expected host:port"),
 ]
@@ -63,7 +63,7 @@ class WrongValues(unittest.TestCase):
 
     def test_ordered_topics_are_topic_filters(self):
         good = '["#", "plant/+/state"]'
-        for bad in ('["a/#/b"]', '[a+]', '["$share/g/a"]', '["a\\x01"]', "#", None):
+        for bad in ('["a/#/b"]', '[a+]', '["$share/g/a"]', '["a\\x01"]', "#/a", None):
             value = bad or good
             for done in (command_line("--check-config", "--set", f"mqtt.ordered_topics={value}"),
                          command_line("--check-config",

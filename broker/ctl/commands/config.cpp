@@ -10,9 +10,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "broker/config/yaml_document.h"
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/programs.h"
+#include "proto/base/text_file.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
@@ -156,12 +158,17 @@ Answer<ExitCode> set_options(AdminClient& client, const Request& request) {
     if (request.command == "config apply") {
         const Answer<std::string> read = read_input(request.file, kDocumentBytesMax);
         if (const auto* refusal = std::get_if<Refusal>(&read)) return *refusal;
-        const auto& text = std::get<std::string>(read);
+        const Result<std::string> decoded = decode_text(std::get<std::string>(read), request.file);
+        if (!decoded) return Refusal{ExitCode::Usage, decoded.error().message};
+        const std::string& text = *decoded;
         // Nothing at all is what a pipe brings whose other end has failed.
         if (text.empty() || !mqtt::valid_utf8(text))
             return Refusal{
                 ExitCode::Usage,
                 request.file + ": expected YAML in UTF-8; to unset all options, apply {}"};
+        // A node of an earlier release would drop a second document in silence.
+        if (const Status valid = broker::check_yaml({text, request.file}); !valid)
+            return Refusal{ExitCode::Usage, valid.error().message};
         asked.set_replace(true);
         asked.set_document(text);
     }

@@ -5,6 +5,7 @@
 #include <quorate/v1/views.pb.h>
 
 #include "broker/ctl/commands/commands.h"
+#include "broker/ctl/durations.h"
 #include "broker/ctl/shards.h"
 
 namespace quorate::ctl {
@@ -133,9 +134,7 @@ Answer<ExitCode> delete_session(AdminClient& client, const Request& request) {
 
 // A bare 30 that was meant as days would delete sessions after half a minute.
 const char* check_has_unit(const std::string& text) {
-    return text.find_first_of("smhd") == std::string::npos
-               ? "a duration with a unit, such as 12h or 30d"
-               : nullptr;
+    return has_time_unit(text) ? nullptr : "a duration with a unit, such as 12h or 30d";
 }
 
 }  // namespace

@@ -34,27 +34,20 @@ TEST_CASE("a URL reads back as it is written", "[config]") {
     }
 }
 
+TEST_CASE("a URL may have another name of its scheme, and no port or host", "[config]") {
+    CHECK(url("mqtt://h").text() == "tcp://h:1883");
+    CHECK(url("MQTTS://[::1]/").text() == "tls://[::1]:8883");
+    CHECK(url("ssl://h:1").text() == "tls://h:1");
+    CHECK(url("ws://h/*").text() == "ws://h:80/*");
+    CHECK(url("wss://h").text() == "wss://h:443/mqtt");
+    CHECK(url("tcp://:1").text() == "tcp://*:1");
+}
+
 TEST_CASE("a malformed URL is refused", "[config]") {
-    for (const char* text : {"",
-                             "127.0.0.1:1883",
-                             "mqtt://h:1",
-                             "tcp://",
-                             "tcp://h",
-                             "tcp://:1",
-                             "tcp://h:",
-                             "tcp://h:65536",
-                             "tcp://h:000001",
-                             "tcp://h:-1",
-                             "tcp://h:1/path",
-                             "tcp://::1:1883",
-                             "tcp://[]:1",
-                             "tcp://[g::]:1",
-                             "tcp://a b:1",
-                             "ws://h:1/a b",
-                             "ws://h:1/a?b",
-                             "unix://relative",
-                             "unix:///",
-                             "TCP://h:1"}) {
+    for (const char* text : {"", "127.0.0.1:1883", "tcp://", "tcp://h:", "tcp://h:65536",
+                             "tcp://h:000001", "tcp://h:-1", "tcp://h:1/path", "tcp://::1:1883",
+                             "tcp://[]:1", "tcp://[g::]:1", "tcp://a b:1", "ws://h:1/a b",
+                             "ws://h:1/a?b", "unix://relative", "unix:///", "http://h:1"}) {
         INFO(text);
         CHECK_FALSE(parse_listener_url(text).ok());
     }

@@ -33,11 +33,14 @@ bool may_take(const std::string& type, const std::string& value) {
     if (type == "true or false") return among({"true", "off"});
     if (type == "count") return among({"7"});
     if (type == "size") return among({"7", "1MiB"});
-    if (type == "duration") return among({"30s"});
-    if (type == "duration or `never`") return among({"30s", "never"});
+    if (type == "duration") return among({"30s", "7", "1.5"});
+    if (type == "duration or `never`") return among({"30s", "7", "1.5", "never"});
     if (type == "rate or `off`") return among({"10/s", "off"});
     if (type == "byte rate or `off`") return among({"1MiB/s", "10/s", "off"});
-    if (type == "host:port") return among({"h:1"});
+    if (type == "`auto`, `false`, `true`") return among({"true", "off"});
+    if (type == "list of topic filters") return true;  // check_surroundings knows their syntax
+    if (type == "octal") return among({"7"});
+    if (type == "host:port" || type == "list of host:port") return among({"h:1"});
     if (type.starts_with("`always`")) return among({"interval:1s"});
     return !type.starts_with("list") && type.find('`' + value + '`') != std::string::npos;
 }
@@ -108,6 +111,12 @@ std::vector<ItemKey> listener_keys() {
         {"proxy_protocol", "true or false", url + "proxy_protocol: ", ""},
         {"max_connections", "count", url + "max_connections: ", ""},
         {"origins", "list", url + "origins: ", ""},
+        {"socket_mode", "octal", url + "socket_mode: ", ""},
+        {"tls.min_version", "`1.2`, `1.3`", url + "tls: {min_version: ", "}"},
+        {"tls.max_version", "`1.2`, `1.3`", url + "tls: {max_version: ", "}"},
+        {"auth.password_file", "text", url + "auth: {password_file: ", "}"},
+        {"auth.acl", "text", url + "auth: {acl: ", "}"},
+        {"auth.certificate_name", "`none`", url + "auth: {certificate_name: ", "}"},
         {"tls", "list", url + "tls: ", ""},
         {"auth", "list", url + "auth: ", ""},
         {"tls.sni", "list", url + "tls: {sni: ", "}"},
@@ -118,7 +127,8 @@ std::vector<ItemKey> listener_keys() {
         keys.push_back({"tls.sni[0]." + key, "text", url + "tls: {sni: [{" + key + ": ", "}]}"});
     }
     for (const std::string key :
-         {"cert", "key", "key_password_file", "ocsp", "ca", "crl", "psk_file"}) {
+         {"cert", "key", "key_password_file", "ocsp", "ca", "crl", "psk_file", "ca_dir", "psk_hint",
+          "ciphers", "ciphersuites", "groups"}) {
         keys.push_back({"tls." + key, "text", url + "tls: {" + key + ": ", "}"});
     }
     return keys;
@@ -189,8 +199,7 @@ TEST_CASE("mqtt.ordered_topics is a list of topic filters from every source", "[
           filters);
     CHECK(loaded_with({"mqtt.ordered_topics=[]"}).mqtt.ordered_topics.empty());
     // YAML reads an unquoted # as a comment.
-    CHECK(error_from({"", {"mqtt.ordered_topics=#"}, {}}).find("such as [\"a/#\"]") !=
-          std::string::npos);
+    CHECK(loaded_with({"mqtt.ordered_topics=#"}).mqtt.ordered_topics == Texts{"#"});
     CHECK_FALSE(parse_config("mqtt:\n  ordered_topics:\n    - #\n", "f").ok());
 }
 

@@ -103,6 +103,70 @@ metrics: {listen: "[::1]:9000"}
     CHECK(config.metrics.listen == HostPort{"::1", 9000});
 }
 
+TEST_CASE("ordinary spellings mean what they say", "[config]") {
+    const Config config = good(R"(
+listeners: [mqtt://0.0.0.0, {url: "ws://0.0.0.0:8080", origins: "*", proxy_protocol: ON}]
+auth: {allow_anonymous: yes, password_file: users, chain: Password_File}
+log: {level: WARNING, format: JSON}
+mqtt: {retain: FALSE, max_keep_alive: 60, queue_full: Drop-Oldest, ordered_topics: a/#}
+metrics: {listen: ":9641", grpc_health: ":9642"}
+cluster: {seeds: "n1:7400"}
+)");
+    CHECK(config.listeners[0].url.text() == "tcp://0.0.0.0:1883");
+    CHECK(config.listeners[1].origins == std::vector<std::string>{"*"});
+    CHECK(config.listeners[1].proxy_protocol);
+    CHECK(config.auth.allow_anonymous == AllowAnonymous::Yes);
+    CHECK(config.auth.chain == std::vector{AuthMethodOption::PasswordFile});
+    CHECK(config.log.level == LogLevelOption::Warn);
+    CHECK(config.log.format == LogFormatOption::Json);
+    CHECK_FALSE(config.mqtt.retain);
+    CHECK(config.mqtt.max_keep_alive == std::chrono::seconds(60));
+    CHECK(config.mqtt.queue_full == QueueFullOption::DropOldest);
+    CHECK(config.mqtt.ordered_topics == std::vector<std::string>{"a/#"});
+    CHECK(config.metrics.listen.text() == "*:9641");
+    CHECK(config.metrics.grpc_health.text() == "0.0.0.0:9642");
+    CHECK(config.cluster.seeds == std::vector<std::string>{"n1:7400"});
+    CHECK(bad("mqtt:\n  ordered_topics: a, b\n").find("expected a list") != std::string::npos);
+}
+
+TEST_CASE("0 and -1 are answered with how to say no limit", "[config]") {
+    CHECK(refused("limits.max_sessions=-1").find("(0 is no limit)") != std::string::npos);
+    CHECK(refused("mqtt.max_keep_alive=0").find("(never is no limit)") != std::string::npos);
+    CHECK(refused("limits.publish_rate=-1").find("off for no limit") != std::string::npos);
+    CHECK(refused("mqtt.max_inflight=0").find("the highest is 65535") != std::string::npos);
+    std::vector<std::string> warnings;
+    CHECK(load_config({"", {"mqtt.retained_max=0"}, {}}, nullptr, &warnings).ok());
+    CHECK(warnings ==
+          std::vector<std::string>{"--set mqtt.retained_max: mqtt.retained_max: 0 does not turn "
+                                   "the limit off: no message can be retained"});
+}
+
+TEST_CASE("the password file of a listener counts for that listener only", "[config]") {
+    const Config config = good(
+        "listeners: [{url: 'tcp://*:1', auth: {password_file: u}}, {url: 'unix:///s', socket_mode: "
+        "0660}]\n");
+    CHECK(config.auth_methods(config.listeners[0]) == std::vector{AuthMethodOption::PasswordFile});
+    CHECK_FALSE(config.allow_anonymous(config.listeners[0]));
+    CHECK(config.auth_methods(config.listeners[1]).empty());
+    CHECK(config.allow_anonymous(config.listeners[1]));
+    CHECK(config.listeners[1].socket_mode == 0660);
+    CHECK(bad("listeners: [{url: 'tcp://*:1', auth: {password_file: u}}, 'tcp://*:2']\n")
+              .find("because the listener tcp://*:2") != std::string::npos);
+}
+
+TEST_CASE("a converted file is told with the places of its origin", "[config]") {
+    const TemporaryFile file("other format\r\n");
+    ConfigSources sources{file.path(), {}, {}};
+    sources.convert = [](std::string_view text, const std::string& /*file*/) {
+        CHECK(text == "other format\n");
+        return Result(std::optional(ConvertedConfig{"mqtt:\n  max_qos: 3\n", {"", "o:7"}, {"w"}}));
+    };
+    std::vector<std::string> warnings;
+    CHECK(
+        load_config(sources, nullptr, &warnings).error().message.starts_with("o:7: mqtt.max_qos"));
+    CHECK(warnings == std::vector<std::string>{"w"});
+}
+
 TEST_CASE("an empty value keeps the default", "[config]") {
     const Config config =
         good("limits: {connect_rate: , publish_rate: }\ncluster: {tls: {cert: , key: , ca: }}\n");
@@ -126,12 +190,12 @@ TEST_CASE("an ill-typed value is told with what was expected", "[config]") {
     CHECK(bad("mqtt: {retain: maybe}\n") ==
           "quorate.yaml:1: mqtt.retain: expected true or false, got \"maybe\"");
     CHECK(bad("mqtt: {max_packet_size: 1GB}\n") ==
-          "quorate.yaml:1: mqtt.max_packet_size: expected a size such as 64KiB, from 128B to "
-          "268435460B, got "
-          "\"1GB\"");
-    CHECK(bad("node: {drain_timeout: 30}\n") ==
-          "quorate.yaml:1: node.drain_timeout: expected a duration such as 30s, from 0 to 1h, got "
-          "\"30\"");
+          "quorate.yaml:1: mqtt.max_packet_size: expected a size such as 64KiB (units: B, KiB, "
+          "MiB, GiB, TiB, kB, MB, GB, TB), from 128B to 268435460B, got \"1GB\"");
+    CHECK(bad("node: {drain_timeout: 2M}\n") ==
+          "quorate.yaml:1: node.drain_timeout: expected a duration such as 30s (units: ms, s, m or "
+          "min, h, d, w, y), from 0 to 1h, got \"2M\"");
+    CHECK(bad("mqtt: {publish_timeout: 500}\n").find("with a unit") != std::string::npos);
     CHECK(bad("log: {format: xml}\n") ==
           "quorate.yaml:1: log.format: expected one of `text`, `json`, got \"xml\"");
     CHECK(bad("mqtt: 5\n") == "quorate.yaml:1: mqtt: expected a mapping of options");
@@ -157,12 +221,11 @@ TEST_CASE("an option set twice, a bad document and several documents are refused
 TEST_CASE("listener problems name the listener", "[config]") {
     CHECK(bad("listeners: [{url: \"tcp://127.0.0.1:1\", color: red}]\n") ==
           "quorate.yaml:1: listeners[0].color: unknown key; expected one of url, tls, "
-          "auth, proxy_protocol, max_connections, origins");
+          "auth, proxy_protocol, max_connections, origins, socket_mode");
     CHECK(bad("listeners: [{}]\n") == "quorate.yaml:1: listeners[0]: expected the key url");
     CHECK(bad("listeners: []\n") == "quorate.yaml:1: listeners: expected at least one listener");
-    CHECK(bad("listeners: 5\n").find("expected a list of at most 64 listeners") !=
-          std::string::npos);
-    CHECK(bad("listeners: [{url: \"tcp://h\"}]\n").find("listeners[0].url: expected host:port") !=
+    CHECK(bad("listeners: 5\n").find("listeners[0]: expected tcp://") != std::string::npos);
+    CHECK(bad("listeners: [{url: \"tcp://a b\"}]\n").find("listeners[0].url: expected host:port") !=
           std::string::npos);
     CHECK(
         bad("listeners: [{url: \"tls://127.0.0.1:1\"}]\n").find("expected tls.cert and tls.key") !=
@@ -244,7 +307,11 @@ TEST_CASE("methods that are asked and options that are set belong together", "[c
     told("auth: {chain: [password_file, password_file], password_file: users}\n",
          "each at most once");
     told("auth: {chain: [passwords]}\n", "expected a list of `certificate`");
-    told("auth: {chain: password_file}\n", "expected a list of");
+    told("auth: {chain: [jwt, ldap]}\n", "got \"ldap\"");
+    told(
+        "listeners: {url: 'tcp://[::1]', auth: {password_file: u, chain: jwt}}\nauth: {jwt: {keys: "
+        "k}}\n",
+        "password_file is configured on this listener but is not in its chain");
 }
 
 TEST_CASE("rules between options name where the options stand", "[config]") {
@@ -381,7 +448,6 @@ TEST_CASE("hostile documents end with an error and not with the process", "[conf
     CHECK_FALSE(parse_config(std::string(100'000, '['), "f").ok());
     CHECK_FALSE(parse_config(std::string(100'000, '{'), "f").ok());
     CHECK_FALSE(parse_config("a: &x [*x]\n", "f").ok());
-    CHECK_FALSE(parse_config("<<: {mqtt: {max_qos: 1}}\n", "f").ok());
     CHECK_FALSE(parse_config(std::string("\xff\xfe\x00\x01", 4), "f").ok());
     CHECK(bad("node: {name: \"a\\0b\"}\n").find("without NUL") != std::string::npos);
     const std::string told = bad("mqtt: {max_qos: \"\\e[31m" + std::string(1000, 'x') + "\"}\n");

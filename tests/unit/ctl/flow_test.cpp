@@ -22,9 +22,11 @@ TEST_CASE("a duration is numbers with units, or plain seconds", "[ctl]") {
     CHECK(parse_seconds("30") == 30U);
     CHECK(parse_seconds("1h30m") == 5400U);
     CHECK(parse_seconds("1.5h") == 5400U);
+    CHECK(parse_seconds("2w") == 1'209'600U);
+    CHECK(parse_duration("0.5ms") == 0.0005);
     CHECK(parse_duration("1s250ms") == 1.25);
     for (const char* text :
-         {"", "d", "1h30", "0d", "-1d", "1M", "1ms", "inf", ".", "1 d", "49711d"})
+         {"", "d", "1h30", "0d", "-1d", "1M", "1ms", "inf", ".", "1 x", "49711d"})
         CHECK_FALSE(parse_seconds(text));
 }
 

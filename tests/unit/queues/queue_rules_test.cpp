@@ -115,11 +115,11 @@ TEST_CASE("A mistake refuses the queue rules and names line and cause") {
         INFO(rule << " gives " << error);
         CHECK(error.starts_with("queues.yaml:3: " + expected));
     }
-    CHECK(error_of("").starts_with("queues.yaml:1: expected a list of rules"));
+    CHECK(error_of("").starts_with("queues.yaml:1: the file has no rules"));
 }
 
 TEST_CASE("A syntax error in queue rules names what an editor hides") {
-    CHECK(error_of("rules:\r  - user: a\r    queue_full: pace\r").ends_with("save them with LF"));
+    CHECK(error_of("rules:\r  - user: a\r    queue_full: pace\r") == "accepted");
     CHECK(error_of("rules:\n  - user: a\n\tqueue_full: pace\n").ends_with("use spaces"));
     CHECK(error_of("rules:\n  - user: a\n    queue_full:\xC2\xA0pace\n    group: b\n")
               .ends_with("use a plain one"));
@@ -128,7 +128,7 @@ TEST_CASE("A syntax error in queue rules names what an editor hides") {
 
 TEST_CASE("Queue rules in a second YAML document are refused, not ignored") {
     const std::string one = "rules: [{user: a, queue_full: pace}]\n";
-    CHECK(error_of(one + "---\n" + one).starts_with("queues.yaml:3: expected one YAML document"));
+    CHECK(error_of(one + "---\n" + one).starts_with("queues.yaml:2: a second YAML document"));
     CHECK(error_of("---\n" + one + "---\n") == "accepted");
 }
 

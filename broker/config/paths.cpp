@@ -1,0 +1,247 @@
+#include "broker/config/paths.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker {
+namespace {
+
+bool path_exists(const std::filesystem::path& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(path, ignored);
+}
+
+bool starts_at_home(std::string_view path) {
+    return path == "~" || path.starts_with("~/");
+}
+
+bool needs_expansion(std::string_view path) {
+    return starts_at_home(path) || path.find("${") != std::string_view::npos;
+}
+
+bool is_variable_character(char c) {
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+}
+
+// $NAME or ~user, which a shell would expand.
+bool has_shell_form(std::string_view path) {
+    if (path.starts_with('~') && !starts_at_home(path)) return true;
+    for (std::size_t i = 0; i + 1 < path.size(); ++i) {
+        const bool first = i == 0 || path[i - 1] == '/';
+        if (first && path[i] == '$' && is_variable_character(path[i + 1])) return true;
+    }
+    return false;
+}
+
+std::string quoted_path(std::string path) {
+    std::ranges::replace_if(
+        path, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }, '?');
+    return fmt::format("\"{}\"", path);
+}
+
+// Empty if there is no other place to look than the working directory, as for a pipe.
+std::filesystem::path second_directory(const std::string& config_file) {
+    const std::filesystem::path folder = std::filesystem::path(config_file).parent_path();
+    if (folder.empty() || folder == "/dev" || folder.filename() == "fd") return {};
+    std::error_code ignored;
+    return std::filesystem::equivalent(folder, ".", ignored) ? std::filesystem::path() : folder;
+}
+
+// Releases before expansion took every path literally, so what exists under that name stays in use.
+class PathResolver {
+  public:
+    PathResolver(const std::vector<std::string>& environment, const std::string& config_file)
+        : environment_(environment), beside_(second_directory(config_file)) {}
+
+    void input(const std::string& option, std::string& path) {
+        if (path.empty() || !expand(option, path, path_exists(path))) return;
+        const bool url = path.find("://") != std::string::npos;
+        if (url || path.starts_with('/') || beside_.empty() || path_exists(path)) return;
+        if (path_exists(beside_ / path)) {
+            path = (beside_ / path).string();
+            return;
+        }
+        // Whoever reads it refuses it, and a reload then keeps only that file as it was.
+        std::error_code ignored;
+        warn(option, fmt::format("{} is neither in the working directory {} nor beside the "
+                                 "configuration file in {}",
+                                 quoted_path(path),
+                                 quoted_path(std::filesystem::current_path(ignored).string()),
+                                 quoted_path(beside_.string())));
+    }
+
+    // `in_use`: the literal path holds data.
+    void output(const std::string& option, std::string& path, bool in_use = false) {
+        if (needs_expansion(path) && !expanded(path).ok()) {
+            const std::string folder = std::filesystem::path(path).parent_path().string();
+            in_use = in_use || (needs_expansion(folder) && path_exists(folder));
+        }
+        expand(option, path, in_use);
+    }
+
+    void data_directory(std::string& path) {
+        expand("node.data_dir", path, path_exists(path + "/FORMAT") || path_exists(path + "/log"));
+    }
+
+    // host:port or unix:PATH.
+    void target(const std::string& option, std::string& address) {
+        constexpr std::string_view kUnix = "unix:";
+        if (!address.starts_with(kUnix)) return;
+        std::string path = address.substr(kUnix.size());
+        if (path.starts_with("//~") || path.starts_with("//$")) path.erase(0, 2);
+        if (!needs_expansion(path)) return;
+        output(option, path);
+        address = std::string(kUnix) + path;
+    }
+
+    // `files`: TlsFiles or TlsCertificate.
+    template <typename Files>
+    void certificate(const std::string& section, Files& files) {
+        input(section + ".cert", files.cert);
+        input(section + ".key", files.key);
+        input(section + ".key_password_file", files.key_password_file);
+        input(section + ".ocsp", files.ocsp);
+    }
+
+    void tls(const std::string& section, TlsFiles& files) {
+        certificate(section, files);
+        input(section + ".ca", files.ca);
+        input(section + ".ca_dir", files.ca_dir);
+        input(section + ".crl", files.crl);
+        input(section + ".psk_file", files.psk_file);
+        for (std::size_t i = 0; i < files.sni.size(); ++i)
+            certificate(fmt::format("{}.sni[{}]", section, i), files.sni[i]);
+    }
+
+    // `options`: HookConfig or TracingConfig.
+    template <typename Service>
+    void service(const std::string& section, Service& options) {
+        target(section + ".target", options.target);
+        input(section + ".ca", options.ca);
+        input(section + ".cert", options.cert);
+        input(section + ".key", options.key);
+    }
+
+    [[nodiscard]] std::vector<ConfigProblem> take_problems() { return std::move(problems_); }
+
+  private:
+    void warn(const std::string& option, std::string text) {
+        problems_.push_back({option, std::move(text), "", true});
+    }
+
+    // False if the path is refused.
+    bool expand(const std::string& option, std::string& path, bool in_use) {
+        if (!in_use && has_shell_form(path)) {
+            warn(option,
+                 "$NAME and ~user are not expanded; write ${NAME} or ~/ in " + quoted_path(path));
+        }
+        if (!needs_expansion(path)) return true;
+        if (in_use) {
+            warn(option, quoted_path(path) +
+                             " exists under this literal name and is used without "
+                             "expansion; move it to use the expanded path");
+            return true;
+        }
+        Result<std::string> result = expanded(path);
+        if (!result) {
+            problems_.push_back({option, result.error().message});
+            return false;
+        }
+        path = std::move(*result);
+        return true;
+    }
+
+    // NAME or NAME:-default. An empty value is refused, since it would make ${NAME}/data into
+    // /data.
+    [[nodiscard]] Result<std::string> variable(std::string_view reference) const {
+        const std::size_t mark = reference.find(":-");
+        const std::string name(reference.substr(0, mark));
+        const bool nested = reference.find("${") != std::string_view::npos;
+        if (name.empty() || nested || !std::ranges::all_of(name, is_variable_character)) {
+            return Error{ErrorCode::InvalidArgument,
+                         "expected ${NAME} or ${NAME:-default}; write $${ for a literal ${"};
+        }
+        const std::string prefix = name + "=";
+        const auto found = std::ranges::find_if(
+            environment_, [&](const std::string& each) { return each.starts_with(prefix); });
+        if (found != environment_.end() && *found != prefix) return found->substr(prefix.size());
+        if (mark != std::string_view::npos) return std::string(reference.substr(mark + 2));
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("the environment variable {} is {}", name,
+                                 found == environment_.end() ? "not set" : "empty")};
+    }
+
+    [[nodiscard]] Result<std::string> expanded(std::string_view path) const {
+        std::string out;
+        if (starts_at_home(path)) {
+            Result<std::string> home = variable("HOME");
+            if (!home) return home;
+            out = std::move(*home);
+            path.remove_prefix(1);
+        }
+        while (!path.empty()) {
+            if (path.starts_with("$${")) {
+                out += "${";
+                path.remove_prefix(3);
+            } else if (path.starts_with("${")) {
+                const std::size_t end = path.find('}');
+                Result<std::string> value =
+                    variable(end == std::string_view::npos ? "" : path.substr(2, end - 2));
+                if (!value) return value;
+                out += *value;
+                path.remove_prefix(end + 1);
+            } else {
+                out += path.front();
+                path.remove_prefix(1);
+            }
+        }
+        return out;
+    }
+
+    const std::vector<std::string>& environment_;
+    std::filesystem::path beside_;
+    std::vector<ConfigProblem> problems_;
+};
+
+}  // namespace
+
+std::vector<ConfigProblem> resolve_paths(Config& config,
+                                         const std::vector<std::string>& environment,
+                                         const std::string& config_file) {
+    PathResolver paths(environment, config_file);
+    paths.data_directory(config.node.data_dir);
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        ListenerConfig& listener = config.listeners[i];
+        const std::string option = fmt::format("listeners[{}]", i);
+        if (listener.url.transport == Transport::Unix)
+            paths.output(option + ".url", listener.url.path);
+        paths.tls(option + ".tls", listener.tls);
+        paths.input(option + ".auth.password_file", listener.auth.password_file);
+        paths.input(option + ".auth.acl", listener.auth.acl);
+    }
+    paths.tls("cluster.tls", config.cluster.tls);
+    paths.tls("admin.tls", config.admin.tls);
+    paths.output("admin.socket", config.admin.socket);
+    paths.input("admin.tokens_file", config.admin.tokens_file);
+    paths.input("mqtt.queue_rules", config.mqtt.queue_rules);
+    paths.input("mqtt.content_rules", config.mqtt.content_rules);
+    paths.input("auth.acl", config.auth.acl);
+    paths.input("auth.password_file", config.auth.password_file);
+    paths.input("auth.ban_file", config.auth.ban_file);
+    paths.input("auth.jwt.keys", config.auth.jwt.keys);
+    paths.input("auth.jwt.ca", config.auth.jwt.ca);
+    paths.service("auth.hook", config.auth.hook);
+    paths.service("tracing", config.tracing);
+    paths.output("log.file", config.log.file);
+    if (config.audit.enabled)
+        paths.output("audit.file", config.audit.file, path_exists(config.audit.file));
+    return paths.take_problems();
+}
+
+}  // namespace quorate::broker

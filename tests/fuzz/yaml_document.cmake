@@ -1,0 +1,1 @@
+quorate_fuzzer(yaml_document_fuzz SOURCES yaml_document_fuzz.cpp DEPS quorate_config)

@@ -1,0 +1,129 @@
+#include "broker/config/paths.h"
+
+#include <filesystem>
+#include <fstream>
+
+#include <unistd.h>
+
+#include "broker/config/option_list.h"
+#include "broker/config/yaml_loader.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::broker {
+namespace {
+
+// A fresh working directory, with the configuration in etc/.
+class PathScene {
+  public:
+    PathScene() {
+        std::filesystem::create_directories(root_ / "etc");
+        std::filesystem::current_path(root_);
+    }
+    ~PathScene() {
+        std::error_code ignored;
+        std::filesystem::current_path(before_, ignored);
+        std::filesystem::remove_all(root_, ignored);
+    }
+    PathScene(const PathScene&) = delete;
+    PathScene& operator=(const PathScene&) = delete;
+
+    void write(const std::string& file, const std::string& text = "") const {
+        std::filesystem::create_directories((root_ / file).parent_path());
+        std::ofstream(root_ / file) << text;
+    }
+    Result<Config> load(const std::string& yaml) {
+        write("etc/q.yaml", yaml);
+        return load_config({"etc/q.yaml", {}, {"HOME=/home/q", "DIR=/srv", "EMPTY="}}, nullptr,
+                           &warnings);
+    }
+
+    std::vector<std::string> warnings;
+
+  private:
+    std::filesystem::path before_ = std::filesystem::current_path();
+    std::filesystem::path root_ =
+        std::filesystem::temp_directory_path() / ("quorate-paths-" + std::to_string(::getpid()));
+};
+
+}  // namespace
+
+TEST_CASE("variables and ~ are expanded in a path", "[config]") {
+    PathScene scene;
+    for (const auto& [written, meant] :
+         std::vector<std::pair<std::string, std::string>>{{"${DIR}/data", "/srv/data"},
+                                                          {"~/data", "/home/q/data"},
+                                                          {"~", "/home/q"},
+                                                          {"${UNSET:-/var}/${EMPTY:-d}", "/var/d"},
+                                                          {"$${DIR}", "${DIR}"},
+                                                          {"./~", "./~"},
+                                                          {"data", "data"},
+                                                          {"a$b~", "a$b~"}}) {
+        CHECK(scene.load("node: {data_dir: '" + written + "'}")->node.data_dir == meant);
+        CHECK(scene.warnings.empty());
+    }
+    CHECK(scene.load("\nlog: {file: '${UNSET}/q'}").error().message ==
+          "etc/q.yaml:2: log.file: the environment variable UNSET is not set");
+    CHECK(scene.load("log: {file: '${EMPTY}/q'}").error().message.ends_with("EMPTY is empty"));
+    CHECK_FALSE(scene.load("log: {file: '${DIR/q'}").ok());
+    CHECK(scene.load("node: {data_dir: $DIR/data}")->node.data_dir == "$DIR/data");
+    CHECK(scene.warnings.size() == 1);
+    CHECK(scene.load("listeners: unix://~/s")->listeners[0].url.path == "/home/q/s");
+    CHECK(scene.load("tracing: {target: 'unix:${DIR}/s'}")->tracing.target == "unix:/srv/s");
+    CHECK_FALSE(scene.load("listeners: unix://${DIR}/" + std::string(103, 's')).ok());
+}
+
+TEST_CASE("every text option is expanded, unless it is known to be no path", "[config]") {
+    const std::vector<std::string_view> others = {
+        "node.name",        "node.server_reference", "mqtt.response_information",
+        "auth.jwt.issuer",  "auth.jwt.audience",     "auth.client_ids",
+        "auth.hook.target", "tracing.target"};
+    for (const OptionRow& row : option_rows()) {
+        if (type_text(row) != "text") continue;
+        Config config;
+        std::string& value = *std::get<std::string*>(row.at(config));
+        value = "${DIR}/x";
+        CHECK(resolve_paths(config, {"DIR=/srv"}, "").empty());
+        const bool other = std::ranges::count(others, row.path) > 0 || row.path.ends_with("_claim");
+        INFO(row.path);
+        CHECK(value == (other ? "${DIR}/x" : "/srv/x"));
+    }
+}
+
+TEST_CASE("an input file may be beside the configuration, and outputs do not move", "[config]") {
+    PathScene scene;
+    for (const char* file :
+         {"etc/acl", "etc/users", "users", "etc/log", "etc/data/FORMAT", "etc/k"})
+        scene.write(file);
+    const Config config = *scene.load(
+        "auth: {acl: acl, password_file: users, ban_file: absent}\nlog: {file: log}\n"
+        "node: {data_dir: data}\n"
+        "listeners: {url: 'tls://[::1]', tls: {cert: ~/c, key: k, sni: {cert: k, key: k}}}\n");
+    CHECK(config.auth.acl == "etc/acl");
+    CHECK(config.auth.password_file == "users");
+    CHECK(config.log.file == "log");
+    CHECK(config.node.data_dir == "data");
+    CHECK(config.listeners[0].tls.cert == "/home/q/c");
+    CHECK(config.listeners[0].tls.sni[0].key == "etc/k");
+    CHECK(scene.warnings ==
+          std::vector<std::string>{
+              "etc/q.yaml:1: auth.ban_file: \"absent\" is neither in the working directory \"" +
+              std::filesystem::current_path().string() +
+              "\" nor beside the configuration file in \"etc\""});
+}
+
+TEST_CASE("what an earlier release used under a literal name stays in use", "[config]") {
+    PathScene scene;
+    for (const char* file : {"${UNSET}/data/FORMAT", "~/audit.log", "${DIR}/acl"})
+        scene.write(file);
+    const Config config = *scene.load(
+        "node: {data_dir: '${UNSET}/data'}\naudit: {file: ~/audit.log}\n"
+        "auth: {acl: '${DIR}/acl'}\nadmin: {socket: '${UNSET}/admin'}\n");
+    CHECK(config.node.data_dir == "${UNSET}/data");
+    CHECK(config.audit.file == "~/audit.log");
+    CHECK(config.auth.acl == "${DIR}/acl");
+    CHECK(config.admin.socket == "${UNSET}/admin");
+    CHECK(scene.warnings.size() == 4);
+    CHECK(scene.load("node: {data_dir: '${DIR}'}")->node.data_dir == "/srv");
+}
+
+}  // namespace quorate::broker
