@@ -1,5 +1,5 @@
 quorate_library(quorate_storage
-    SOURCES disk_watch.cpp keys.cpp log_store.cpp log_table.cpp log_writer.cpp memory_stores.cpp
+    SOURCES data_directory.cpp disk_watch.cpp keys.cpp log_store.cpp log_table.cpp log_writer.cpp memory_stores.cpp
             records.cpp rocks_engine.cpp rocks_log.cpp rocks_state.cpp state_store.cpp wal_tail.cpp
             files/compaction_reserve.cpp files/durable_file.cpp
             memtable/append_hints.cpp memtable/gathered_changes.cpp

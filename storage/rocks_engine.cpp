@@ -27,6 +27,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "storage/data_directory.h"
 #include "storage/files/compaction_reserve.h"
 #include "storage/files/durable_file.h"
 #include "storage/keys.h"
@@ -302,22 +303,10 @@ class RocksEngine::Impl {
     }
 
     Status check_format() {
-        const std::string path = options_.data_dir + "/FORMAT";
-        const std::optional<std::string> text = read_small_file(path);
-        if (text) {
-            Result<std::string> id = decode_format(path, *text);
-            if (!id) return id.error();
-            cluster_id_ = std::move(*id);
-            return {};
-        }
-        std::error_code failure;
-        if (std::filesystem::exists(options_.data_dir + "/log", failure) ||
-            std::filesystem::exists(options_.data_dir + "/state", failure)) {
-            return Error{ErrorCode::Corrupt,
-                         path +
-                             " is missing although the directory contains data; restore a backup, "
-                             "or start with an empty data directory"};
-        }
+        const Result<std::optional<std::string>> id = read_cluster_id(options_.data_dir);
+        if (!id) return id.error();
+        cluster_id_ = id->value_or("");
+        if (id->has_value()) return {};
         return replace_file(options_.data_dir, "FORMAT", encode_format(""));
     }
 

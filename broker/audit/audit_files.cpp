@@ -87,6 +87,27 @@ Result<std::unique_ptr<AuditFiles>> AuditFiles::open(Options options) {
     return made;
 }
 
+Status AuditFiles::check(const std::string& file) {
+    const auto unusable = [](const std::string& name, int why) {
+        return Error{ErrorCode::Io,
+                     fmt::format("cannot open \"{}\": {}", name, std::strerror(why))};
+    };
+    struct stat status {};
+    if (::stat(file.c_str(), &status) == 0) {
+        if (S_ISDIR(status.st_mode)) return unusable(file, EISDIR);
+        if (::access(file.c_str(), R_OK | W_OK) != 0) return unusable(file, errno);
+    }
+    const std::vector<std::string> last =
+        status.st_size > 0 ? std::vector{file} : older_files(file);
+    if (last.empty()) return {};
+    const int descriptor = ::open(last.back().c_str(), O_RDONLY | O_CLOEXEC);
+    if (descriptor < 0) return unusable(last.back(), errno);
+    const auto size = static_cast<uint64_t>(std::max<off_t>(::lseek(descriptor, 0, SEEK_END), 0));
+    const bool continues = audit_tail(last_bytes(descriptor, size)).has_value();
+    ::close(descriptor);
+    return continues ? Status() : no_log(last.back());
+}
+
 Status AuditFiles::continue_file() {
     const std::string& file = options_.file;
     const auto unusable = [&file](int why) {

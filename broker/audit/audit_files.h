@@ -31,6 +31,8 @@ class AuditFiles {
 
     // For this process alone. A file that is there has to be an audit log: it is gone on with.
     [[nodiscard]] static Result<std::unique_ptr<AuditFiles>> open(Options options);
+    // What open() would refuse of the files that exist, but for their lock. Changes nothing.
+    [[nodiscard]] static Status check(const std::string& file);
     explicit AuditFiles(Passkey, Options options) : options_(std::move(options)) {}
     ~AuditFiles();
     AuditFiles(const AuditFiles&) = delete;

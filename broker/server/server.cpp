@@ -1,5 +1,6 @@
 #include "broker/server/server.h"
 
+#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -24,6 +25,7 @@
 #include "broker/security/access_question.h"
 #include "broker/server/broker.h"
 #include "broker/server/settings.h"
+#include "broker/server/start_checks.h"
 #include "proto/base/log.h"
 
 #ifndef QUORATE_VERSION
@@ -204,7 +206,9 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
         environment.emplace_back(*entry);
     }
-    auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION, check_surroundings);
+    const bool check_only = std::ranges::count(arguments, "--check-config") > 0;
+    auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION,
+                                     check_only ? check_start : check_surroundings);
     if (const auto* start = std::get_if<StartBroker>(&parsed);
         start != nullptr && !start->serves()) {
         std::fputs(warning_lines(start->warnings).c_str(), stderr);

@@ -1,4 +1,5 @@
 // What a configuration asks of the machine: files that can be used, memory that suffices.
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <string_view>
@@ -9,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_access.h"
+#include "broker/content/content_rules.h"
 #include "broker/security/access_file.h"
 #include "broker/security/settings_auth.h"
 #include "broker/server/settings.h"
@@ -41,28 +43,29 @@ void check_client_tls(const std::string& cert, const std::string& key, const std
 // Only that it names some node: a renamed node may still run under the name in its certificate.
 void check_link_certificate(const ClusterConfig& cluster, std::vector<ConfigProblem>& problems) {
     const TlsFiles& files = cluster.tls;
-    const std::size_t before = problems.size();
+    const auto before = std::ranges::count(problems, false, &ConfigProblem::warning);
     check_tls(files, "cluster.tls", problems);
-    if (!cluster.clustered() || files.cert.empty() || problems.size() != before) return;
+    const bool usable = std::ranges::count(problems, false, &ConfigProblem::warning) == before;
+    if (!cluster.clustered() || files.cert.empty() || !usable) return;
     if (link::certificate_names({files.cert, files.key, files.ca}, "", NodeId(), "")) return;
     problems.push_back(
         {"cluster.tls.cert", files.cert + ": expected a subject alternative name of type URI for "
                                           "this node, such as quorate:///name/NODE_NAME"});
 }
 
-// A file that is there and can be read or written (`mode` of access()), or that can be made.
-void check_file(const std::string& file, int mode, const std::string& option,
-                std::vector<ConfigProblem>& problems) {
+// A file that can be appended to, or made.
+void check_output(const std::string& file, const std::string& option,
+                  std::vector<ConfigProblem>& problems) {
     if (file.empty()) return;
     struct stat status {};
     int failure = 0;
     if (::stat(file.c_str(), &status) == 0) {
         if (S_ISDIR(status.st_mode)) {
             failure = EISDIR;
-        } else if (::access(file.c_str(), mode) != 0) {
+        } else if (::access(file.c_str(), W_OK) != 0) {
             failure = errno;
         }
-    } else if (mode == R_OK || errno != ENOENT) {
+    } else if (errno != ENOENT) {
         failure = errno;
     } else {
         const std::size_t slash = file.rfind('/');
@@ -71,8 +74,24 @@ void check_file(const std::string& file, int mode, const std::string& option,
     }
     if (failure == 0) return;
     problems.push_back(
-        {option, fmt::format("cannot {} \"{}\": {}", mode == R_OK ? "read" : "append to", file,
-                             std::strerror(failure))});
+        {option, fmt::format("cannot append to \"{}\": {}", file, std::strerror(failure))});
+}
+
+void add_warnings(const std::vector<std::string>& warnings, const std::string& option,
+                  std::vector<ConfigProblem>& problems) {
+    for (const std::string& each : warnings)
+        problems.push_back({option, each, "", true});
+}
+
+// `rules`: a Result of a pointer, which is null if no file is configured.
+template <typename Rules>
+void check_rule_file(const Rules& rules, const std::string& option,
+                     std::vector<ConfigProblem>& problems, const char* prefix = "") {
+    if (!rules.ok()) {
+        problems.push_back({option, prefix + rules.error().message});
+    } else if (*rules != nullptr) {
+        add_warnings((*rules)->warnings(), option, problems);
+    }
 }
 
 void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {
@@ -142,19 +161,17 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     static_cast<void>(read_auth_files(config, {}, problems));
     if (const std::string& tokens = config.admin.tokens_file; !tokens.empty()) {
         const auto read = AdminTokens::read(tokens);
-        if (!read.ok()) problems.push_back({"admin.tokens_file", read.error().message});
+        if (read.ok()) {
+            add_warnings(read->warnings(), "admin.tokens_file", problems);
+        } else {
+            problems.push_back({"admin.tokens_file", read.error().message});
+        }
     }
-    check_file(config.log.file, W_OK, "log.file", problems);
-    if (config.audit.enabled) check_file(config.audit.file, W_OK, "audit.file", problems);
-    if (const auto rules = load_access_rules(config); !rules.ok()) {
-        problems.push_back({"auth.acl", "invalid ACL file: " + rules.error().message});
-    }
-    if (const auto rules = read_content_rules(config); !rules.ok()) {
-        problems.push_back({"mqtt.content_rules", rules.error().message});
-    }
-    if (const auto rules = read_queue_rules(config); !rules.ok()) {
-        problems.push_back({"mqtt.queue_rules", rules.error().message});
-    }
+    check_output(log_options(config.log).file, "log.file", problems);
+    if (config.audit.enabled) check_output(config.audit.file, "audit.file", problems);
+    check_rule_file(load_access_rules(config), "auth.acl", problems, "invalid ACL file: ");
+    check_rule_file(read_content_rules(config), "mqtt.content_rules", problems);
+    check_rule_file(read_queue_rules(config), "mqtt.queue_rules", problems);
     check_ordered_topics(config, problems);
     if (const auto rule = ClientIdRule::parse(config.auth.client_ids); !rule.ok()) {
         problems.push_back({"auth.client_ids", rule.error().message});

@@ -24,12 +24,16 @@ Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& 
     if (Status alone = check_runs_alone(data_dir); !alone.ok()) return alone;
     const std::string& id = host.engine().cluster_id();
     if (id.empty()) return host.engine().set_cluster_id(encode(name));
+    return check_layout(id, name.layout);
+}
+
+Status check_layout(const std::string& id, const ShardLayout& layout) {
     const auto stored = decode_disk_name(id);
     if (!stored) {
         return Error{ErrorCode::Corrupt, "the cluster ID in the data directory is corrupt"};
     }
-    if (stored->layout.shards == name.layout.shards &&
-        stored->layout.topic_hash_levels == name.layout.topic_hash_levels) {
+    if (stored->layout.shards == layout.shards &&
+        stored->layout.topic_hash_levels == layout.topic_hash_levels) {
         return {};
     }
     return Error{

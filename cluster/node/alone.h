@@ -19,6 +19,8 @@ namespace quorate::cluster {
 // The name of an empty data directory, which it is given; Corrupt when it has another layout, or is
 // that of a node among others.
 [[nodiscard]] Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& name);
+// Corrupt when the stored name `id` has another layout.
+[[nodiscard]] Status check_layout(const std::string& id, const ShardLayout& layout);
 // Forms the cluster when the disk is empty, then starts a new incarnation of its node and records
 // it as `node_name`. Requires: the host has started.
 [[nodiscard]] Result<Incarnation> start_alone(GroupHost& host, MetaRunner& meta, MetaAsker& asker,

@@ -1,0 +1,19 @@
+// For --check-config: what a start finds out by opening the data directory, the audit log, the
+// links and its sockets. A start does not call this, since it reports each with an exit code of its
+// own.
+//
+// Thread: any. It creates, changes and locks nothing, and connects to nobody, so it works beside a
+// running broker: a port or directory that is in use is no problem.
+#pragma once
+
+#include <vector>
+
+#include "broker/config/checks.h"
+#include "broker/config/config.h"
+
+namespace quorate::broker {
+
+// Includes the problems of check_surroundings().
+[[nodiscard]] std::vector<ConfigProblem> check_start(const Config& config);
+
+}  // namespace quorate::broker

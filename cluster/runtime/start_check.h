@@ -1,0 +1,16 @@
+// What Cluster::open() would refuse of a data directory, as far as that shows without opening it.
+//
+// Thread: any. It changes nothing and takes no lock, so a node may be running. Errors: those of
+// Cluster::open().
+#pragma once
+
+#include "cluster/runtime/cluster.h"
+#include "proto/base/ids.h"
+#include "proto/base/result.h"
+
+namespace quorate::cluster {
+
+// The node that the directory belongs to; 0 if it is of no cluster yet.
+[[nodiscard]] Result<NodeId> check_data_directory(const ClusterOptions& options);
+
+}  // namespace quorate::cluster

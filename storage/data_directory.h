@@ -1,0 +1,17 @@
+// What a data directory says of itself without being locked or opened; see rocks_engine.h.
+//
+// Thread: any, also while a process uses the directory. Errors: Corrupt (damaged, or of a newer
+// version), Io.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "proto/base/result.h"
+
+namespace quorate::storage {
+
+// The cluster ID in FORMAT, which is empty until it is set. Nothing: the directory has no data yet.
+[[nodiscard]] Result<std::optional<std::string>> read_cluster_id(const std::string& data_dir);
+
+}  // namespace quorate::storage
