@@ -40,6 +40,32 @@ std::span<const std::string> token_filters(const Principal& who, AccessKinds kin
     return (kinds & kAllPublish) != 0 ? who.access->publish : who.access->subscribe;
 }
 
+// ::ffff:0:0/96, which clients' addresses never are: they are unmapped when they are accepted.
+AddressRange unmapped(const AddressRange& range) {
+    constexpr std::array<uint8_t, 12> kPrefix = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
+    const auto& bytes = range.first.bytes;
+    if (range.bits < 96 || !std::equal(kPrefix.begin(), kPrefix.end(), bytes.begin())) return range;
+    AddressRange out;
+    out.first.family = Family::V4;
+    std::copy(bytes.begin() + kPrefix.size(), bytes.end(), out.first.bytes.begin());
+    out.bits = range.bits - 96;
+    return out;
+}
+
+// How likely two URLs name the same listener, on nodes that may differ in address and port.
+// 0: they do not.
+int listener_likeness(std::string_view one, std::string_view other) {
+    const auto scheme = [](std::string_view url) { return url.substr(0, url.find(':')); };
+    const auto port = [](std::string_view url) { return url.substr(url.rfind(':') + 1); };
+    const auto loopback = [](std::string_view url) {
+        return url.find("//127.") != url.npos || url.find("//[::1]") != url.npos ||
+               url.find("//localhost:") != url.npos;
+    };
+    if (one == other) return 5;
+    if (scheme(one) != scheme(other)) return 0;
+    return 1 + (port(one) == port(other) ? 2 : 0) + (loopback(one) == loopback(other) ? 1 : 0);
+}
+
 }  // namespace
 
 std::optional<AddressRange> AddressRange::parse(std::string_view text) {
@@ -68,7 +94,7 @@ std::optional<AddressRange> AddressRange::parse(std::string_view text) {
         if (i >= range.bits) cut.bytes[i / 8] &= static_cast<uint8_t>(~(0x80U >> (i % 8)));
     }
     if (cut != range.first) return std::nullopt;
-    return range;
+    return unmapped(range);
 }
 
 bool AddressRange::holds(const PeerAddress& address) const {
@@ -83,8 +109,9 @@ bool AddressRange::holds(const PeerAddress& address) const {
     return (address.bytes[whole] & mask) == first.bytes[whole];
 }
 
-AccessRules::AccessRules(std::vector<AccessRule> rules, Subscribing subscribing)
-    : rules_(std::move(rules)), subscribing_(subscribing) {
+AccessRules::AccessRules(std::vector<AccessRule> rules, Subscribing subscribing,
+                         std::vector<std::string> warnings)
+    : rules_(std::move(rules)), subscribing_(subscribing), warnings_(std::move(warnings)) {
     gates_.reserve(rules_.size());
     for (uint32_t i = 0; i < rules_.size(); ++i) {
         gates_.push_back(gate_of(rules_[i]));
@@ -95,6 +122,12 @@ AccessRules::AccessRules(std::vector<AccessRule> rules, Subscribing subscribing)
         }
     }
 }
+
+AccessRules::AccessRules(std::vector<Listener> listeners, std::shared_ptr<const AccessRules> common,
+                         std::vector<std::string> warnings)
+    : listeners_(std::move(listeners)),
+      common_(std::move(common)),
+      warnings_(std::move(warnings)) {}
 
 AccessRules AccessRules::joined(std::span<const AccessRules* const> lists) {
     std::vector<AccessRule> rules;
@@ -135,8 +168,32 @@ void AccessRules::each(const Principal& who, std::string_view topic, AccessKinds
     }
 }
 
+// The author of a will may have used another node, or a listener that has changed since. If several
+// listeners are equally likely, one that allows it is enough: the author's own did at CONNECT.
+template <typename Ask>
+AccessVerdict AccessRules::ask_listener(const Principal& who, Ask ask) const {
+    const auto verdict_of = [&](const AccessRules* rules) {
+        if (rules != nullptr) return ask(*rules);
+        return who.access != nullptr ? ask(AccessRules()) : AccessVerdict{true, false, nullptr};
+    };
+    int best = 0;
+    for (const Listener& listener : listeners_)
+        best = std::max(best, listener_likeness(listener.url, who.listener));
+    if (best == 0) return verdict_of(common_.get());
+    AccessVerdict verdict;
+    for (const Listener& listener : listeners_) {
+        if (!verdict.allowed && listener_likeness(listener.url, who.listener) == best)
+            verdict = verdict_of(listener.rules.get());
+    }
+    return verdict;
+}
+
 AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic,
                                   AccessKinds kinds) const {
+    if (!listeners_.empty()) {
+        return ask_listener(who,
+                            [&](const AccessRules& own) { return own.decide(who, topic, kinds); });
+    }
     const OwnNames names(who);
     AccessVerdict verdict;
     AccessKinds open = kinds;  // not denied yet
@@ -160,6 +217,11 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic,
 
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
                                                AccessKinds kind) const {
+    if (!listeners_.empty()) {
+        return ask_listener(who, [&](const AccessRules& own) {
+            return own.decide_subscription(who, filter, kind);
+        });
+    }
     const AccessVerdict verdict = judge_subscription(who, filter, kind);
     // Of a shared subscription a message that its member may not read would reach nobody.
     const bool shared = (kind & kShared) != 0;

@@ -4,12 +4,16 @@
 // What a token says of its bearer (Principal::access) stands behind the list: as rules that allow
 // what it names and that come last.
 //
+// Where listeners have ACLs of their own, one `AccessRules` holds them all, and a request is
+// decided by the ACL of the client's listener.
+//
 // Thread: any; immutable. Owner: whoever shares it, as a whole. Spec: G9.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -42,7 +46,8 @@ struct AddressRange {
     PeerAddress first;
     uint32_t bits = 0;
 
-    // Nothing when it is not an address, or has bits set beyond the prefix.
+    // Nothing when it is not an address, or has bits set beyond the prefix. IPv4-mapped addresses
+    // are IPv4.
     [[nodiscard]] static std::optional<AddressRange> parse(std::string_view text);
     [[nodiscard]] bool holds(const PeerAddress& address) const;
 };
@@ -58,7 +63,7 @@ struct AccessRule {
     std::optional<bool> anonymous;
     std::vector<AddressRange> addresses;
     std::vector<std::string> listeners;  // their URLs
-    bool plain_names = false;            // none of the client's names is unsafe in a pattern
+    bool plain_names = false;            // see OwnNames::plain()
     uint32_t line = 0;                   // in its file or list
     std::string file{};
     std::string text{};  // as it is told to people
@@ -69,7 +74,7 @@ struct AccessVerdict {
     // Of a subscription that is allowed: it also matches topics that are not, so each message is to
     // be asked for.
     bool partly = false;
-    const AccessRule* rule = nullptr;  // that decided; null: no rule fits, or a token allows it
+    const AccessRule* rule = nullptr;  // that decided; null: no rule fits, or none was needed
 };
 
 class AccessRules {
@@ -80,14 +85,25 @@ class AccessRules {
         Any,    // made, and only what is allowed is delivered, as mosquitto does
     };
 
+    struct Listener {
+        std::string url;
+        std::shared_ptr<const AccessRules> rules;  // null: it has no ACL
+    };
+
     AccessRules() = default;  // no rule: only tokens allow anything
-    AccessRules(std::vector<AccessRule> rules, Subscribing subscribing);
+    AccessRules(std::vector<AccessRule> rules, Subscribing subscribing,
+                std::vector<std::string> warnings = {});
+    // `listeners`: all of the node's, in order. `common`, which may be null, is for clients of
+    // other nodes whose listener resembles none of these.
+    AccessRules(std::vector<Listener> listeners, std::shared_ptr<const AccessRules> common,
+                std::vector<std::string> warnings = {});
     AccessRules(const AccessRules&) = delete;  // verdicts point into it
     AccessRules& operator=(const AccessRules&) = delete;
     AccessRules(AccessRules&&) = default;
     AccessRules& operator=(AccessRules&&) = default;
 
     // One list after the other, as if they were one. Any, if one of them is judged so.
+    // Requires: none of them has listeners().
     [[nodiscard]] static AccessRules joined(std::span<const AccessRules* const> lists);
 
     // To publish to a topic, or to be sent what was published there. With several bits of one kind
@@ -99,6 +115,16 @@ class AccessRules {
     [[nodiscard]] AccessVerdict decide_subscription(const Principal& who, std::string_view filter,
                                                     AccessKinds kind) const;
 
+    // Empty: these rules are the same for all listeners.
+    [[nodiscard]] const std::vector<Listener>& listeners() const { return listeners_; }
+    [[nodiscard]] const std::shared_ptr<const AccessRules>& common() const { return common_; }
+    // The rules of the listener at this position. Null: it has no ACL.
+    [[nodiscard]] const AccessRules* of_listener(std::size_t index) const {
+        if (listeners_.empty()) return this;
+        return (index < listeners_.size() ? listeners_[index].rules : common_).get();
+    }
+
+    // Without those of listeners().
     [[nodiscard]] std::size_t size() const { return rules_.size(); }
     // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
@@ -117,6 +143,9 @@ class AccessRules {
     void each(const Principal& who, std::string_view topic, AccessKinds kinds, Visit visit) const;
     [[nodiscard]] AccessVerdict judge_subscription(const Principal& who, std::string_view filter,
                                                    AccessKinds kind) const;
+    // ask(rules) with the rules of the listener that `who` names.
+    template <typename Ask>
+    [[nodiscard]] AccessVerdict ask_listener(const Principal& who, Ask ask) const;
 
     std::vector<AccessRule> rules_;
     std::vector<Gate> gates_;  // of the rules, by position
@@ -124,6 +153,8 @@ class AccessRules {
     // By position: those that name users, under each of them, and all others.
     std::map<std::string, std::vector<uint32_t>, std::less<>> of_user_;
     std::vector<uint32_t> of_all_;
+    std::vector<Listener> listeners_;
+    std::shared_ptr<const AccessRules> common_;
     std::vector<std::string> warnings_;
 };
 

@@ -4,7 +4,7 @@
 //   client pump-7
 //   address 203.0.113.0/24 until 2027-01-31T12:00:00Z
 //
-// Empty lines and those that begin with # say nothing; a file without bans bans nobody.
+// A file without bans bans nobody. ban_line.h reads a line.
 //
 // Thread: any; immutable. Owner: shared by the loops; a reload makes another one. Errors: one bad
 // line refuses the whole list, with its number and what was expected.
@@ -37,6 +37,8 @@ class BanList {
     [[nodiscard]] bool holds(std::string_view user, std::string_view client_id,
                              const PeerAddress& address, Time now) const;
     [[nodiscard]] std::size_t size() const;
+    // Lines that are ambiguous, and bans that have ended, as "FILE:LINE: cause; remedy".
+    [[nodiscard]] std::vector<std::string> warnings(Time now) const;
 
   private:
     using Names = std::map<std::string, Time, std::less<>>;  // until when
@@ -46,12 +48,17 @@ class BanList {
     };
     static constexpr std::size_t kRangesMax = 4096;  // each is looked at when somebody connects
 
-    // What was expected, when the line is not a ban.
-    [[nodiscard]] const char* add(std::string_view line);
+    struct End {
+        std::size_t line = 0;
+        Time until{0};
+    };
 
     Names users_;
     Names client_ids_;
     std::vector<Range> ranges_;
+    std::string file_;
+    std::vector<std::string> warnings_;
+    std::vector<End> ends_;  // of the lines that have one
 };
 
 }  // namespace quorate::broker

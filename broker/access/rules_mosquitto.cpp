@@ -1,29 +1,25 @@
 // ACL files of mosquitto, and which of the two kinds a file is.
 #include <algorithm>
-#include <iterator>
+#include <utility>
 
 #include <fmt/format.h>
 
+#include "broker/access/rule_warnings.h"
 #include "broker/access/rules_text.h"
+#include "broker/access/words.h"
 #include "proto/base/text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
 
-constexpr std::string_view kBlanks = " \t\r\n\v\f";
-
-std::string_view trimmed(std::string_view text) {
-    const std::size_t first = text.find_first_not_of(kBlanks);
-    if (first == std::string_view::npos) return {};
-    return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
-
-// Takes the first word off a line.
-std::string_view take_word(std::string_view& line) {
-    line = trimmed(line);
-    const std::string_view word = line.substr(0, line.find(' '));
-    line = trimmed(line.substr(word.size()));
-    return word;
+// A line without its comment, which begins with a blank and `mark`.
+std::string_view before_comment(std::string_view text, std::string_view mark) {
+    for (std::size_t at = 1; at < text.size(); ++at) {
+        const bool blank = text[at - 1] == ' ' || text[at - 1] == '\t';
+        if (blank && text.substr(at).starts_with(mark)) return trim_blanks(text.substr(0, at));
+    }
+    return text;
 }
 
 // "read", "write", "readwrite", "deny"; nothing for any other word.
@@ -40,62 +36,135 @@ std::optional<Access> access_of(std::string_view word) {
     return std::nullopt;
 }
 
-// In the order in which mosquitto asks them.
-struct Sections {
-    std::vector<AccessRule> denied_topics;
-    std::vector<AccessRule> topics;
-    std::vector<AccessRule> denied_patterns;
-    std::vector<AccessRule> patterns;
+class MosquittoReader {
+  public:
+    explicit MosquittoReader(const AccessText& from) : warnings_(from.file) {}
 
-    [[nodiscard]] std::size_t size() const {
-        return denied_topics.size() + topics.size() + denied_patterns.size() + patterns.size();
+    Status take(const TextLine& line) {
+        std::string_view rest = line.text;
+        const std::string word = lower_ascii(take_word(rest));
+        if (word == "user") return take_user(line, rest);
+        if (word == "topic" || word == "pattern") return take_rule(line, word, rest);
+        return line.error("expected user, topic or pattern");
     }
+
+    AccessRules finish() && {
+        if (rules_.empty())
+            warnings_.add(1, "the file has no rules, so it allows nothing; add rules to it");
+        // The order in which mosquitto asks them.
+        std::vector<AccessRule> ordered;
+        ordered.reserve(rules_.size());
+        for (const bool pattern : {false, true}) {
+            for (const bool allow : {false, true}) {
+                for (Entry& entry : rules_) {
+                    if (entry.pattern == pattern && entry.allow == allow)
+                        ordered.push_back(std::move(entry.rule));
+                }
+            }
+        }
+        return {std::move(ordered), AccessRules::Subscribing::Any, warnings_.list()};
+    }
+
+  private:
+    struct Entry {
+        bool pattern = false;
+        bool allow = false;
+        AccessRule rule;
+    };
+
+    // What stands between quotes, if they enclose all but a comment.
+    std::optional<std::string> unquoted(const TextLine& line, std::string_view text) {
+        const auto words = split_words({line.file, line.number, text});
+        if (!words || words->size() != 1 || !words->front().quoted) return std::nullopt;
+        warnings_.add(line.number,
+                      fmt::format("read as {}; remove the quotes, which mosquitto would keep",
+                                  quoted_text(words->front().text)));
+        return words->front().text;
+    }
+
+    Status take_user(const TextLine& line, std::string_view rest) {
+        if (auto name = unquoted(line, rest)) {
+            user_ = std::move(*name);
+        } else {
+            user_ = before_comment(rest, "# ");
+            if (user_.size() != rest.size() || before_comment(user_, "#") != user_) {
+                warnings_.add(line.number,
+                              fmt::format("the user name is read as {}; put comments on lines of "
+                                          "their own, or quote the name",
+                                          quoted_text(user_)));
+            }
+            warnings_.check_name(line.number, "user", user_, "write a user line for each");
+        }
+        return user_.empty() ? line.error("expected a user name") : Status();
+    }
+
+    Status take_rule(const TextLine& line, const std::string& kind, std::string_view rest) {
+        if (rest.empty()) return line.error("expected a topic");
+        if (rules_.size() == kAccessRulesMax) return line.error("expected at most 100,000 rules");
+        std::string_view after = rest;
+        const std::string_view word = take_word(after);
+        auto access = access_of(lower_ascii(word));
+        if (access && after.empty()) {
+            warnings_.add(line.number, fmt::format("this allows the topic named {}; write the "
+                                                   "topic after that word",
+                                                   quoted_text(word)));
+        }
+        // In `topic raed #` the first word is no topic.
+        const bool commented = after.starts_with('#') && word.find('/') != std::string_view::npos;
+        if (after.empty() || commented || word.starts_with('"')) {
+            access = access_of("readwrite");
+            after = rest;
+        }
+        if (!access) return line.error("expected read, write, readwrite or deny before the topic");
+        // No valid filter has a blank before a #.
+        const std::string topic =
+            unquoted(line, after).value_or(std::string(before_comment(after, "#")));
+        const bool pattern = kind == "pattern";
+        const auto places = pattern ? TopicPattern::Places::Percent : TopicPattern::Places::None;
+        auto parsed = TopicPattern::parse(topic, places);
+        if (!parsed) return line.error("expected " + parsed.error().message);
+        warnings_.check_topic(line.number, topic, places);
+        AccessRule rule;
+        rule.allow = access->allow;
+        rule.kinds = access->kinds;
+        rule.topics.push_back(std::move(parsed).value());
+        rule.line = static_cast<uint32_t>(line.number);
+        rule.file = line.file;
+        rule.text = fmt::format("{} {}", kind, rest);
+        if (pattern) {
+            rule.plain_names = rule.allow;
+        } else if (user_.empty()) {
+            rule.anonymous = true;
+        } else {
+            rule.users.push_back(user_);
+            rule.text += fmt::format(" (user {})", user_);
+        }
+        rules_.push_back({pattern, access->allow, std::move(rule)});
+        return {};
+    }
+
+    RuleWarnings warnings_;
+    std::string user_;  // empty: anonymous clients
+    std::vector<Entry> rules_;
 };
 
-// A `topic` or `pattern` line without its first word; what is wrong with it, or an empty text.
-std::string_view add_rule(std::string_view rest, bool pattern, std::string_view user,
-                          std::size_t line, Sections& into) {
-    const std::string text = fmt::format("{} {}", pattern ? "pattern" : "topic", rest);
-    std::string_view topic = rest;
-    std::string_view word = take_word(topic);
-    if (topic.empty()) std::swap(topic, word);  // a topic alone, whatever its name
-    if (topic.empty()) return "expected a topic";
-    const auto access = access_of(word.empty() ? "readwrite" : word);
-    if (!access) return "expected read, write, readwrite or deny before the topic";
-    auto parsed = TopicPattern::parse(
-        topic, pattern ? TopicPattern::Places::Percent : TopicPattern::Places::None);
-    if (!parsed) return "expected a valid topic filter";
-    AccessRule rule;
-    rule.allow = access->allow;
-    rule.kinds = access->kinds;
-    rule.topics.push_back(std::move(parsed).value());
-    rule.line = static_cast<uint32_t>(line);
-    rule.text = text;
-    if (pattern) {
-        rule.plain_names = rule.allow;
-    } else if (user.empty()) {
-        rule.anonymous = true;
-    } else {
-        rule.users.emplace_back(user);
-        rule.text += fmt::format(" (user {})", user);
+// The first line that is neither blank, a comment nor a YAML document marker; empty: there is none.
+std::string_view first_content(std::string_view text) {
+    while (!text.empty()) {
+        const std::string_view line = before_comment(trim_blanks(take_line(text)), "#");
+        if (!line.empty() && !line.starts_with('#') && line != "---" && line != "...") return line;
     }
-    auto& section = pattern ? (rule.allow ? into.patterns : into.denied_patterns)
-                            : (rule.allow ? into.topics : into.denied_topics);
-    section.push_back(std::move(rule));
     return {};
 }
 
-bool is_mosquitto(std::string_view text) {
-    while (!text.empty()) {
-        std::string_view line = take_line(text);
-        if (trimmed(line).empty() || trimmed(line).starts_with('#')) continue;
-        const std::string_view word = take_word(line);
-        return word == "user" || word == "topic" || word == "pattern";
-    }
-    return false;
-}
-
 }  // namespace
+
+bool is_mosquitto_acl(std::string_view text) {
+    std::string_view line = first_content(text);
+    const std::string word = lower_ascii(take_word(line));
+    const bool letters = std::ranges::all_of(word, [](char c) { return c >= 'a' && c <= 'z'; });
+    return !word.empty() && letters && !word.starts_with("rule");
+}
 
 Error access_text_error(const AccessText& from, std::size_t line, std::string_view what) {
     return {ErrorCode::InvalidArgument, fmt::format("{}:{}: {}", from.file, line, what)};
@@ -105,37 +174,20 @@ Result<AccessRules> parse_access_rules(const AccessText& from) {
     if (from.text.size() > kAccessTextBytesMax) {
         return access_text_error(from, 1, "expected at most 16 MiB");
     }
-    return is_mosquitto(from.text) ? parse_mosquitto_rules(from) : parse_yaml_rules(from);
+    const Result<std::string> text = decode_text(from.text, from.file);
+    if (!text) return text.error();
+    if (first_content(*text).empty()) return MosquittoReader(from).finish();
+    AccessText decoded = from;
+    decoded.text = *text;
+    return is_mosquitto_acl(*text) ? parse_mosquitto_rules(decoded) : parse_yaml_rules(decoded);
 }
 
 Result<AccessRules> parse_mosquitto_rules(const AccessText& from) {
-    Sections sections;
-    std::string_view rest = from.text;
-    std::string_view user;
-    for (std::size_t line = 1; !rest.empty(); ++line) {
-        std::string_view text = take_line(rest);
-        if (text.starts_with('#') || trimmed(text).empty()) continue;
-        const std::string_view word = take_word(text);
-        std::string_view wrong;
-        if (word == "user") {
-            user = text;
-            if (user.empty()) wrong = "expected a user name";
-        } else if (word == "topic" || word == "pattern") {
-            wrong = add_rule(text, word == "pattern", user, line, sections);
-        } else {
-            wrong = "expected user, topic or pattern";
-        }
-        if (sections.size() > kAccessRulesMax) wrong = "expected at most 100,000 rules";
-        if (!wrong.empty()) return access_text_error(from, line, wrong);
-    }
-    if (sections.size() == 0) return access_text_error(from, 1, "expected at least one rule");
-    std::vector<AccessRule> rules = std::move(sections.denied_topics);
-    for (auto* section : {&sections.topics, &sections.denied_patterns, &sections.patterns}) {
-        std::ranges::move(*section, std::back_inserter(rules));
-    }
-    for (AccessRule& rule : rules)
-        rule.file = from.file;
-    return AccessRules(std::move(rules), AccessRules::Subscribing::Any);
+    MosquittoReader reader(from);
+    const Status read = for_each_line(from.text, from.file,
+                                      [&](const TextLine& line) { return reader.take(line); });
+    if (!read.ok()) return read.error();
+    return std::move(reader).finish();
 }
 
 }  // namespace quorate::broker

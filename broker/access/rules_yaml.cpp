@@ -1,12 +1,17 @@
 // Quorate's own rules, as YAML.
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
 #include <yaml-cpp/yaml.h>
 
+#include "broker/access/rule_warnings.h"
 #include "broker/access/rules_text.h"
+#include "broker/access/words.h"
 #include "broker/config/rule_list.h"
+#include "broker/config/yaml_document.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -22,9 +27,10 @@ struct Conditions {
 
 class AccessReader final : public RuleReader {
   public:
-    explicit AccessReader(const AccessText& from) : from_(from) {}
+    explicit AccessReader(const AccessText& from) : warnings(from.file), from_(from) {}
 
     std::vector<AccessRule> rules;
+    RuleWarnings warnings;
 
   private:
     void begin(uint32_t line) override {
@@ -42,11 +48,11 @@ class AccessReader final : public RuleReader {
         } else if (key == "topic") {
             take_topics(value);
         } else if (key == "user") {
-            rule_.users = texts(key, value);
+            rule_.users = names(key, value);
         } else if (key == "group") {
-            rule_.groups = texts(key, value);
+            rule_.groups = names(key, value);
         } else if (key == "client_id") {
-            rule_.client_ids = texts(key, value);
+            rule_.client_ids = names(key, value);
         } else if (key == "anonymous") {
             rule_.anonymous = flag(key, value);
         } else if (key == "address") {
@@ -67,8 +73,16 @@ class AccessReader final : public RuleReader {
         }
     }
 
+    std::vector<std::string> names(const std::string& key, const YAML::Node& node) {
+        std::vector<std::string> all = texts(key, node);
+        for (const std::string& name : all)
+            warnings.check_name(rule_.line, key, name, "list the names, as in [a, b]");
+        return all;
+    }
+
     void take_actions(const std::string& key, const YAML::Node& node) {
-        for (const std::string& text : texts(key, node)) {
+        for (const std::string& written : texts(key, node)) {
+            const std::string text = lower_ascii(written);
             if (text != "publish" && text != "subscribe" && text != "all") {
                 fail(node, key + ": expected publish, subscribe or all");
             }
@@ -84,6 +98,7 @@ class AccessReader final : public RuleReader {
             }
             auto pattern = TopicPattern::parse(text, TopicPattern::Places::Braces);
             if (pattern) {
+                warnings.check_topic(rule_.line, text, TopicPattern::Places::Braces);
                 rule_.topics.push_back(std::move(pattern).value());
             } else {
                 fail(node, fmt::format("topic: expected {}", pattern.error().message));
@@ -108,8 +123,7 @@ class AccessReader final : public RuleReader {
     void take_listeners(const YAML::Node& node) {
         const auto listeners = from_.listeners;
         for (const std::string& text : texts("listener", node)) {
-            if (from_.listeners_elsewhere ||
-                std::ranges::find(listeners, text) != listeners.end()) {
+            if (from_.stored || std::ranges::find(listeners, text) != listeners.end()) {
                 rule_.listeners.push_back(text);
             } else {
                 fail(node,
@@ -159,6 +173,7 @@ class AccessReader final : public RuleReader {
             !conditions_.subscribe ? "publish" : (conditions_.publish ? "all" : "subscribe");
         rule_.text = fmt::format("{} {} {}", rule_.allow ? "allow" : "deny", action,
                                  topics_.empty() ? "every topic" : topics_);
+        warnings.check_conditions(rule_, from_.used_by);
         rules.push_back(std::move(rule_));
     }
 
@@ -168,14 +183,84 @@ class AccessReader final : public RuleReader {
     std::string topics_;
 };
 
+constexpr std::array<std::string_view, 3> kFlagKeys = {"anonymous", "retain", "shared"};
+
+// The value of a valid rule as every release reads it.
+std::string portable_value(const std::string& key, const std::string& value) {
+    if (key == "allow" || key == "deny") return lower_ascii(value);
+    if (key != "address" || value.find(':') == std::string::npos) return value;
+    const auto range = AddressRange::parse(value);
+    if (!range || range->first.family != PeerAddress::Family::V4) return value;
+    const auto& bytes = range->first.bytes;
+    return fmt::format("{}.{}.{}.{}/{}", bytes[0], bytes[1], bytes[2], bytes[3], range->bits);
+}
+
+// Gives the values of valid rules their portable form. True: some had another, or a flag has.
+bool respell(const YAML::Node& root) {
+    bool changed = false;
+    const auto mend = [&changed](const std::string& key, YAML::Node node) {
+        const std::string value = portable_value(key, node.Scalar());
+        const bool flag = std::ranges::find(kFlagKeys, key) != kFlagKeys.end();
+        if (flag && value != "true" && value != "false") changed = true;
+        if (value == node.Scalar()) return;
+        node = value;
+        changed = true;
+    };
+    for (const auto& rule : root["rules"]) {
+        for (const auto& item : rule) {
+            if (item.second.IsScalar()) mend(item.first.Scalar(), item.second);
+            if (!item.second.IsSequence()) continue;
+            for (const auto& each : item.second)
+                mend(item.first.Scalar(), each);
+        }
+    }
+    return changed;
+}
+
+// Requires: `text` is decoded and has valid rules.
+Result<std::string> portable_rules(const std::string& text, std::string_view name) {
+    try {
+        if (parse_yaml_rules({text, name, {}, true}).ok() && !respell(YAML::Load(text)))
+            return text;
+        Result<std::string> plain = plain_yaml({text, name}, kFlagKeys);
+        if (!plain) return plain;
+        const YAML::Node root = YAML::Load(*plain);
+        return respell(root) ? YAML::Dump(root) + "\n" : *plain;
+    } catch (const YAML::Exception& failure) {
+        return access_text_error({text, name, {}}, 1, "invalid YAML: " + failure.msg);
+    }
+}
+
 }  // namespace
+
+Result<StorableRules> storable_rules(const AccessText& from) {
+    const Result<std::string> text = decode_text(from.text, from.file);
+    if (!text) return text.error();
+    if (is_mosquitto_acl(*text)) {
+        return access_text_error(
+            from, 1,
+            "this looks like a mosquitto ACL file, and the cluster stores only "
+            "YAML rules; name the file in auth.acl on each node, or rewrite "
+            "it as a list under the key rules");
+    }
+    const Result<AccessRules> rules = parse_yaml_rules({*text, from.file, from.listeners});
+    if (!rules) return rules.error();
+    Result<std::string> portable = portable_rules(*text, from.file);
+    if (!portable) return portable.error();
+    // A stored list that cannot be read would stop every node's start.
+    const Result<AccessRules> again = parse_yaml_rules({*portable, from.file, {}, true});
+    if (!again) return again.error();
+    return StorableRules{std::move(portable).value(), rules->warnings()};
+}
 
 Result<AccessRules> parse_yaml_rules(const AccessText& from) {
     AccessReader reader(from);
-    const Status read =
-        reader.read({from.text, from.file, kAccessRulesMax, "{allow: publish, topic: \"a/#\"}"});
+    const Status read = reader.read(
+        {from.text, from.file, kAccessRulesMax, "{allow: publish, topic: \"a/#\"}", from.stored});
     if (!read.ok()) return read.error();
-    return AccessRules(std::move(reader.rules), AccessRules::Subscribing::Whole);
+    if (!from.stored) reader.warnings.check_order(reader.rules);
+    return AccessRules(std::move(reader.rules), AccessRules::Subscribing::Whole,
+                       reader.warnings.list());
 }
 
 }  // namespace quorate::broker

@@ -31,10 +31,14 @@ bool has_control(std::string_view text) {
     return false;
 }
 
+bool has_wildcard(std::string_view name) {
+    return name.find_first_of("+#") != std::string_view::npos;
+}
+
 State state_of(std::string_view name) {
     if (name.empty()) return State::Absent;
-    const bool safe = name.find_first_of("+#/") == std::string_view::npos && !has_control(name);
-    return safe ? State::Usable : State::Unsafe;
+    if (has_wildcard(name) || has_control(name)) return State::Unsafe;
+    return name.find('/') == std::string_view::npos ? State::Usable : State::SeveralLevels;
 }
 
 // The place that begins at `at`, if one does.
@@ -67,8 +71,10 @@ OwnNames::OwnNames(const Principal& who) {
 }
 
 bool OwnNames::plain() const {
-    return std::ranges::none_of(names_,
-                                [](const Entry& entry) { return entry.state == State::Unsafe; });
+    const auto wild = [this](Name name) {
+        return state(name) == State::Unsafe && has_wildcard(text(name));
+    };
+    return !wild(Name::ClientId) && !wild(Name::Username);
 }
 
 Result<TopicPattern> TopicPattern::parse(std::string_view text, Places places) {
@@ -76,6 +82,7 @@ Result<TopicPattern> TopicPattern::parse(std::string_view text, Places places) {
         return expected("a topic filter; + and # must each fill a level, and # must be last");
     }
     TopicPattern out;
+    out.takes_slashes_ = places == Places::Percent;
     for (mqtt::Levels levels(text); !levels.done(); levels.next()) {
         Result<Level> level = parse_level(*levels, places);
         if (!level) return level.error();
@@ -107,25 +114,33 @@ Result<TopicPattern::Level> TopicPattern::parse_level(std::string_view text, Pla
     return level;
 }
 
-State TopicPattern::state(const Level& level, const OwnNames& names, bool first) {
+State TopicPattern::state(const Level& level, const OwnNames& names, bool first) const {
     for (const Piece& piece : level.pieces) {
         if (piece.name == Name::None) continue;
         const State state = names.state(piece.name);
-        if (state != State::Usable) return state;
+        if (state == State::Absent || state == State::Unsafe) return state;
+        if (state == State::SeveralLevels && !takes_slashes_) return State::Unsafe;
         const bool begins = first && &piece == &level.pieces.front() && piece.text.empty();
         if (begins && names.text(piece.name).starts_with('$')) return State::Unsafe;
     }
     return State::Usable;
 }
 
-bool TopicPattern::same(const Level& level, std::string_view given, const OwnNames& names) {
+bool TopicPattern::same(const Level& level, mqtt::Levels& given, const OwnNames& names) {
+    std::string_view rest = *given;
     for (const Piece& piece : level.pieces) {
-        for (const std::string_view part : {std::string_view(piece.text), names.text(piece.name)}) {
-            if (!given.starts_with(part)) return false;
-            given.remove_prefix(part.size());
+        for (std::string_view part : {std::string_view(piece.text), names.text(piece.name)}) {
+            while (!rest.starts_with(part)) {
+                const bool goes_on = part.starts_with(rest) && part[rest.size()] == '/';
+                if (!goes_on || given.last()) return false;
+                part.remove_prefix(rest.size() + 1);
+                given.next();
+                rest = *given;
+            }
+            rest.remove_prefix(part.size());
         }
     }
-    return given.empty();
+    return rest.empty();
 }
 
 std::string_view TopicPattern::first_level() const {
@@ -147,7 +162,7 @@ bool TopicPattern::matches(std::string_view topic, const OwnNames& names, bool d
             const State own = state(level, names, first);
             if (own == State::Absent) return false;
             if (own == State::Unsafe) return denies;
-            if (given.done() || !same(level, *given, names)) return false;
+            if (given.done() || !same(level, given, names)) return false;
         }
         given.next();
     }

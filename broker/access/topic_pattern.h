@@ -7,6 +7,8 @@
 // of it, so that nobody escapes it by a strange name. Where a client has no such name at all (no
 // certificate, anonymous) there is no place of its own either, and no rule speaks of it.
 //
+// Patterns of mosquitto take a name with `/`, as they do there: it fills several levels.
+//
 // Thread: any; immutable. Errors: InvalidArgument, with what was expected. Spec: MQTT 5 §4.7.
 #pragma once
 
@@ -19,6 +21,7 @@
 
 #include "broker/auth/principal.h"
 #include "proto/base/result.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 
@@ -26,13 +29,13 @@ namespace quorate::broker {
 class OwnNames {
   public:
     enum class Name : uint8_t { None, ClientId, Username, CommonName };
-    enum class State : uint8_t { Absent, Usable, Unsafe };
+    enum class State : uint8_t { Absent, Usable, SeveralLevels, Unsafe };
 
     explicit OwnNames(const Principal& who);
 
     [[nodiscard]] std::string_view text(Name name) const { return at(name).text; }
     [[nodiscard]] State state(Name name) const { return at(name).state; }
-    // None of them is unsafe.
+    // Neither the client ID nor the user name has a wildcard; mosquitto applies no pattern else.
     [[nodiscard]] bool plain() const;
 
   private:
@@ -79,12 +82,14 @@ class TopicPattern {
     };
 
     [[nodiscard]] static Result<Level> parse_level(std::string_view text, Places places);
-    [[nodiscard]] static OwnNames::State state(const Level& level, const OwnNames& names,
-                                               bool first);
-    [[nodiscard]] static bool same(const Level& level, std::string_view given,
-                                   const OwnNames& names);
+    // Never SeveralLevels: that is usable or unsafe.
+    [[nodiscard]] OwnNames::State state(const Level& level, const OwnNames& names,
+                                        bool first) const;
+    // Whether `given` goes on with this level; it is left at the last level that the names fill.
+    [[nodiscard]] static bool same(const Level& level, mqtt::Levels& given, const OwnNames& names);
 
     std::vector<Level> levels_;  // empty: every topic
+    bool takes_slashes_ = false;
 };
 
 }  // namespace quorate::broker

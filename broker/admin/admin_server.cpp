@@ -381,11 +381,16 @@ class AdminServer::Impl final : public v1::Admin::Service {
         }
         return told("user", order.name, target_.change_user(order));
     }
-    grpc::Status change_rules(const RulesOrder& order, v1::AclReply& reply) {
+    grpc::Status change_rules(RulesOrder order, v1::AclReply& reply) {
         // A list that cannot be read is refused before the nodes are asked about it.
-        if (order.text || order.dry_run) {
-            grpc::Status valid =
-                told("ACL", order.name, target_.change_rules({order.name, order.text, true}));
+        if (order.text) {
+            Result<CheckedRules> checked = target_.check_rules(order.name, *order.text);
+            if (!checked.ok()) return status_of(checked.error());
+            order.text = std::move(checked->text);
+            for (const std::string& warning : checked->warnings)
+                reply.add_warnings(warning);
+        } else if (order.dry_run) {
+            grpc::Status valid = told("ACL", order.name, target_.change_rules(order));
             if (!valid.ok()) return valid;
         }
         count_ended_subscriptions(nodes_, order.name, order.text.value_or(""), reply);

@@ -58,6 +58,10 @@ struct RulesOrder {
     std::optional<std::string> text;  // YAML
     bool dry_run = false;
 };
+struct CheckedRules {
+    std::string text;  // as it is to be stored
+    std::vector<std::string> warnings;
+};
 struct RulesVerdict {
     bool allowed = false;
     std::string text;  // with the reason, for people
@@ -95,6 +99,8 @@ struct AdminTarget {
     // Null: this node does not ask them.
     std::function<Result<cluster::MetaCode>(const UserOrder&)> change_user;
     std::function<cluster::MetaRules()> rules;
+    std::function<Result<CheckedRules>(const std::string& name, const std::string& text)>
+        check_rules;
     std::function<Result<cluster::MetaCode>(const RulesOrder&)> change_rules;
     // publish TOPIC or subscribe FILTER, then NAME=VALUE.
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;

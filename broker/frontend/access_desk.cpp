@@ -17,15 +17,28 @@ constexpr std::size_t kLookedATurn = 128;
 
 const AccessRules AccessDesk::kNone{};
 
+const AccessRules* AccessDesk::acl_of(const Client& client) const {
+    if (rules_ == nullptr || rules_->listeners().empty()) return rules_.get();
+    // Without a connection it can neither send nor receive, and a denial would harm its session.
+    const ClientTransport* const transport = client.transport();
+    return transport != nullptr ? rules_->of_listener(transport->listener()) : nullptr;
+}
+
+const AccessRules& AccessDesk::rules(const Client& client) const {
+    const AccessRules* const acl = acl_of(client);
+    return acl != nullptr ? *acl : kNone;
+}
+
 bool AccessDesk::free(const Client& client) const {
-    return rules_ == nullptr &&
+    return acl_of(client) == nullptr &&
            (client.auth.proof == nullptr || client.auth.proof->access == nullptr);
 }
 
 bool AccessDesk::ask(const Client& client, AccessKinds kinds, std::string_view topic) {
     const uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
-    return cache_.ask(name, kinds, topic,
-                      [&] { return rules().decide(client.principal(), topic, kinds).allowed; });
+    return cache_.ask(name, kinds, topic, [&] {
+        return rules(client).decide(client.principal(), topic, kinds).allowed;
+    });
 }
 
 bool AccessDesk::count(AclResult allowed, AclResult denied, bool verdict) {
@@ -68,7 +81,7 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
     if (free(client)) return {true, false, nullptr};
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
     const AccessVerdict verdict =
-        rules().decide_subscription(client.principal(), entry.filter, kind);
+        rules(client).decide_subscription(client.principal(), entry.filter, kind);
     if (!verdict.allowed) note_denied(client, "subscribe", entry.filter);
     count(AclResult::SubscribeAllowed, AclResult::SubscribeDenied, verdict.allowed);
     return verdict;

@@ -71,7 +71,9 @@ class AccessDesk {
     [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
                                       AccessKinds kind);
     void look_again();
-    [[nodiscard]] const AccessRules& rules() const { return rules_ != nullptr ? *rules_ : kNone; }
+    // Null: its listener has no ACL.
+    [[nodiscard]] const AccessRules* acl_of(const Client& client) const;
+    [[nodiscard]] const AccessRules& rules(const Client& client) const;
     [[nodiscard]] bool ask(const Client& client, AccessKinds kinds, std::string_view topic);
     bool count(AclResult allowed, AclResult denied, bool verdict);
     void note_denied(const Client& client, std::string_view act, std::string_view topic) const;

@@ -1,32 +1,75 @@
 #include "broker/security/access_file.h"
 
-#include <cerrno>
-#include <cstring>
-#include <fstream>
+#include <algorithm>
+#include <map>
+#include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-
 #include "broker/access/rules_text.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
+namespace {
 
-Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config) {
-    const std::string& file = config.auth.acl;
-    if (file.empty()) return std::shared_ptr<const AccessRules>();
-    errno = 0;
-    std::ifstream stream(file, std::ios::binary);
-    // One byte more than is allowed, so that a file without an end is refused and not read.
-    std::string text(kAccessTextBytesMax + 1, '\0');
-    stream.read(text.data(), static_cast<std::streamsize>(text.size()));
-    text.resize(static_cast<std::size_t>(stream.gcount()));
-    if (stream.bad() || (text.empty() && errno != 0)) {
-        return Error{ErrorCode::Io, fmt::format("{}: {}", file, std::strerror(errno))};
-    }
+using SharedRules = std::shared_ptr<const AccessRules>;
+
+Result<SharedRules> load_acl_file(const Config& config, const std::string& file) {
+    if (file.empty()) return SharedRules();
+    const Result<std::string> bytes = read_file_bytes(file, kAccessTextBytesMax);
+    if (!bytes) return bytes.error();
     const std::vector<std::string> listeners = listener_urls(config);
-    Result<AccessRules> rules = parse_access_rules({text, file, listeners});
+    std::vector<std::string> used_by;
+    for (const ListenerConfig& listener : config.listeners) {
+        if (acl_file_of(config, listener) == file) used_by.push_back(listener.url.text());
+    }
+    Result<AccessRules> rules = parse_access_rules({*bytes, file, listeners, false, used_by});
     if (!rules) return rules.error();
     return std::make_shared<const AccessRules>(std::move(rules).value());
+}
+
+SharedRules followed_by(const SharedRules& of_file, const std::vector<AccessRules>& lists) {
+    std::vector<const AccessRules*> all;
+    if (of_file != nullptr) all.push_back(of_file.get());
+    for (const AccessRules& list : lists)
+        all.push_back(&list);
+    return std::make_shared<const AccessRules>(AccessRules::joined(all));
+}
+
+}  // namespace
+
+const std::string& acl_file_of(const Config& config, const ListenerConfig& listener) {
+    return listener.auth.acl.empty() ? config.auth.acl : listener.auth.acl;
+}
+
+Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config) {
+    Result<SharedRules> common = load_acl_file(config, config.auth.acl);
+    const auto uses_common = [&](const ListenerConfig& listener) {
+        return acl_file_of(config, listener) == config.auth.acl;
+    };
+    if (!common || std::ranges::all_of(config.listeners, uses_common)) return common;
+    std::vector<std::string> warnings;
+    if (*common != nullptr) {
+        warnings = (*common)->warnings();
+        if (std::ranges::none_of(config.listeners, uses_common)) {
+            warnings.push_back(config.auth.acl +
+                               ": no listener uses this file, since each has an auth.acl of its "
+                               "own, which replaces it; copy its rules there");
+        }
+    }
+    std::map<std::string, SharedRules> files{{config.auth.acl, *common}};
+    std::vector<AccessRules::Listener> listeners;
+    for (const ListenerConfig& listener : config.listeners) {
+        const auto [file, fresh] = files.try_emplace(acl_file_of(config, listener));
+        if (fresh) {
+            Result<SharedRules> own = load_acl_file(config, file->first);
+            if (!own) return own;
+            file->second = std::move(own).value();
+            const std::vector<std::string>& more = file->second->warnings();
+            warnings.insert(warnings.end(), more.begin(), more.end());
+        }
+        listeners.push_back({listener.url.text(), file->second});
+    }
+    return std::make_shared<const AccessRules>(std::move(listeners), *common, std::move(warnings));
 }
 
 Result<std::shared_ptr<const AccessRules>> join_access_rules(
@@ -39,11 +82,16 @@ Result<std::shared_ptr<const AccessRules>> join_access_rules(
         if (!rules) return rules.error();
         lists.push_back(std::move(rules).value());
     }
-    std::vector<const AccessRules*> all;
-    if (of_file != nullptr) all.push_back(of_file.get());
-    for (const AccessRules& list : lists)
-        all.push_back(&list);
-    return std::make_shared<const AccessRules>(AccessRules::joined(all));
+    if (of_file == nullptr || of_file->listeners().empty()) return followed_by(of_file, lists);
+    const SharedRules common = followed_by(of_file->common(), lists);
+    std::map<SharedRules, SharedRules> joined{{of_file->common(), common}};
+    std::vector<AccessRules::Listener> each = of_file->listeners();
+    for (AccessRules::Listener& listener : each) {
+        SharedRules& all = joined[listener.rules];
+        if (all == nullptr) all = followed_by(listener.rules, lists);
+        listener.rules = all;
+    }
+    return std::make_shared<const AccessRules>(std::move(each), common);
 }
 
 std::vector<std::string> listener_urls(const Config& config) {

@@ -1,5 +1,5 @@
-// The access rules that count on a node: those of the file that its configuration names, then the
-// cluster's lists by their names.
+// The access rules that count on a node: for each listener those of its file, or else of
+// `auth.acl`, then the cluster's lists by their names.
 //
 // Thread: any. Errors: Io and InvalidArgument, with file or list and line; then nothing of it
 // counts.
@@ -17,12 +17,15 @@
 
 namespace quorate::broker {
 
-// Null when `auth.acl` names no file.
+// The rules and warnings of all files. Null when the configuration names no ACL file.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config);
 // `of_file` may be null. Null: there are no rules at all.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,
     std::span<const std::string> listeners);
+
+// The file that applies to the listener; empty: none.
+[[nodiscard]] const std::string& acl_file_of(const Config& config, const ListenerConfig& listener);
 
 // The URLs of the configured listeners, as rules name them.
 [[nodiscard]] std::vector<std::string> listener_urls(const Config& config);

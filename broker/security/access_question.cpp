@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/mqtt/bridge_state.h"
 #include "broker/security/access_file.h"
 #include "proto/mqtt/topic.h"
 
@@ -84,7 +85,8 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
     if (!question.publish && !filter) return expected("a valid topic filter");
     const Result<Principal> who = principal_of(listeners, question);
     if (!who.ok()) return who.error();
-    if (question.publish && topic.starts_with("$SYS/")) {
+    if (question.publish && topic.starts_with("$SYS/") &&
+        !is_own_state_topic(topic, question.client_id)) {
         return AccessAnswer{false, "denied: only the broker may publish to $SYS/ topics"};
     }
     if (rules == nullptr) {
@@ -95,6 +97,8 @@ Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
             ? rules->decide(*who, topic, publish_kind(question.qos, question.retain))
             : rules->decide_subscription(*who, filter->filter,
                                          subscribe_kind(question.qos, filter->shared()));
+    if (verdict.allowed && !verdict.partly && verdict.rule == nullptr)
+        return AccessAnswer{true, fmt::format("allowed: {} has no ACL", who->listener)};
     const std::string reason =
         verdict.rule == nullptr
             ? std::string("no rule allows it")

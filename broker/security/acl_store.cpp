@@ -21,6 +21,21 @@ bool is_list_name(std::string_view name) {
     return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, plain);
 }
 
+// An editor truncates a file before it writes it, and a reload at that moment would cut off every
+// client.
+Status check_not_emptied(const Config& config, const AccessRules* before, const AccessRules* now) {
+    for (std::size_t i = 0; before != nullptr && now != nullptr && i < config.listeners.size();
+         ++i) {
+        const AccessRules* const old = before->of_listener(i);
+        const AccessRules* const fresh = now->of_listener(i);
+        if (old == nullptr || old->size() == 0 || fresh == nullptr || fresh->size() > 0) continue;
+        return access_text_error({{}, acl_file_of(config, config.listeners[i]), {}}, 1,
+                                 "the file has no rules and may be half written; to deny "
+                                 "everything, write rules: [{deny: all}]");
+    }
+    return {};
+}
+
 }  // namespace
 
 Status AclStore::open(const AclFile* carried) {
@@ -39,14 +54,22 @@ Status AclStore::open(const AclFile* carried) {
 
 void AclStore::reload_file(Config& config) {
     auto of_file = load_access_rules(config);
-    file_.stale = !of_file.ok();
-    if (of_file.ok()) {
+    const Status usable = of_file.ok()
+                              ? check_not_emptied(config, file_.rules.get(), of_file->get())
+                              : Status(of_file.error());
+    file_.stale = !usable.ok();
+    if (usable.ok()) {
         file_.rules = std::move(of_file).value();
+        if (file_.rules == nullptr) return;
+        for (const std::string& warning : file_.rules->warnings())
+            log_.warn({"acl_warning", "ACL file may not work as intended"}, {{"warning", warning}});
         return;
     }
     config.auth.acl = config_.auth.acl;
+    for (std::size_t i = 0; i < config.listeners.size(); ++i)
+        config.listeners[i].auth.acl = config_.listeners[i].auth.acl;
     log_.error({"acl_reload_failed", "ACL file reload failed; keeping the previous rules"},
-               {{"error", of_file.error().message}});
+               {{"error", usable.error().message}});
 }
 
 bool AclStore::take_cluster_rules() {
@@ -77,21 +100,22 @@ Result<std::shared_ptr<const AccessRules>> AclStore::rules_with(const std::strin
     return join_access_rules(file_.rules, lists, listener_urls_);
 }
 
-Result<cluster::MetaCode> AclStore::change_rules(const RulesOrder& order) {
-    if (!order.text && order.dry_run) {
-        const auto rules = cluster_.rules();
-        return rules != nullptr && rules->contains(order.name) ? cluster::MetaCode::Applied
-                                                               : cluster::MetaCode::NotFound;
-    }
-    if (!order.text) return cluster_.change_rules(order.name, order.text);
-    if (!is_list_name(order.name)) {
+Result<CheckedRules> AclStore::check_rules(const std::string& name, const std::string& text) const {
+    if (!is_list_name(name)) {
         return Error{ErrorCode::InvalidArgument,
                      "invalid ACL name: use 1 to 64 letters, digits, \"-\", \"_\" or \".\""};
     }
-    const auto read = parse_yaml_rules({*order.text, order.name, listener_urls_});
-    if (!read.ok()) return read.error();
-    if (order.dry_run) return cluster::MetaCode::Applied;
-    return cluster_.change_rules(order.name, order.text);
+    Result<StorableRules> rules = storable_rules({text, name, listener_urls_});
+    if (!rules.ok()) return rules.error();
+    return CheckedRules{std::move(rules->text), std::move(rules->warnings)};
+}
+
+Result<cluster::MetaCode> AclStore::change_rules(const RulesOrder& order) {
+    if (!order.dry_run) return cluster_.change_rules(order.name, order.text);
+    const auto rules = cluster_.rules();
+    return order.text || (rules != nullptr && rules->contains(order.name))
+               ? cluster::MetaCode::Applied
+               : cluster::MetaCode::NotFound;
 }
 
 Result<RulesVerdict> AclStore::test_rules(const std::vector<std::string>& words) const {

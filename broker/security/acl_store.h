@@ -1,7 +1,7 @@
 // The ACL rules in force: the file's, read at the start and on SIGHUP, and the cluster's, which
 // count as soon as `meta` has them here.
 //
-// Thread: the main thread, but for change_rules() and test_rules(), which any may call.
+// Thread: the main thread, but for check_rules(), change_rules() and test_rules().
 #pragma once
 
 #include <memory>
@@ -15,7 +15,7 @@
 namespace quorate::broker {
 
 struct AclFile {
-    std::shared_ptr<const AccessRules> rules;  // null: auth.acl names no file
+    std::shared_ptr<const AccessRules> rules;  // null: the configuration names no file
     bool stale = false;                        // the file was not usable when last read
 };
 
@@ -50,6 +50,9 @@ class AclStore {
         const std::string& name, const std::string& text) const;
 
     // Asked by administrators.
+    [[nodiscard]] Result<CheckedRules> check_rules(const std::string& name,
+                                                   const std::string& text) const;
+    // Requires: a text is one that check_rules() gave.
     [[nodiscard]] Result<cluster::MetaCode> change_rules(const RulesOrder& order);
     [[nodiscard]] Result<RulesVerdict> test_rules(const std::vector<std::string>& words) const;
 

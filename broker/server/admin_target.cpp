@@ -49,6 +49,9 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
         const auto rules = cluster.rules();
         return rules == nullptr ? cluster::MetaRules() : *rules;
     };
+    target.check_rules = [&](const std::string& name, const std::string& text) {
+        return acl.check_rules(name, text);
+    };
     target.change_rules = [&](const RulesOrder& order) { return acl.change_rules(order); };
     target.test_rules = [&](const std::vector<std::string>& words) {
         return acl.test_rules(words);

@@ -1,6 +1,6 @@
 // libFuzzer target: any bytes as a file with access rules, in both of its forms.
-// Oracle: refused as a whole with a message that names the file, or accepted with at least one
-// rule; and then a subscription is allowed as a whole only if the topics it was made from are.
+// Oracle: refused as a whole with a message that names the file, or accepted with a rule or
+// a warning; and then a subscription is allowed as a whole only if the topics it was made from are.
 #include <array>
 #include <cstdint>
 #include <cstdlib>
@@ -14,7 +14,8 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::array<std::string_view, 6> kFilters = {"#", "a/#", "+/b", "a/b", "$SYS/#", "a/+/c"};
-constexpr std::array<std::string_view, 6> kTopics = {"a", "a/b", "z/b", "$SYS/x", "a/z/c", "a//c"};
+constexpr std::array<std::string_view, 7> kTopics = {"a/a/b",  "a",     "a/b", "z/b",
+                                                     "$SYS/x", "a/z/c", "a//c"};
 constexpr std::array<std::string_view, 4> kNames = {"a", "+", "$SYS", "a/b"};
 
 void check(const Result<AccessRules>& rules) {
@@ -22,7 +23,7 @@ void check(const Result<AccessRules>& rules) {
         if (!rules.error().message.starts_with("fuzz:")) std::abort();
         return;
     }
-    if (rules->size() == 0) std::abort();
+    if (rules->size() == 0 && rules->warnings().empty()) std::abort();
     const AccessKinds kind = subscribe_kind(mqtt::QoS::AtLeastOnce, false);
     for (const std::string_view name : kNames) {
         Principal who;
@@ -50,5 +51,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     check(parse_access_rules({text, "fuzz", listeners}));
     check(parse_yaml_rules({text, "fuzz", listeners}));
     check(parse_mosquitto_rules({text, "fuzz", listeners}));
+    const auto list = storable_rules({text, "fuzz", listeners});
+    if (list) check(parse_yaml_rules({list->text, "fuzz", listeners, true}));
     return 0;
 }

@@ -81,7 +81,7 @@ MAY_INCLUDE = {
     "broker/auth": ("proto/mqtt/topic.h", "proto/mqtt/utf8.h", "broker/net/address.h",
                     "broker/net/stages/tls_context.h"),
     "broker/access": ("proto/mqtt", "broker/auth/principal.h", "broker/config/rule_list.h",
-                      "broker/net/address.h"),
+                      "broker/config/yaml_document.h", "broker/net/address.h"),
     "broker/audit": ("proto/audit",),
     "broker/config": (),
     "broker/content": ("proto/mqtt", "broker/config/rule_list.h", "broker/config/units.h"),

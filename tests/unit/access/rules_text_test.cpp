@@ -11,6 +11,32 @@ std::string refusal(const std::string& text) {
     return parsed.error().message;
 }
 
+AccessRules accepted(const std::string& text) {
+    auto parsed = parse_access_rules({text, "acl", {}});
+    INFO((parsed ? std::string() : parsed.error().message));
+    REQUIRE(parsed.ok());
+    return std::move(parsed).value();
+}
+
+std::string only_warning(const std::string& text) {
+    const std::vector<std::string> all = accepted(text).warnings();
+    INFO(text);
+    REQUIRE(all.size() == 1);
+    return all.front();
+}
+
+std::string utf16(std::string_view ascii) {
+    std::string out = "\xFF\xFE";
+    for (const char c : ascii)
+        out += {c, '\0'};
+    return out;
+}
+
+std::string stored(const std::string& text) {
+    const auto list = storable_rules({text, "plant", {}});
+    return list ? list->text : list.error().message;
+}
+
 std::string refused_rule(const std::string& rule) {
     return refusal("rules:\n  - {allow: all}\n  - " + rule + "\n");
 }
@@ -25,11 +51,16 @@ bool allowed(const AccessRules& of, std::string_view username, std::string_view 
 
 }  // namespace
 
-TEST_CASE("a file without a rule is refused, never read as everything is allowed", "[access]") {
-    for (const char* text : {"", "\n", "# nothing\n", "{}", "rules:\n", "rules: []\n", "[]",
-                             "rules: {}\n", "rules: [{allow: all}]\nmore: 1\n", "user ann\n"}) {
+TEST_CASE("a file without a rule is never read as everything is allowed", "[access]") {
+    for (const char* text : {"{}", "rules:\n", "rules: []\n", "[]", "rules: {}\n",
+                             "rules: [{allow: all}]\nmore: 1\n"}) {
         INFO(text);
         CHECK(refusal(text).starts_with("acl:"));
+    }
+    for (const char* text : {"", "\n", "# nothing\n", "\xEF\xBB\xBF--- # x\r\n", "user ann\n"}) {
+        INFO(text);
+        CHECK_FALSE(allowed(accepted(text), "ann", "x", "a", kAllPublish));
+        CHECK(only_warning(text).starts_with("acl:1: the file has no rules"));
     }
 }
 
@@ -101,8 +132,125 @@ TEST_CASE("a line that mosquitto would not read is told with its number", "[acce
     CHECK(refusal("topic a\nuser\n") == "acl:2: expected a user name");
     CHECK(refusal("topic a\n\ntopic rw b\n") ==
           "acl:3: expected read, write, readwrite or deny before the topic");
-    CHECK(refusal("topic read a#\n") == "acl:1: expected a valid topic filter");
+    CHECK(refusal("topic read a#\n").starts_with("acl:1: expected a topic filter"));
+    CHECK(refusal("topic read # all\n").starts_with("acl:1: expected a topic filter"));
+    CHECK(refusal("topic raed # # all\n").starts_with("acl:1: expected read, write"));
     CHECK(refusal("topic\n") == "acl:1: expected a topic");
+    CHECK(refusal("# x\nusr ann\ntopic a\n") == "acl:2: expected user, topic or pattern");
+}
+
+TEST_CASE("a file is the same however it is typed and saved", "[access]") {
+    for (const std::string& text : std::vector<std::string>{
+             "user\tann\ntopic\twrite\ta/b\t\n", "  # x\n  User ann\n  Topic WRITE a/b # why\n",
+             "\xEF\xBB\xBFuser ann\r\ntopic a/b # why\r\n", "user ann\rtopic a/b\r",
+             "user \"ann\"\ntopic write \"a/b\"\n", "user ann # who\ntopic a/b\n",
+             utf16("user ann\r\ntopic a/b\r\n"),
+             utf16("rules:\r\n- {allow: Publish, user: ann, topic: a/b}\r\n")}) {
+        INFO(text);
+        const AccessRules of = accepted(text);
+        CHECK(allowed(of, "ann", "x", "a/b", kAllPublish));
+        CHECK_FALSE(allowed(of, "ann", "x", "a/c", kAllPublish));
+        CHECK_FALSE(allowed(of, "bob", "x", "a/b", kAllPublish));
+    }
+}
+
+TEST_CASE("a name with a slash fills several levels in patterns of mosquitto only", "[access]") {
+    const AccessRules of =
+        accepted("pattern write home/%u/#\npattern write d/x%c/+\npattern deny d/x%c/no\n");
+    CHECK(allowed(of, "ann", "p/1", "home/ann/a", kAllPublish));
+    CHECK(allowed(of, "a//n/", "p", "home/a//n//a", kAllPublish));
+    CHECK(allowed(of, "", "p/1", "d/xp/1/up", kAllPublish));
+    for (const char* topic : {"d/xp/1/no", "d/xp/up", "d/xp", "d/xp/12/up", "d/xq/1/up", "d/xp/1"})
+        CHECK_FALSE(allowed(of, "", "p/1", topic, kAllPublish));
+    CHECK_FALSE(allowed(of, "ann", "p/+", "home/ann/a", kAllPublish));
+    CHECK_FALSE(allowed(accepted("rules: [{allow: all, topic: \"d/${clientid}\"}]"), "", "p/1",
+                        "d/p/1", kAllPublish));
+}
+
+TEST_CASE("a rule that never matches is told with its line and a remedy", "[access]") {
+    using Catch::Matchers::Contains;
+    using Catch::Matchers::StartsWith;
+    for (const auto& [rule, hint] : std::vector<std::pair<std::string, std::string>>{
+             {"{deny: all, topic: d/%c/x}", "${clientid}"},
+             {"{deny: all, topic: \"d/{clientid}\"}", "${clientid}"},
+             {"{deny: all, topic: d/*}", "use + or #"},
+             {"{deny: all, topic: $queue/a}", "without that prefix"},
+             {"{deny: all, user: guest*}", "* is no wildcard"},
+             {"{deny: all, user: \"\\e*\"}", "\"\\x1b*\""},
+             {"{deny: all, client_id: \"${username}\"}", "only in topics"},
+             {"{deny: all, group: \"bob, eve\"}", "[a, b]"},
+             {"{deny: all, user: bob, anonymous: true}", "never matches"},
+             {"{deny: all, topic: \"u/${username}\", anonymous: true}", "never matches"},
+             {"{deny: publish, topic: \"a/${clientid}/x\", user: bob}", "line 2 allows"}}) {
+        const std::string told = only_warning("rules:\n- {allow: all, topic: a/#}\n- " + rule);
+        CHECK_THAT(told, StartsWith("acl:3: ") && Contains(hint));
+    }
+    for (const auto& [line, hint] : std::vector<std::pair<std::string, std::string>>{
+             {"topic deny d/%c", "only in pattern lines"},
+             {"pattern deny d/${clientid}", "%c or %u"},
+             {"topic read $share/g/a", "without that prefix"},
+             {"topic deny", "allows the topic named"},
+             {"user bob, eve", "a user line for each"},
+             {"user bob #x", "lines of their own"}}) {
+        CHECK_THAT(only_warning("topic a\n" + line), StartsWith("acl:2: ") && Contains(hint));
+    }
+    CHECK(accepted("rules:\n- {allow: all, user: \"CN=a,O=b\"}\n- {allow: all, topic: a/+}\n"
+                   "- {allow: publish}\n- {deny: all, topic: a/#}\n- {deny: all}\n")
+              .warnings()
+              .empty());
+}
+
+TEST_CASE("the cluster stores a list as every release reads it", "[access]") {
+    const std::string plain = "# mine\nrules: [{allow: all, retain: true}]\n";
+    CHECK(stored(plain) == plain);
+    CHECK(stored("user ann\ntopic a\n").find("mosquitto ACL file") != std::string::npos);
+    for (const auto& [rules, portable] : std::vector<std::pair<std::string, std::string>>{
+             {"{allow: all, anonymous: no}", "false"},
+             {"{allow: [Publish]}", "publish"},
+             {"{allow: all, address: \"::ffff:10.0.0.0/104\"}", "10.0.0.0/8"},
+             {"&a {allow: all, topic: a}, {<<: *a, topic: b}", "allow"}}) {
+        const std::string text = stored(utf16("rules: [" + rules + "]"));
+        INFO(text);
+        CHECK(text.find(portable) != std::string::npos);
+        CHECK(text.find("<<") == std::string::npos);
+        CHECK(parse_yaml_rules({text, "plant", {}, true}).ok());
+    }
+    const std::string two = "rules: [{allow: all, topic: a}]\n---\nrules: [{allow: all}]\n";
+    CHECK(stored(two).starts_with("plant:2: "));
+    const auto of_a_release = parse_yaml_rules({two, "plant", {}, true});
+    REQUIRE(of_a_release.ok());
+    CHECK(of_a_release->size() == 1);
+}
+
+TEST_CASE("a client of another node is judged by the listener most like its own", "[access]") {
+    const auto only = [](const std::string& topic) {
+        return std::make_shared<const AccessRules>(accepted("topic " + topic));
+    };
+    const AccessRules all({{"tcp://127.0.0.1:1883", nullptr},
+                           {"tcp://10.0.0.1:1883", only("lan")},
+                           {"tcp://10.0.0.1:1884", only("guest")},
+                           {"tls://10.0.0.1:8883", only("tls")}},
+                          only("common"));
+    const auto topics = [&all](std::string_view listener) {
+        Principal who;
+        who.listener = listener;
+        std::string out;
+        for (const std::string topic : {"lan", "guest", "tls", "common"})
+            out += all.decide(who, topic, kAllPublish).allowed ? topic + " " : "";
+        return out;
+    };
+    CHECK(topics("tcp://127.0.0.1:1883") == "lan guest tls common ");
+    CHECK(topics("tcp://10.0.0.2:1883") == "lan ");
+    CHECK(topics("tcp://10.0.0.2:1884") == "guest ");
+    CHECK(topics("tcp://10.0.0.2:2000") == "lan guest ");
+    CHECK(topics("tls://10.0.0.2:2000") == "tls ");
+    CHECK(topics("ws://10.0.0.2:80/mqtt") == "common ");
+    const TokenAccess token{{"tls"}, {}};
+    Principal bearer;
+    bearer.listener = "tcp://127.0.0.1:1883";
+    bearer.access = &token;
+    CHECK(all.decide(bearer, "tls", kAllPublish).allowed);
+    CHECK_FALSE(all.decide(bearer, "lan", kAllPublish).allowed);
 }
 
 }  // namespace quorate::broker::test

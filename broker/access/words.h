@@ -1,0 +1,22 @@
+// Words of ACL and ban files, and how messages show them.
+//
+// Thread: any; pure functions. Errors: none.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace quorate::broker {
+
+// Removes the first word and the blanks after it. Requires: `line` is trimmed.
+[[nodiscard]] std::string_view take_word(std::string_view& line);
+
+[[nodiscard]] std::string lower_ascii(std::string_view text);
+
+// In double quotes and cut if long, with characters that do not print written as escapes.
+[[nodiscard]] std::string quoted_text(std::string_view text);
+
+// Why a name or topic is probably not what its author saw on the screen; empty: no such reason.
+[[nodiscard]] std::string_view hidden_flaw(std::string_view text);
+
+}  // namespace quorate::broker
