@@ -251,16 +251,57 @@ class ListsOfTheCluster(AccessCase):
                  for topic in ("open/a", "open/b", "more/a", "open/secret/x")]
         self.assertEqual(codes, [False, True, True, True])
 
+    def test_a_list_is_taken_as_it_was_saved_or_refused_with_the_cause(self):
+        broker = self.start()
+        path = os.path.join(broker.home, "list")
+
+        def put(text, encoding):
+            with open(path, "w", encoding=encoding) as out:
+                out.write(text)
+            code, _, err = ctl(broker, "acl", "put", "more", "-f", path)
+            return code == 0, err
+        good, err = put("rules:\r\n- &a {allow: all, topic: a, anonymous: yes}\r\n"
+                        "- {<<: *a, topic: [b, c/%u]}\r\n", "utf-16")
+        self.assertTrue(good, err)
+        self.assertIn('warning: more:3: topic "c/%u" is taken literally', err)
+        self.assertNotRegex(ctl(broker, "acl", "get", "more")[1], "<<|yes")
+        self.assertEqual(ctl(broker, "acl", "test", "publish", "b")[0], 0)
+        for text, cause in (("user ann\ntopic a\n", "mosquitto ACL file"),
+                            ("rules:\n- {allow: all, user: Zo\xeb}\n", "more:2: invalid UTF-8")):
+            good, err = put(text, "latin-1")
+            self.assertFalse(good)
+            self.assertIn(cause, err)
+
 
 @quorate_only
 class CommandLine(unittest.TestCase):
     def test_a_start_needs_a_file_that_can_be_used(self):
-        for text in ("", "rules: []\n", "nonsense\n", "rules:\n- {allow: publsh}\n"):
+        for text in ("rules: []\n", "nonsense\n", "rules:\n- {allow: publsh}\n"):
             broker = AccessBroker(text)
             self.addCleanup(broker.stop)
             result = command_line("--check-config", "--set", f"auth.acl={broker.rules_path}")
             self.assertEqual(result.returncode, 2, result)
             self.assertIn(f"auth.acl: invalid ACL file: {broker.rules_path}:", result.stdout)
+
+    def test_doubtful_rules_are_reported_and_an_ended_ban_stops_nothing(self):
+        broker = AccessBroker('rules:\n- {deny: all, user: "guest*"}\n- {allow: all}\n',
+                              {"auth.ban_file": "bans"})
+        self.addCleanup(broker.stop)
+        with open(os.path.join(broker.home, "bans"), "w", encoding="utf-16") as out:
+            out.write("Client lost # in May\r\nclient found until 2001-01-01\r\n")
+        broker.start()
+        outputs = [broker.output(), "\n".join(broker.hang_up())]
+        for asked in (["--check-config"], ["--check-acl", "publish", "a"]):
+            result = command_line("--config", broker.path, *asked, cwd=broker.home)
+            self.assertEqual(result.returncode, 0, result.stdout)
+            outputs.append(result.stdout)
+        for output in outputs:
+            self.assertEqual(output.count("acl:2: user"), 1, output)
+        for client_id, code in (("lost", 0x8A), ("found", 0)):
+            client = broker.client()
+            self.addCleanup(client.close)
+            client.connect(client_id)
+            self.assertEqual(client.connack.code, code)
 
     def test_a_verdict_is_explained_with_its_rule(self):
         broker = AccessBroker(RULES)
@@ -295,9 +336,12 @@ class BesideMosquitto(AccessCase):
              "pattern readwrite dev/%c/#\n"
              "pattern read all/+/%c\n"
              "pattern write users/%u/x\n"
+             "pattern deny dev/%c/no\n"
+             "pattern readwrite common/#\n"
              "pattern write %c/#\n")
     TOPICS = ("a", "a/b", "a/secret", "news", "in box", "ann/x", "dev/d1/x", "dev/d2/x",
-              "all/z/d1", "users//x", "other")
+              "all/z/d1", "users//x", "other", "dev/d1/x/y", "dev/d1/no", "dev/d1/x/no",
+              "all/z/d1/x", "dev//d1/x", "common/x")
 
     def seen(self, make, client_id):
         """What is said to its SUBSCRIBE, which topics it may write, and which it is sent."""
@@ -325,7 +369,7 @@ class BesideMosquitto(AccessCase):
         broker = self.start(self.RULES)
         peer = Mosquitto(broker.home, f"acl_file {broker.rules_path}\n")
         self.addCleanup(peer.stop)
-        for client_id in ("d1", "d2", "+", "x#"):
+        for client_id in ("d1", "d2", "+", "x#", "d1/x", "/d1", "d1/", "d1/+"):
             self.assertEqual(self.seen(broker.client, client_id), self.seen(peer.client, client_id),
                              client_id)
 

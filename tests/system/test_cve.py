@@ -84,7 +84,12 @@ class Files(UsersCase):
 
     def test_cve_2018_12550_an_empty_acl_file_allows_nobody_everything(self):
         for text in ("", "\n# nothing\n"):
-            self.refused("auth.acl", text)
+            broker = FileBroker({"auth.acl": "acl"})
+            self.addCleanup(broker.stop)
+            with open(os.path.join(broker.home, "acl"), "w", encoding="utf-8") as out:
+                out.write(text)
+            client = self.attempt(broker.start())
+            self.assertEqual(client.publish("a", b"x", qos=1).code, 0x87)
 
     def test_cve_2018_12551_a_malformed_line_is_no_user(self):
         for line in (":", ":$7$1$a$b", "alice:", "\0:x"):
