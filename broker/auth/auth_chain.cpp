@@ -1,6 +1,7 @@
 #include "broker/auth/auth_chain.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -59,6 +60,8 @@ std::string_view name_of(const TlsPeer& peer, CertificateName which) {
             return only(peer.uris);
         case CertificateName::Email:
             return only(peer.emails);
+        case CertificateName::Subject:
+            return peer.subject;
     }
     return {};
 }
@@ -68,36 +71,58 @@ std::string_view name_of(const TlsPeer& peer, CertificateName which) {
 std::shared_ptr<const AuthChain> AuthChain::load(const AuthOptions& options,
                                                  std::vector<AuthFault>& faults) {
     auto made = std::make_shared<AuthChain>();
-    made->chains_ = options.chains;
     made->verified_ = std::make_shared<VerifiedPasswords>();
-    made->certificate_name_ = options.certificate_name;
     made->scram_key_ =
         options.scram_key.empty() ? fmt::format("{:x}", options.seed) : options.scram_key;
-    if (!options.password_file.empty()) {
-        auto users = PasswordFile::load(options.password_file, options.seed);
+    made->load_listeners(options, faults);
+    made->load_tokens(options.tokens, faults);
+    return std::ranges::all_of(faults, &AuthFault::warning) ? made : nullptr;
+}
+
+void AuthChain::load_listeners(const AuthOptions& options, std::vector<AuthFault>& faults) {
+    // A file that several options name is read once, and its faults are those of the first.
+    std::map<std::string, std::shared_ptr<const PasswordFile>> files;
+    const auto read = [&](const std::string& file, std::optional<std::size_t> listener) {
+        const auto [place, first] = files.try_emplace(file);
+        if (!first || file.empty()) return place->second;
+        auto users = PasswordFile::load(file, options.seed);
         if (users) {
-            made->passwords_ = std::make_shared<const PasswordFile>(std::move(users).value());
+            for (const std::string& warning : users->warnings())
+                faults.push_back({AuthMethod::PasswordFile, warning, listener, true});
+            place->second = std::make_shared<const PasswordFile>(std::move(users).value());
         } else {
-            faults.push_back({AuthMethod::PasswordFile, users.error().message});
+            faults.push_back({AuthMethod::PasswordFile, users.error().message, listener});
         }
+        return place->second;
+    };
+    const auto common = read(options.password_file, std::nullopt);
+    for (std::size_t i = 0; i < options.chains.size(); ++i) {
+        const auto own =
+            i < options.listeners.size() ? options.listeners[i] : ListenerAuthOptions();
+        const bool own_name = own.certificate_name != CertificateName::None;
+        listeners_.push_back({own.url, options.chains[i],
+                              own_name ? own.certificate_name : options.certificate_name,
+                              own.password_file.empty() ? common : read(own.password_file, i)});
     }
-    const std::string& keys = options.tokens.keys_file;
-    if (KeyUrl::is_url(keys)) {
-        made->tokens_ = TokenVerifier(options.tokens);  // refuses all until keys have come
-        if (!KeyUrl::is_safe(keys)) {
-            faults.push_back(
-                {AuthMethod::Jwt,
-                 "expected a file, or an https JWKS URL without a user name or password"});
-        }
-    } else if (!keys.empty()) {
-        auto tokens = TokenVerifier::load(options.tokens);
-        if (tokens) {
-            made->tokens_ = std::move(tokens).value();
-        } else {
-            faults.push_back({AuthMethod::Jwt, tokens.error().message});
-        }
+}
+
+void AuthChain::load_tokens(const TokenOptions& options, std::vector<AuthFault>& faults) {
+    if (options.keys_file.empty()) return;
+    if (KeyUrl::is_url(options.keys_file)) {
+        tokens_ = TokenVerifier(options);  // refuses all until keys have come
+        if (KeyUrl::is_safe(options.keys_file)) return;
+        faults.push_back({AuthMethod::Jwt,
+                          "expected a file, or an https JWKS URL without a user name or password"});
+        return;
     }
-    return faults.empty() ? made : nullptr;
+    auto tokens = TokenVerifier::load(options);
+    if (!tokens) {
+        faults.push_back({AuthMethod::Jwt, tokens.error().message});
+        return;
+    }
+    tokens_ = std::move(tokens).value();
+    for (const std::string& skipped : tokens_.keys().skipped())
+        faults.push_back({AuthMethod::Jwt, skipped, std::nullopt, true});
 }
 
 std::shared_ptr<const AuthChain> AuthChain::with_cluster_users(
@@ -113,16 +138,16 @@ std::shared_ptr<const AuthChain> AuthChain::with_token_keys(const TokenKeys& key
     return made;
 }
 
-const PasswordFile* AuthChain::users_of(AuthMethod method) const {
-    if (method == AuthMethod::PasswordFile) return passwords_.get();
+const PasswordFile* AuthChain::users_of(AuthMethod method, uint16_t listener) const {
+    if (method == AuthMethod::PasswordFile) return listeners_[listener].passwords.get();
     return method == AuthMethod::ClusterUsers ? cluster_users_.get() : nullptr;
 }
 
 template <typename Visit>
 void AuthChain::each_users(uint16_t listener, Visit visit) const {
-    if (listener >= chains_.size()) return;
-    for (const AuthMethod method : chains_[listener]) {
-        if (const PasswordFile* const users = users_of(method)) visit(method, *users);
+    if (listener >= listeners_.size()) return;
+    for (const AuthMethod method : listeners_[listener].chain) {
+        if (const PasswordFile* const users = users_of(method, listener)) visit(method, *users);
     }
 }
 
@@ -134,9 +159,21 @@ const PasswordUser* AuthChain::user_of(std::string_view name, uint16_t listener)
     return user;
 }
 
-const PasswordUser* AuthChain::user(AuthMethod list, std::string_view name) const {
-    const PasswordFile* const users = users_of(list);
-    return users != nullptr ? users->find(name) : nullptr;
+const PasswordUser* AuthChain::user(AuthMethod list, std::string_view name,
+                                    std::string_view listener_url, uint64_t mark) const {
+    const auto among = [name](const std::shared_ptr<const PasswordFile>& users) {
+        return users != nullptr ? users->find(name) : nullptr;
+    };
+    if (list == AuthMethod::ClusterUsers) return among(cluster_users_);
+    const auto own = std::ranges::find(listeners_, listener_url, &Listener::url);
+    if (own != listeners_.end()) return among(own->passwords);
+    const PasswordUser* first = nullptr;
+    for (const Listener& listener : listeners_) {
+        const PasswordUser* const found = among(listener.passwords);
+        if (found != nullptr && found->hash.mark() == mark) return found;
+        if (first == nullptr) first = found;
+    }
+    return first;
 }
 
 std::unique_ptr<const Proof> AuthChain::proof_of(const PasswordUser& known,
@@ -165,8 +202,10 @@ const PasswordUser* AuthChain::stand_in(std::string_view name, uint16_t listener
 }
 
 bool AuthChain::offers(ScramHash hash) const {
-    return (passwords_ != nullptr && passwords_->offers(hash)) ||
-           (cluster_users_ != nullptr && cluster_users_->offers(hash));
+    const auto has = [hash](const std::shared_ptr<const PasswordFile>& users) {
+        return users != nullptr && users->offers(hash);
+    };
+    return has(cluster_users_) || std::ranges::any_of(listeners_, has, &Listener::passwords);
 }
 
 std::string AuthChain::challenge(ScramExchange& exchange, uint16_t listener) const {
@@ -179,13 +218,21 @@ std::string AuthChain::challenge(ScramExchange& exchange, uint16_t listener) con
 }
 
 bool AuthChain::asks(AuthMethod method, uint16_t listener) const {
-    return listener < chains_.size() &&
-           std::ranges::find(chains_[listener], method) != chains_[listener].end();
+    if (listener >= listeners_.size()) return false;
+    const std::vector<AuthMethod>& chain = listeners_[listener].chain;
+    return std::ranges::find(chain, method) != chain.end();
+}
+
+AuthDecision AuthChain::judge_token(const Credentials& shown) const {
+    auto decided = ask_tokens(shown);
+    return decided ? std::move(*decided) : refused(AuthMethod::Jwt, TokenVerifier::kUnknownSigner);
 }
 
 AuthDecision AuthChain::judge(const Credentials& shown) const {
-    if (shown.listener < chains_.size()) {
-        for (const AuthMethod method : chains_[shown.listener]) {
+    if (shown.listener < listeners_.size()) {
+        // As on a broker without any method, whatever other listeners have.
+        if (listeners_[shown.listener].chain.empty()) return {};
+        for (const AuthMethod method : listeners_[shown.listener].chain) {
             if (auto decided = ask(method, shown)) return std::move(*decided);
         }
     }
@@ -226,7 +273,8 @@ std::unique_ptr<const Proof> AuthChain::proof_of_key(const TlsPeer* peer) {
 
 std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown) const {
     if (shown.peer == nullptr || !shown.peer->verified) return std::nullopt;
-    const std::string_view name = name_of(*shown.peer, certificate_name_);
+    const CertificateName which = listeners_[shown.listener].certificate_name;
+    const std::string_view name = name_of(*shown.peer, which);
     if (!is_printable_name(name, kNameBytesMax)) {
         return refused(AuthMethod::Certificate,
                        "the client certificate does not have exactly one valid identity of the "
@@ -235,13 +283,13 @@ std::optional<AuthDecision> AuthChain::ask_certificate(const Credentials& shown)
     auto proof = std::make_unique<Proof>();
     proof->username = name;
     proof->method = AuthMethod::Certificate;
-    proof->entry = static_cast<uint64_t>(certificate_name_);
+    proof->entry = static_cast<uint64_t>(which);
     return accepted(std::move(proof));
 }
 
 std::optional<AuthDecision> AuthChain::ask_passwords(AuthMethod method,
                                                      const Credentials& shown) const {
-    const PasswordFile* const users = users_of(method);
+    const PasswordFile* const users = users_of(method, shown.listener);
     if (users == nullptr || !shown.username || !shown.password || shows_token(shown))
         return std::nullopt;
     const PasswordUser* const user = users->find(*shown.username);
@@ -260,7 +308,11 @@ std::optional<AuthDecision> AuthChain::ask_tokens(const Credentials& shown) cons
     if (!shows_token(shown)) return std::nullopt;
     const char* why = "";
     auto proof = tokens_.verify(*shown.password, shown.client_id, shown.now, why);
-    return proof != nullptr ? accepted(std::move(proof)) : refused(AuthMethod::Jwt, why);
+    if (proof != nullptr) return accepted(std::move(proof));
+    AuthDecision decision = refused(AuthMethod::Jwt, why);
+    if (std::string_view(why) == TokenVerifier::kUnknownSigner)
+        decision.unknown_key_id = tokens_.unknown_key_id(*shown.password);
+    return decision;
 }
 
 std::optional<AuthDecision> AuthChain::ask_hook(const Credentials& shown) {
@@ -278,7 +330,7 @@ bool AuthChain::holds(const Proof& proof, uint16_t listener) const {
         case AuthMethod::Certificate:
             return proof.entry == kSharedKey ||
                    (asks(proof.method, listener) &&
-                    proof.entry == static_cast<uint64_t>(certificate_name_));
+                    proof.entry == static_cast<uint64_t>(listeners_[listener].certificate_name));
         case AuthMethod::ClusterUsers:
         case AuthMethod::PasswordFile:
         case AuthMethod::Scram: {

@@ -4,8 +4,8 @@
 //   judge() ──► Accepted, Refused, Unknown (nothing was shown)
 //          └──► Check ──PasswordCheck::run()──► a proof, or refused
 //
-// Users with passwords come from a file and from the cluster. Where both are asked and both know a
-// name, the first decides.
+// Users with passwords come from the listener's file and from the cluster. Where both are asked and
+// both know a name, the first decides.
 //
 // Thread: any; immutable. Owner: shared by the loops; a reload makes another one. Errors: load()
 // names the method and what was expected of its file; nothing of a faulty set is used.
@@ -27,21 +27,31 @@
 namespace quorate::broker {
 
 // Which name of a certificate is the user's.
-enum class CertificateName : uint8_t { None, CommonName, Dns, Uri, Email };
+enum class CertificateName : uint8_t { None, CommonName, Dns, Uri, Email, Subject };
+
+// What a listener has in place of the members of AuthOptions; None and empty: nothing of its own.
+struct ListenerAuthOptions {
+    std::string url{};
+    CertificateName certificate_name = CertificateName::None;
+    std::string password_file{};
+};
 
 struct AuthOptions {
     std::vector<std::vector<AuthMethod>> chains{};  // by listener
     CertificateName certificate_name = CertificateName::None;
-    std::string password_file{};  // empty: no chain has PasswordFile
+    std::string password_file{};  // empty: only listeners have one
     TokenOptions tokens{};        // without a file: no chain has Jwt
     uint64_t seed = 0;            // secret, the same while the process runs
     std::string scram_key{};      // secret, the same on all nodes; empty: one of this process
+    std::vector<ListenerAuthOptions> listeners{};  // by listener; may be shorter than `chains`
 };
 
 // A file of AuthOptions that cannot be used.
 struct AuthFault {
     AuthMethod method = AuthMethod::PasswordFile;
     std::string expected;
+    std::optional<std::size_t> listener{};  // whose own file it is
+    bool warning = false;                   // the rest of the file is used
 };
 
 // What a client shows for itself in CONNECT. Views live as long as the call.
@@ -100,6 +110,7 @@ struct AuthDecision {
                                                                 // alone
     std::unique_ptr<const Proof> proof{};
     std::optional<PasswordCheck> check{};
+    std::string unknown_key_id{};  // of a refused token that newer keys may verify
 };
 
 class AuthChain {
@@ -109,6 +120,8 @@ class AuthChain {
                                                                std::vector<AuthFault>& faults);
 
     [[nodiscard]] AuthDecision judge(const Credentials& shown) const;
+    // Once more, for a token that had an unknown key: Accepted or Refused.
+    [[nodiscard]] AuthDecision judge_token(const Credentials& shown) const;
     // Of a client that has a key of the listener's `tls.psk_file`: it is who the key is for,
     // whatever else it says. Null for any other. Needs no chain.
     [[nodiscard]] static std::unique_ptr<const Proof> proof_of_key(const TlsPeer* peer);
@@ -123,8 +136,12 @@ class AuthChain {
     [[nodiscard]] const TokenKeys& token_keys() const { return tokens_.keys(); }
     // The same with these keys of tokens, which came from a URL.
     [[nodiscard]] std::shared_ptr<const AuthChain> with_token_keys(const TokenKeys& keys) const;
-    // Of the file or of the cluster, whatever listener asks for it; null: there is no such user.
-    [[nodiscard]] const PasswordUser* user(AuthMethod list, std::string_view name) const;
+    // Of the cluster, or of the file of the listener with this URL; null: there is no such user.
+    // The URL may be another node's: then any file counts, first one where the user has this
+    // `mark`.
+    [[nodiscard]] const PasswordUser* user(AuthMethod list, std::string_view name,
+                                           std::string_view listener_url = {},
+                                           uint64_t mark = 0) const;
     // `entry`: of a token's Proof, also one of an earlier process.
     [[nodiscard]] bool has_token_key(uint64_t entry) const { return tokens_.holds(entry); }
     // Whether what an earlier chain let in at this listener still would be: by the same name of a
@@ -132,9 +149,18 @@ class AuthChain {
     [[nodiscard]] bool holds(const Proof& proof, uint16_t listener) const;
 
   private:
+    struct Listener {
+        std::string url;
+        std::vector<AuthMethod> chain;
+        CertificateName certificate_name = CertificateName::None;
+        std::shared_ptr<const PasswordFile> passwords;  // null: it has no file
+    };
+
+    void load_listeners(const AuthOptions& options, std::vector<AuthFault>& faults);
+    void load_tokens(const TokenOptions& options, std::vector<AuthFault>& faults);
     [[nodiscard]] bool asks(AuthMethod method, uint16_t listener) const;
     // Null: it is another method, or has no users.
-    [[nodiscard]] const PasswordFile* users_of(AuthMethod method) const;
+    [[nodiscard]] const PasswordFile* users_of(AuthMethod method, uint16_t listener) const;
     // Calls visit(method, users) for each of this listener, in their order.
     template <typename Visit>
     void each_users(uint16_t listener, Visit visit) const;
@@ -155,9 +181,7 @@ class AuthChain {
     // A token is never compared with a user's password: that would take longer for who is known.
     [[nodiscard]] bool shows_token(const Credentials& shown) const;
 
-    std::vector<std::vector<AuthMethod>> chains_;
-    CertificateName certificate_name_ = CertificateName::None;
-    std::shared_ptr<const PasswordFile> passwords_;      // null: no chain asks it
+    std::vector<Listener> listeners_;
     std::shared_ptr<const PasswordFile> cluster_users_;  // null: there are none
     TokenVerifier tokens_;                               // without keys when no chain asks it
     std::string scram_key_;                              // of what nobody can answer

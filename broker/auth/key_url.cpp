@@ -4,54 +4,9 @@
 #include <array>
 #include <utility>
 
-#include <curl/curl.h>
 #include <pthread.h>
 
-#include "proto/base/result.h"
-
 namespace quorate::broker {
-namespace {
-
-std::size_t take(char* bytes, std::size_t, std::size_t count, void* into) noexcept {
-    auto& text = *static_cast<std::string*>(into);
-    if (text.size() + count > KeyUrl::kBytesMax) return 0;  // which ends the transfer
-    text.append(bytes, count);
-    return count;
-}
-
-int go_on(void* stops, curl_off_t, curl_off_t, curl_off_t, curl_off_t) noexcept {
-    return static_cast<const std::atomic<bool>*>(stops)->load() ? 1 : 0;
-}
-
-// For messages: a query may hold a secret.
-std::string shown(const std::string& url) {
-    return url.substr(0, url.find('?'));
-}
-
-Result<std::string> download(const std::string& url, std::atomic<bool>& stops) {
-    static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
-    const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> handle(
-        ready == CURLE_OK ? curl_easy_init() : nullptr, curl_easy_cleanup);
-    if (!handle) return Error{ErrorCode::Unavailable, shown(url) + ": cannot initialize libcurl"};
-    const long limit = std::chrono::milliseconds(KeyUrl::kFetchLimit).count();
-    std::string text;
-    CURL* const it = handle.get();
-    curl_easy_setopt(it, CURLOPT_URL, url.c_str());
-    curl_easy_setopt(it, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(it, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(it, CURLOPT_TIMEOUT_MS, limit);
-    curl_easy_setopt(it, CURLOPT_FAILONERROR, 1L);
-    curl_easy_setopt(it, CURLOPT_WRITEFUNCTION, take);
-    curl_easy_setopt(it, CURLOPT_WRITEDATA, &text);
-    curl_easy_setopt(it, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(it, CURLOPT_XFERINFOFUNCTION, go_on);
-    curl_easy_setopt(it, CURLOPT_XFERINFODATA, &stops);
-    const CURLcode done = curl_easy_perform(it);
-    if (done == CURLE_OK) return text;
-    return Error{ErrorCode::Unavailable, shown(url) + ": " + curl_easy_strerror(done)};
-}
-
-}  // namespace
 
 bool KeyUrl::is_url(std::string_view text) {
     return text.find("://") != std::string_view::npos;
@@ -80,47 +35,85 @@ KeyUrl::~KeyUrl() {
     thread_.join();
 }
 
-void KeyUrl::watch(const std::string& url) {
+void KeyUrl::watch(const JwksSource& source) {
     const std::lock_guard lock(mutex_);
-    if (std::exchange(url_, url) != url) {
+    if (std::exchange(source_, source).url != source.url) {
         keys_ = nullptr;
         failure_.clear();
     }
-    asked_ = true;
+    due_ = Clock::now();
     changed_.notify_all();
 }
 
 void KeyUrl::await_first() {
     std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, kFetchLimit, [this] { return keys_ != nullptr || !failure_.empty(); });
+    changed_.wait_for(lock, kJwksTimeout, [this] { return keys_ != nullptr || !failure_.empty(); });
+}
+
+bool KeyUrl::demand(std::string key_id, std::function<void(bool answered)> resume) {
+    std::unique_lock lock(mutex_);
+    if (waiting_.size() + served_.size() >= kWaitersMax) return false;
+    // The key may have come, and be on its way to the caller's loop.
+    const bool known = keys_ != nullptr && keys_->has_id(key_id);
+    (known ? served_ : waiting_).push_back({std::move(key_id), std::move(resume)});
+    lock.unlock();
+    known ? tried_() : changed_.notify_all();
+    return true;
+}
+
+std::vector<KeyUrl::Waiter> KeyUrl::take_served() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(served_, {});
+}
+
+KeyUrl::Clock::time_point KeyUrl::next_fetch() const {
+    return waiting_.empty() ? due_ : std::min(due_, next_demand_);
 }
 
 void KeyUrl::run() {
     ::pthread_setname_np(::pthread_self(), "token-keys");
-    for (;;) {
-        std::unique_lock lock(mutex_);
-        changed_.wait_for(lock, failure_.empty() ? kEvery : kAfterFailure,
-                          [this] { return asked_ || stops_; });
-        if (stops_) return;
-        asked_ = false;
-        const std::string url = url_;
+    std::unique_lock lock(mutex_);
+    while (!stops_) {
+        const auto began = Clock::now();
+        if (const auto next = next_fetch(); began < next) {
+            changed_.wait_until(lock, next);
+            continue;
+        }
+        due_ = Clock::time_point::max();  // unless watch() is called meanwhile
+        if (!waiting_.empty()) next_demand_ = began + kBetweenDemands;
+        for (Waiter& waiter : waiting_)
+            waiter.covered = true;
+        if (const JwksSource source = source_; !source.url.empty()) {
+            lock.unlock();
+            const Result<std::string> text = download_jwks(source, stops_);
+            Result<TokenKeys> read =
+                text.ok() ? TokenKeys::parse(*text, without_query(source.url)) : text.error();
+            lock.lock();
+            if (source.url != source_.url) continue;
+            accept(text, std::move(read));
+        }
+        due_ = std::min(due_, Clock::now() + (failure_.empty() ? kEvery : kAfterFailure));
+        serve_waiters();
         lock.unlock();
-        if (url.empty()) continue;
-        fetch(url);
         changed_.notify_all();
         tried_();
+        lock.lock();
     }
 }
 
-void KeyUrl::fetch(const std::string& url) {
-    const Result<std::string> text = download(url, stops_);
-    Result<TokenKeys> read = text.ok() ? TokenKeys::parse(*text, shown(url)) : text.error();
-    const std::lock_guard lock(mutex_);
-    if (url != url_) return;
+void KeyUrl::accept(const Result<std::string>& text, Result<TokenKeys> read) {
     failure_ = read.ok() ? std::string() : read.error().message;
     if (!read.ok() || (keys_ != nullptr && text_ == *text)) return;
     text_ = *text;
     keys_ = std::make_shared<const TokenKeys>(std::move(read).value());
+}
+
+void KeyUrl::serve_waiters() {
+    for (Waiter& waiter : std::exchange(waiting_, {})) {
+        const bool known = keys_ != nullptr && keys_->has_id(waiter.key_id);
+        waiter.answered = failure_.empty();
+        (known || waiter.covered ? served_ : waiting_).push_back(std::move(waiter));
+    }
 }
 
 std::shared_ptr<const TokenKeys> KeyUrl::keys() const {

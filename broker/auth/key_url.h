@@ -1,11 +1,13 @@
-// Keys of tokens that their issuer publishes behind a URL (a JWK Set), fetched each minute.
+// Keys of tokens that their issuer publishes behind a URL (a JWK Set), fetched each minute and
+// when a client shows a token of an unknown key.
 //
 //   https://issuer.example/jwks.json ──► keys(), which stay when a later try fails
 //
 // Plain http only from this machine, since whoever can change the answer can make himself any user.
 //
 // Thread: one of its own fetches; the rest any. Owner: the broker. Errors: failure() says why the
-// last try brought nothing that can be used. Bounded: a try by kFetchLimit and kBytesMax.
+// last try brought nothing that can be used. Bounded: a try by download_jwks(); a wait by two
+// tries; kWaitersMax.
 // Spec: RFC 7517 §5; RFC 8414 §2 (jwks_uri).
 #pragma once
 
@@ -18,7 +20,9 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <vector>
 
+#include "broker/auth/jwks_download.h"
 #include "broker/auth/token_keys.h"
 
 namespace quorate::broker {
@@ -27,39 +31,61 @@ class KeyUrl {
   public:
     static constexpr std::chrono::seconds kEvery{60};
     static constexpr std::chrono::seconds kAfterFailure{5};
-    static constexpr std::chrono::seconds kFetchLimit{5};
-    static constexpr std::size_t kBytesMax = 1U << 20;
+    // Between fetches for unknown keys, which anybody can ask for. A client that comes earlier
+    // waits for the next one: refusing it would let a stranger's token lock out a new key.
+    static constexpr std::chrono::seconds kBetweenDemands{3};
+    static constexpr std::size_t kWaitersMax = 4096;
+
+    struct Waiter {
+        std::string key_id;
+        std::function<void(bool answered)> resume;  // false: the fetch failed
+        bool covered = false;                       // a fetch began after it came
+        bool answered = true;
+    };
 
     // Whether this is a URL at all, rather than a file.
     [[nodiscard]] static bool is_url(std::string_view text);
     // https, or http of a loopback address; without user and password, since it stands in logs.
     [[nodiscard]] static bool is_safe(std::string_view url);
 
-    // `tried` is called on its thread after each try.
+    // `tried` is called after each try, and when a waiter is served; on any thread.
     explicit KeyUrl(std::function<void()> tried);
     ~KeyUrl();
     KeyUrl(const KeyUrl&) = delete;
     KeyUrl& operator=(const KeyUrl&) = delete;
 
-    // Has it fetched now and from now on, and returns at once. Empty: nothing is fetched any more.
-    void watch(const std::string& url);
-    // Until the URL has been tried once: kFetchLimit at most. Requires: one is watched.
+    // Has it fetched now and from now on, and returns at once. No URL: nothing is fetched.
+    void watch(const JwksSource& source);
+    // Until the URL has been tried once: kJwksTimeout at most. Requires: one is watched.
     void await_first();
+    // Returns at once. The waiter is served when the key has come, or when a fetch that began after
+    // this call has ended. False: too many wait.
+    [[nodiscard]] bool demand(std::string key_id, std::function<void(bool answered)> resume);
+    // The caller resumes them once it has put in force what keys() gives after this call.
+    [[nodiscard]] std::vector<Waiter> take_served();
     // Another object after each change; null: none have come from this URL yet.
     [[nodiscard]] std::shared_ptr<const TokenKeys> keys() const;
     // Of the last try; empty: it was good.
     [[nodiscard]] std::string failure() const;
 
   private:
+    using Clock = std::chrono::steady_clock;
+
     void run();
-    void fetch(const std::string& url);
+    // These three require that mutex_ is held.
+    [[nodiscard]] Clock::time_point next_fetch() const;
+    void accept(const Result<std::string>& text, Result<TokenKeys> read);
+    void serve_waiters();
 
     const std::function<void()> tried_;
     std::atomic<bool> stops_{false};
-    mutable std::mutex mutex_;
+    mutable std::mutex mutex_;  // guards all below but the thread
     std::condition_variable changed_;
-    std::string url_;     // these five guarded by mutex_
-    bool asked_ = false;  // to fetch at once
+    JwksSource source_;
+    Clock::time_point due_ = Clock::now() + kEvery;
+    Clock::time_point next_demand_;
+    std::vector<Waiter> waiting_;
+    std::vector<Waiter> served_;
     std::shared_ptr<const TokenKeys> keys_;
     std::string text_;  // that keys_ were made of
     std::string failure_;

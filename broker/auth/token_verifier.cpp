@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <utility>
@@ -10,8 +11,8 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/auth/base64.h"
-#include "broker/auth/secret.h"
 #include "proto/base/hash.h"
+#include "proto/base/json_text.h"
 #include "proto/base/text.h"
 #include "proto/mqtt/topic.h"
 
@@ -20,15 +21,23 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::size_t kKeysBytesMax = 1U << 20;
 constexpr std::size_t kNameBytesMax = 1024;
 constexpr std::size_t kHeaderBytesMax = 4096;  // read before anybody has signed it
-constexpr std::size_t kGroupsMax = 64;
+constexpr std::size_t kGroupsMax = 1024;
 constexpr std::size_t kFiltersMax = 256;
 // Clocks of issuers that are a little ahead.
 constexpr double kAheadSecondsMax = 60;
 // Far enough for any token, near enough for the sums of times: a hundred years.
 constexpr double kLifeSecondsMax = 100.0 * 365 * 86'400;
+
+constexpr const char* kMalformed = "the JWT is malformed";
+constexpr const char* kBadIdentity = "the JWT has a missing or invalid user or groups claim";
+// Reasons are literals, since they outlive the call.
+constexpr const char* kLongHeader = "the JWT header is longer than the limit of 4096 bytes";
+constexpr const char* kTooDeep = "the JWT is nested deeper than the limit of 64 levels";
+constexpr const char* kTooManyGroups = "the JWT has more groups than the limit of 1024";
+constexpr const char* kTooManyFilters = "the JWT has more topic filters than the limit of 256";
+static_assert(kJsonNestingMax == 64, "kTooDeep names it");
 
 struct Parts {
     std::string_view header;
@@ -47,11 +56,16 @@ std::optional<Parts> split(std::string_view token) {
                  token.substr(second + 1), token.substr(0, second)};
 }
 
-// A JSON object in Base64; null when it is anything else, or names a member twice: two readers
-// could then see two tokens.
-json object_of(std::string_view part) {
+// A JSON object in Base64; null, and `why`, when it is anything else, or names a member twice: two
+// readers could then see two tokens.
+json object_of(std::string_view part, const char*& why) {
+    why = kMalformed;
     const auto text = decode_base64(part, Base64::Url);
     if (!text) return nullptr;
+    if (!check_json(*text, {}).ok()) {
+        if (check_json(*text, {}, SIZE_MAX).ok()) why = kTooDeep;
+        return nullptr;
+    }
     std::vector<std::set<std::string>> names;
     bool twice = false;
     json parsed = json::parse(
@@ -65,7 +79,27 @@ json object_of(std::string_view part) {
             return true;
         },
         false);
-    return twice || !parsed.is_object() ? json(nullptr) : parsed;
+    if (twice || !parsed.is_object()) return nullptr;
+    return parsed;
+}
+
+json header_of(const Parts& parts, const char*& why) {
+    if (parts.header.size() <= kHeaderBytesMax) return object_of(parts.header, why);
+    why = kLongHeader;
+    return nullptr;
+}
+
+// Null: there is none. Names may contain dots themselves, as URLs and client IDs do, so at each
+// level the longest name that leads to a value wins.
+const json* find_claim(const json& within, std::string_view path) {
+    for (std::size_t end = path.size(); end != 0 && end != std::string_view::npos;
+         end = path.rfind('.', end - 1)) {
+        const auto member = within.find(std::string(path.substr(0, end)));
+        if (member == within.end()) continue;
+        if (end == path.size()) return &*member;
+        if (const json* const nested = find_claim(*member, path.substr(end + 1))) return nested;
+    }
+    return nullptr;
 }
 
 std::optional<double> seconds_of(const json& claims, const char* name) {
@@ -75,9 +109,9 @@ std::optional<double> seconds_of(const json& claims, const char* name) {
     return std::isfinite(value) ? std::optional(value) : std::nullopt;
 }
 
-std::string_view text_of(const json& claims, const std::string& name) {
-    const auto found = claims.find(name);
-    if (found == claims.end() || !found->is_string()) return {};
+std::string_view text_of(const json& claims, std::string_view name) {
+    const json* const found = find_claim(claims, name);
+    if (found == nullptr || !found->is_string()) return {};
     return found->get_ref<const std::string&>();
 }
 
@@ -92,26 +126,52 @@ bool for_audience(const json& claims, const std::string& wanted) {
            });
 }
 
-std::optional<std::vector<std::string>> groups_of(const json& claims, const std::string& name) {
-    std::vector<std::string> groups;
-    const auto found = name.empty() ? claims.end() : claims.find(name);
-    if (found == claims.end()) return groups;
-    if (!found->is_array() || found->size() > kGroupsMax) return std::nullopt;
-    for (const json& each : *found) {
-        if (!each.is_string() ||
-            !is_printable_name(each.get_ref<const std::string&>(), kNameBytesMax))
-            return std::nullopt;
-        groups.push_back(each.get<std::string>());
+// Whether the issuer left the groups out and points to where they can be looked up (OpenID Connect
+// Core §5.6.2), as Entra ID does beyond 200. Taken for none, they would escape their deny rules.
+bool groups_withheld(const json& claims, const std::string& name) {
+    if (const auto elsewhere = claims.find("_claim_names"); elsewhere != claims.end()) {
+        if (elsewhere->contains(name) || elsewhere->contains(name.substr(0, name.find('.'))))
+            return true;
     }
-    return groups;
+    const auto marker = claims.find("hasgroups");
+    return name == "groups" && !claims.contains(name) && marker != claims.end() &&
+           (*marker == true || *marker == "true");
+}
+
+// Why the token is refused; null: `groups` has them.
+const char* read_groups(const json& claims, const std::string& name,
+                        std::vector<std::string>& groups) {
+    if (name.empty()) return nullptr;
+    if (groups_withheld(claims, name)) {
+        return "the issuer left the groups out of the JWT (group overage); send fewer groups, or "
+               "change auth.jwt.groups_claim";
+    }
+    const json* const found = find_claim(claims, name);
+    if (found == nullptr) return nullptr;
+    if (found->is_object()) return kBadIdentity;
+    if (found->size() > kGroupsMax) return kTooManyGroups;
+    // A single value iterates as a list of itself, and null as an empty list.
+    for (const json& each : *found) {
+        if (!each.is_string()) return kBadIdentity;
+        const auto& group = each.get_ref<const std::string&>();
+        if (group.empty()) continue;
+        if (!is_printable_name(group, kNameBytesMax)) return kBadIdentity;
+        groups.push_back(group);
+    }
+    return nullptr;
 }
 
 // A list of Topic Filters; nothing when it is anything else. One that is missing has none.
-std::optional<std::vector<std::string>> filters_of(const json& access, const char* name) {
+std::optional<std::vector<std::string>> filters_of(const json& access, const char* name,
+                                                   const char*& why) {
     std::vector<std::string> filters;
     const auto found = access.find(name);
     if (found == access.end()) return filters;
-    if (!found->is_array() || found->size() > kFiltersMax) return std::nullopt;
+    if (!found->is_array()) return std::nullopt;
+    if (found->size() > kFiltersMax) {
+        why = kTooManyFilters;
+        return std::nullopt;
+    }
     for (const json& each : *found) {
         if (!each.is_string() || !mqtt::valid_topic_filter(each.get_ref<const std::string&>())) {
             return std::nullopt;
@@ -121,13 +181,15 @@ std::optional<std::vector<std::string>> filters_of(const json& access, const cha
     return filters;
 }
 
-// Null when it is malformed.
-std::shared_ptr<const TokenAccess> access_of(const json& claims, const std::string& name) {
-    const auto found = claims.find(name);
-    if (found == claims.end()) return std::make_shared<const TokenAccess>();
+// Null, and `why`, when it is malformed.
+std::shared_ptr<const TokenAccess> access_of(const json& claims, const std::string& name,
+                                             const char*& why) {
+    why = "the JWT has a malformed ACL claim";
+    const json* const found = find_claim(claims, name);
+    if (found == nullptr) return std::make_shared<const TokenAccess>();
     if (!found->is_object()) return nullptr;
-    auto publish = filters_of(*found, "publish");
-    auto subscribe = filters_of(*found, "subscribe");
+    auto publish = filters_of(*found, "publish", why);
+    auto subscribe = filters_of(*found, "subscribe", why);
     if (!publish || !subscribe) return nullptr;
     return std::make_shared<const TokenAccess>(
         TokenAccess{std::move(*publish), std::move(*subscribe)});
@@ -136,15 +198,24 @@ std::shared_ptr<const TokenAccess> access_of(const json& claims, const std::stri
 }  // namespace
 
 Result<TokenVerifier> TokenVerifier::load(const TokenOptions& options) {
-    const Result<std::string> keys = read_secret_file(options.keys_file, kKeysBytesMax);
+    Result<TokenKeys> keys = TokenKeys::load(options.keys_file);
     if (!keys) return keys.error();
-    return make(options, *keys);
+    return TokenVerifier(options, std::move(keys).value());
 }
 
 Result<TokenVerifier> TokenVerifier::make(const TokenOptions& options, std::string_view keys) {
     Result<TokenKeys> parsed = TokenKeys::parse(keys, options.keys_file);
     if (!parsed) return parsed.error();
     return TokenVerifier(options, std::move(parsed).value());
+}
+
+std::string TokenVerifier::unknown_key_id(std::string_view token) const {
+    const auto parts = split(token);
+    if (!parts) return {};
+    const char* why = "";
+    const json header = header_of(*parts, why);
+    const std::string_view id = text_of(header, "kid");
+    return keys_.has_id(id) ? std::string() : std::string(id);
 }
 
 bool TokenVerifier::is_token(std::string_view password) {
@@ -176,16 +247,16 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
         return nullptr;
     };
     const auto parts = split(token);
-    const json header =
-        parts && parts->header.size() <= kHeaderBytesMax ? object_of(parts->header) : json(nullptr);
     const auto signature = parts ? decode_base64(parts->signature, Base64::Url) : std::nullopt;
-    if (!header.is_object() || !signature) return refuse("the JWT is malformed");
+    if (!parts || !signature) return refuse(kMalformed);
+    const json header = header_of(*parts, why);
+    if (!header.is_object()) return nullptr;
     if (header.contains("crit")) return refuse("the JWT has an unsupported crit header");
     const TokenKey* const signer = keys_.verify(
         {text_of(header, "alg"), text_of(header, "kid"), parts->signed_text, *signature});
-    if (signer == nullptr) return refuse("the JWT is not signed by a known key");
-    const json claims = object_of(parts->claims);
-    if (!claims.is_object()) return refuse("the JWT is malformed");
+    if (signer == nullptr) return refuse(kUnknownSigner);
+    const json claims = object_of(parts->claims, why);
+    if (!claims.is_object()) return nullptr;
     const double wall = static_cast<double>(now.wall.count()) / 1000;
     const auto expires = seconds_of(claims, "exp");
     if (!expires) return refuse("the JWT has no valid exp claim");
@@ -205,13 +276,12 @@ std::unique_ptr<const Proof> TokenVerifier::verify(std::string_view token,
     }
     auto proof = std::make_unique<Proof>();
     proof->username = text_of(claims, options_.username_claim);
-    auto groups = groups_of(claims, options_.groups_claim);
-    if (!is_printable_name(proof->username, kNameBytesMax) || !groups)
-        return refuse("the JWT has a missing or invalid user or groups claim");
-    proof->groups = std::move(*groups);
+    if (!is_printable_name(proof->username, kNameBytesMax)) return refuse(kBadIdentity);
+    if (const char* const fault = read_groups(claims, options_.groups_claim, proof->groups))
+        return refuse(fault);
     if (!options_.access_claim.empty()) {
-        proof->access = access_of(claims, options_.access_claim);
-        if (proof->access == nullptr) return refuse("the JWT has a malformed ACL claim");
+        proof->access = access_of(claims, options_.access_claim, why);
+        if (proof->access == nullptr) return nullptr;
     }
     proof->ends_at = now.loop + std::chrono::milliseconds(static_cast<int64_t>(
                                     1000 * std::min(*expires - wall, kLifeSecondsMax)));

@@ -16,13 +16,14 @@
 
 namespace quorate::broker {
 
+// A claim is named as it stands in the token, or by a path with dots: `realm_access.roles`.
 struct TokenOptions {
     std::string keys_file{};
     std::string issuer{};           // `iss` must be this; empty: any
     std::string audience{};         // `aud` must name this; empty: there must be none
     std::string username_claim{};   // whose text is the user name
     std::string client_id_claim{};  // whose text must be the Client Identifier; empty: any client
-    std::string groups_claim{};     // a list of texts; empty, or not in the token: no groups
+    std::string groups_claim{};     // texts, or one; empty, or not in the token: no groups
     // {"publish": [filters], "subscribe": [filters]}; not in the token: it allows nothing. Empty:
     // no token speaks of access.
     std::string access_claim{};
@@ -30,6 +31,8 @@ struct TokenOptions {
 
 class TokenVerifier {
   public:
+    static constexpr const char* kUnknownSigner = "the JWT is not signed by a known key";
+
     TokenVerifier() = default;
     explicit TokenVerifier(TokenOptions options, TokenKeys keys = {})
         : options_(std::move(options)), keys_(std::move(keys)) {}
@@ -54,6 +57,8 @@ class TokenVerifier {
     [[nodiscard]] std::unique_ptr<const Proof> verify(std::string_view token,
                                                       std::string_view client_id, const Moment& now,
                                                       const char*& why) const;
+    // The `kid` that a token names, if no key has it; otherwise empty.
+    [[nodiscard]] std::string unknown_key_id(std::string_view token) const;
     // Whether a proof of this entry, perhaps of an earlier one, rests on a key that still counts
     // and on the same options.
     [[nodiscard]] bool holds(uint64_t entry) const;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/auth/key_url.h"
 #include "broker/frontend/access_desk.h"
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
@@ -134,6 +135,10 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
         return check_password(client, std::move(attempt), std::move(*decision.check));
     }
     if (decision.kind == AuthDecision::Kind::Ask) return ask_hook(client, attempt, request);
+    if (!decision.unknown_key_id.empty() && loop_.options.key_url != nullptr) {
+        return await_keys(client, {std::move(attempt), SecretText(request.password.value_or(""))},
+                          std::move(decision.unknown_key_id));
+    }
     const bool by_words =
         decision.kind == AuthDecision::Kind::Refused && decision.method != AuthMethod::Certificate;
     return turn_away(attempt, by_words ? mqtt::ReasonCode::BadUserNameOrPassword
@@ -417,6 +422,49 @@ void Authenticator::on_hook_answered(ClientKey who, const Attempt& attempt, Hook
     } else {
         settle(who, let_in(*found, attempt, std::move(verdict.proof)));
     }
+}
+
+AuthOutcome Authenticator::await_keys(Client& client, WaitingToken waiting, std::string key_id) {
+    const ClientKey who = client.key();
+    const bool taken = loop_.options.key_url->demand(std::move(key_id), [this, who](bool answered) {
+        loop_.post([this, who, answered] { on_keys_fetched(who, answered); });
+    });
+    if (!taken) {
+        loop_.metrics.add<Metric::Auth>(AuthResult::JwtRefused);
+        const char* text = "too many clients wait for the JWKS to be fetched";
+        log_refusal(waiting.attempt, text);
+        return refused(mqtt::ReasonCode::ServerBusy, text);
+    }
+    tokens_.insert_or_assign(who.slot, std::move(waiting));
+    AuthOutcome outcome;
+    outcome.kind = AuthOutcome::Kind::Pending;
+    return outcome;
+}
+
+void Authenticator::on_keys_fetched(ClientKey who, bool answered) {
+    Client* const found = loop_.find(who);
+    if (found == nullptr) return;
+    const auto entry = tokens_.extract(who.slot);
+    if (entry.empty()) return;
+    Attempt& attempt = entry.mapped().attempt;
+    AuthDecision decision;
+    if (loop_.options.auth != nullptr) {
+        Credentials shown;
+        shown.listener = attempt.listener;
+        shown.password = entry.mapped().token.view();
+        shown.client_id = attempt.client_id;
+        shown.now = {SystemClock().wall(), loop_.now};
+        decision = loop_.options.auth->judge_token(shown);
+        attempt.why = decision.why;
+    }
+    if (decision.kind == AuthDecision::Kind::Accepted)
+        return settle(who, let_in(*found, attempt, std::move(decision.proof)));
+    if (answered) return settle(who, turn_away(attempt, mqtt::ReasonCode::BadUserNameOrPassword));
+    // The token may be good, so it is no failed attempt, and the client should try again.
+    loop_.metrics.add<Metric::Auth>(AuthResult::JwtRefused);
+    const char* text = "the JWT names an unknown key, and the JWKS could not be fetched";
+    log_refusal(attempt, text);
+    settle(who, refused(mqtt::ReasonCode::ServerUnavailable, text));
 }
 
 void Authenticator::end_expired(Client& client) {

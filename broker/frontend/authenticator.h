@@ -1,7 +1,8 @@
 // Who a client is: what it shows is judged by the chain, its password on the pool.
 //
-// Thread: the loop's; the pool and the auth hook post their results to it. Owner: the front-end.
-// Errors: a refusal is counted, logged and audited. Bounded: one check or exchange per client.
+// Thread: the loop's; the pool, the auth hook and the JWKS fetch post their results to it.
+// Owner: the front-end. Errors: a refusal is counted, logged and audited. Bounded: one check,
+// exchange or waiting token per client.
 #pragma once
 
 #include <memory>
@@ -30,6 +31,7 @@ class Authenticator {
     void on_closed(const Client& client) {
         password_checks_.on_closed(client.slot(), loop_.now);
         exchanges_.erase(client.slot());
+        tokens_.erase(client.slot());
     }
 
   private:
@@ -47,6 +49,10 @@ class Authenticator {
         const char* why = "";
         LoopTime since{0};
         AttemptMark mark;
+    };
+    struct WaitingToken {
+        Attempt attempt;
+        SecretText token;
     };
     // Of a client that shows something now; what became of it is still open.
     [[nodiscard]] Attempt attempt_of(Client& client, const AuthenticateRequest& request) const;
@@ -74,6 +80,9 @@ class Authenticator {
     [[nodiscard]] AuthOutcome ask_hook(Client& client, const Attempt& attempt,
                                        const AuthenticateRequest& request);
     void on_hook_answered(ClientKey who, const Attempt& attempt, HookVerdict verdict);
+    // The token names a key that the issuer may have published since the last fetch.
+    [[nodiscard]] AuthOutcome await_keys(Client& client, WaitingToken waiting, std::string key_id);
+    void on_keys_fetched(ClientKey who, bool answered);
     // The answer to a client that waited for it; it may be gone.
     void settle(ClientKey who, const AuthOutcome& outcome);
     // The certificate or key that it has shown does not count any more.
@@ -82,7 +91,8 @@ class Authenticator {
     LoopContext& loop_;
     Admission& admission_;
     PasswordChecks password_checks_;
-    std::unordered_map<uint32_t, Exchange> exchanges_;  // by slot, while a client is in SCRAM
+    std::unordered_map<uint32_t, Exchange> exchanges_;   // by slot, while a client is in SCRAM
+    std::unordered_map<uint32_t, WaitingToken> tokens_;  // by slot, while keys are fetched
 };
 
 }  // namespace quorate::broker

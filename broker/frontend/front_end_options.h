@@ -27,6 +27,7 @@ namespace quorate::broker {
 
 class AuthHook;
 class ContentRules;
+class KeyUrl;
 class QueueRules;
 
 // What all loops share; read by all, written by the broker's thread.
@@ -66,6 +67,7 @@ struct FrontEndOptions {
     std::shared_ptr<const BanList> bans;    // null: nobody is banned
     AuditLog* audit = nullptr;              // null: none is kept
     AuthHook* hook = nullptr;               // null: no chain asks it
+    KeyUrl* key_url = nullptr;              // null: keys of tokens are not fetched
     std::shared_ptr<const ContentRules> content;    // null: messages may be what they like
     std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.

@@ -1,6 +1,7 @@
 #include "broker/security/credential_store.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "broker/security/cluster_bans.h"
@@ -20,6 +21,7 @@ Status CredentialStore::open(const CredentialState* carried) {
     auth_ = carried != nullptr
                 ? *carried
                 : CredentialState{read_auth_files(config, auth_secrets(), problems), nullptr};
+    std::erase_if(problems, std::mem_fn(&ConfigProblem::warning));  // the start has reported them
     if (!problems.empty()) {
         return Error{ErrorCode::InvalidArgument,
                      problems.front().option + ": " + problems.front().expected};
@@ -43,6 +45,15 @@ bool CredentialStore::refresh() {
     const bool users = use_cluster_users();
     const bool bans = use_cluster_bans();
     return use_token_keys() || users || bans;
+}
+
+void CredentialStore::resume_clients() {
+    for (const KeyUrl::Waiter& waiter : std::exchange(served_, {}))
+        waiter.resume(waiter.answered);
+}
+
+KeyUrl* CredentialStore::key_url() const {
+    return KeyUrl::is_url(parts_.config.auth.jwt.keys) ? key_url_.get() : nullptr;
 }
 
 void CredentialStore::stop() {
@@ -69,19 +80,29 @@ void CredentialStore::watch_token_keys(const Config& config) {
     const std::string& keys = config.auth.jwt.keys;
     const bool wanted = KeyUrl::is_url(keys);
     if (wanted && key_url_ == nullptr) key_url_ = std::make_unique<KeyUrl>(parts_.fetched);
-    if (key_url_ != nullptr) key_url_->watch(wanted ? keys : std::string());
+    if (key_url_ != nullptr) key_url_->watch({wanted ? keys : std::string(), auth_.files.jwks_ca});
 }
 
 bool CredentialStore::use_token_keys() {
+    if (key_url_ == nullptr) return false;
+    // Before the keys are taken, so that these are at least as new as what they waited for.
+    std::ranges::move(key_url_->take_served(), std::back_inserter(served_));
     if (!KeyUrl::is_url(parts_.config.auth.jwt.keys) || auth_.files.chain == nullptr) return false;
     const std::string failure = key_url_->failure();
-    parts_.metrics.set<Metric::SecurityFileStale>(SecurityFile::TokenKeys, failure.empty() ? 0 : 1);
+    parts_.metrics.set<Metric::SecurityFileStale>(SecurityFile::TokenKeys,
+                                                  failure.empty() && !ca_stale_ ? 0 : 1);
     if (std::exchange(key_url_failure_, failure) != failure && !failure.empty()) {
         parts_.log.error({"jwks_fetch_failed", "JWKS fetch failed; keeping the previous keys"},
                          {{"error", failure}});
     }
     const auto keys = key_url_->keys();
     if (keys == nullptr || keys == auth_.token_keys) return false;
+    if (auth_.token_keys == nullptr || auth_.token_keys->skipped() != keys->skipped()) {
+        for (const std::string& skipped : keys->skipped()) {
+            parts_.log.warn({"jwks_key_skipped", "a key of the JWKS cannot be used"},
+                            {{"detail", skipped}});
+        }
+    }
     auth_.token_keys = keys;
     auth_.files.chain = auth_.files.chain->with_token_keys(*keys);
     return true;
@@ -178,7 +199,7 @@ void CredentialStore::start_passwords(const Config& config) {
     if (rehashes_ == nullptr && config.auth.cluster_users) {
         rehashes_ = std::make_unique<WorkPool>(1, kWaitingMax);
     }
-    if (passwords_ != nullptr || !config.auth.passwords()) return;
+    if (passwords_ != nullptr || !checks_passwords(config)) return;
     // Every client that may be without a session may wait for its password check.
     passwords_ =
         std::make_unique<WorkPool>(parts_.password_workers, config.limits.max_unauthenticated);
@@ -187,15 +208,24 @@ void CredentialStore::start_passwords(const Config& config) {
 bool CredentialStore::reload_auth(Config& config) {
     std::vector<ConfigProblem> problems;
     AuthFiles fresh = read_auth_files(config, auth_secrets(), problems);
+    for (const ConfigProblem& problem : problems) {
+        if (!problem.warning) continue;
+        parts_.log.warn({"config_warning", "configuration warning"},
+                        {{"detail", problem.option + ": " + problem.expected}});
+    }
+    std::erase_if(problems, std::mem_fn(&ConfigProblem::warning));
     const auto note = [&](SecurityFile file, const char* option) {
-        const bool stale = std::ranges::any_of(
-            problems, [&](const ConfigProblem& problem) { return problem.option == option; });
+        const bool stale = std::ranges::any_of(problems, [&](const ConfigProblem& problem) {
+            return problem.option.ends_with(option);  // also a listener's
+        });
         parts_.metrics.set<Metric::SecurityFileStale>(file, stale ? 1 : 0);
     };
     note(SecurityFile::Passwords, "auth.password_file");
     // Of a URL that is fetched, use_token_keys() says it.
     if (!KeyUrl::is_safe(config.auth.jwt.keys)) note(SecurityFile::TokenKeys, "auth.jwt.keys");
     note(SecurityFile::Bans, "auth.ban_file");
+    ca_stale_ =
+        std::ranges::find(problems, "auth.jwt.ca", &ConfigProblem::option) != problems.end();
     for (const ConfigProblem& problem : problems) {
         parts_.log.error(
             {"auth_reload_failed", "authentication reload failed; keeping the previous settings"},
@@ -206,8 +236,11 @@ bool CredentialStore::reload_auth(Config& config) {
         before.acl = config.auth.acl;  // AclStore has seen to these
         before.deny_action = config.auth.deny_action;
         config.auth = std::move(before);
-        for (std::size_t i = 0; i < config.listeners.size(); ++i)
-            config.listeners[i].auth = parts_.config.listeners[i].auth;
+        for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+            ListenerAuth own = parts_.config.listeners[i].auth;
+            own.acl = config.listeners[i].auth.acl;
+            config.listeners[i].auth = std::move(own);
+        }
         return false;
     }
     // Until the URL has answered, the keys of before count, for the issuer of before.

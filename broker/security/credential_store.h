@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "broker/auth/key_url.h"
 #include "broker/auth/secret.h"
@@ -42,6 +43,8 @@ class CredentialStore {
     [[nodiscard]] bool reload_auth(Config& config);
     // Takes the latest users and bans of the cluster and the latest JWKS; false: none has changed.
     bool refresh();
+    // Of clients that waited for a JWKS fetch. Requires: the loops were sent what refresh() took.
+    void resume_clients();
     void stop();
 
     [[nodiscard]] const CredentialState& credentials() const { return auth_; }
@@ -51,6 +54,8 @@ class CredentialStore {
     [[nodiscard]] WorkPool* passwords() const { return passwords_.get(); }
     // Null: no chain asks it. Thread: any.
     [[nodiscard]] AuthHook* hook() const { return hook_.get(); }
+    // Null: the keys of tokens are not behind a URL.
+    [[nodiscard]] KeyUrl* key_url() const;
     // For FrontEndOptions::rehash.
     [[nodiscard]] std::function<void(const std::string&, SecretText)> rehasher() const;
     // Asked by an administrator. Thread: one of the administration service.
@@ -80,6 +85,8 @@ class CredentialStore {
     std::unique_ptr<AuthHook> hook_;
     std::unique_ptr<KeyUrl> key_url_;  // null: keys of tokens were never behind a URL
     std::string key_url_failure_;      // as it was last told
+    bool ca_stale_ = false;            // the last reload could not read auth.jwt.ca
+    std::vector<KeyUrl::Waiter> served_;
     std::unique_ptr<WorkPool> passwords_;
     std::unique_ptr<WorkPool> rehashes_;  // apart, since it waits for `meta`; may be null
 };

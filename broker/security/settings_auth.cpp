@@ -1,8 +1,11 @@
 #include "broker/security/settings_auth.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "broker/auth/jwks_download.h"
+#include "broker/auth/key_url.h"
 #include "broker/auth/secret.h"
 #include "broker/content/content_text.h"
 
@@ -41,7 +44,7 @@ CertificateName certificate_name(CertificateNameOption name) {
         case CertificateNameOption::Email:
             return CertificateName::Email;
         case CertificateNameOption::Subject:
-            break;
+            return CertificateName::Subject;
     }
     return CertificateName::None;
 }
@@ -66,6 +69,9 @@ AuthOptions auth_options(const Config& config, uint64_t seed) {
         std::vector<AuthMethod>& chain = options.chains.emplace_back();
         for (const AuthMethodOption method : config.auth_methods(listener))
             chain.push_back(auth_method(method));
+        options.listeners.push_back({listener.url.text(),
+                                     certificate_name(listener.auth.certificate_name),
+                                     listener.auth.password_file});
     }
     options.certificate_name = certificate_name(config.auth.certificate_name);
     options.password_file = config.auth.password_file;
@@ -94,6 +100,34 @@ std::string option_of(AuthMethod method) {
     return "auth";
 }
 
+std::shared_ptr<const AuthChain> read_chain(const Config& config, const AuthSecrets& secrets,
+                                            std::vector<ConfigProblem>& problems) {
+    AuthOptions options = auth_options(config, secrets.seed);
+    if (std::ranges::all_of(options.chains, [](const auto& chain) { return chain.empty(); }))
+        return nullptr;
+    options.scram_key = secrets.scram_key;
+    std::vector<AuthFault> faults;
+    auto chain = AuthChain::load(options, faults);
+    for (const AuthFault& fault : faults) {
+        const std::string section =
+            fault.listener ? "listeners[" + std::to_string(*fault.listener) + "]." : "";
+        problems.push_back({section + option_of(fault.method), fault.expected, "", fault.warning});
+    }
+    return chain;
+}
+
+std::string read_jwt_ca(const JwtConfig& jwt, std::vector<ConfigProblem>& problems) {
+    if (jwt.ca.empty()) return {};
+    if (!KeyUrl::is_url(jwt.keys)) {
+        problems.push_back(
+            {"auth.jwt.ca", "has no effect, because auth.jwt.keys is not a URL", "", true});
+    }
+    Result<std::string> ca = read_jwks_ca(jwt.ca);
+    if (ca) return std::move(ca).value();
+    problems.push_back({"auth.jwt.ca", ca.error().message});
+    return {};
+}
+
 Result<BanList> read_bans(const std::string& file) {
     const Result<std::string> text = read_secret_file(file, kBanBytesMax);
     if (!text) return text.error();
@@ -102,17 +136,18 @@ Result<BanList> read_bans(const std::string& file) {
 
 }  // namespace
 
+bool checks_passwords(const Config& config) {
+    return config.auth.passwords() ||
+           std::ranges::any_of(config.listeners, [](const ListenerConfig& each) {
+               return !each.auth.password_file.empty();
+           });
+}
+
 AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
                           std::vector<ConfigProblem>& problems) {
     AuthFiles files;
-    if (!config.auth.configured().empty()) {
-        std::vector<AuthFault> faults;
-        AuthOptions options = auth_options(config, secrets.seed);
-        options.scram_key = secrets.scram_key;
-        files.chain = AuthChain::load(options, faults);
-        for (const AuthFault& fault : faults)
-            problems.push_back({option_of(fault.method), fault.expected});
-    }
+    files.chain = read_chain(config, secrets, problems);
+    files.jwks_ca = read_jwt_ca(config.auth.jwt, problems);
     if (config.auth.ban_file.empty()) return files;
     Result<BanList> bans = read_bans(config.auth.ban_file);
     if (bans) {

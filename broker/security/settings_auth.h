@@ -23,8 +23,12 @@ struct AuthSecrets {
 struct AuthFiles {
     std::shared_ptr<const AuthChain> chain;  // null: no method is configured
     std::shared_ptr<const BanList> bans;     // null: no list is configured
+    std::string jwks_ca{};                   // PEM of auth.jwt.ca
 };
-// Each file that cannot be used is a problem of its option; then nothing of the set is to be used.
+// Whether the cluster, `auth` or a listener has users with passwords.
+[[nodiscard]] bool checks_passwords(const Config& config);
+// Each file that cannot be used is a problem of its option; then nothing of the set is to be used,
+// unless all problems are warnings.
 [[nodiscard]] AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
                                         std::vector<ConfigProblem>& problems);
 // Null: mqtt.content_rules names no file.

@@ -30,7 +30,8 @@ Basis basis_of(const Proof& proof) {
 }
 
 const PasswordUser* user_of(const AuthChain& users, const WillAuthor& author) {
-    const PasswordUser* const of_file = users.user(AuthMethod::PasswordFile, author.username);
+    const PasswordUser* const of_file =
+        users.user(AuthMethod::PasswordFile, author.username, author.listener, author.mark);
     if (author.basis == Basis::FileUser) return of_file;
     if (author.basis == Basis::SomeUser && of_file != nullptr) return of_file;
     return users.user(AuthMethod::ClusterUsers, author.username);

@@ -179,6 +179,7 @@ void Reconfigurer::follow_rights() {
     const auto users = parts_.cluster.users();
     const auto rules = parts_.cluster.rules();
     if (parts_.credentials.refresh()) apply_limits();
+    parts_.credentials.resume_clients();
     if (parts_.acl.take_cluster_rules() && use_rules()) {
         node_.log.info({"cluster_acl_changed", "cluster ACL rules changed"},
                        {{"lists", parts_.acl.cluster_rules()->size()}});
@@ -213,6 +214,7 @@ FrontEndOptions Reconfigurer::loop_options() const {
     options.rehash = parts_.credentials.rehasher();
     options.audit = parts_.audit.log();
     options.hook = parts_.credentials.hook();
+    options.key_url = parts_.credentials.key_url();
     options.content = parts_.messages.content;
     options.queue_rules = parts_.messages.queues;
     options.retained = {&parts_.cluster.retained(), node_.config.mqtt.retained_max,

@@ -24,7 +24,7 @@ TokenVerifier make_verifier() {
     TokenOptions options;
     options.keys_file = "keys";
     options.username_claim = "sub";
-    options.groups_claim = "groups";
+    options.groups_claim = "realm_access.roles";
     return TokenVerifier::make(options, R"({"keys":[{"kty":"oct","k":")" +
                                             encode_base64(kSecret, Base64::Url) + R"("}]})")
         .value();
@@ -51,6 +51,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const auto keys = TokenKeys::parse(text, "keys");
     ASSERT(!keys.ok() || !keys->all().empty(), "never without keys");
     ASSERT(verifier.verify(text, "c", now, why) == nullptr, "a token was forged");
+    ASSERT(verifier.unknown_key_id(text).size() <= text.size(), "a key ID comes from the token");
     const auto proof = verifier.verify(sign(text), "c", now, why);
     ASSERT(proof == nullptr || (!proof->username.empty() && proof->ends_at >= now.loop),
            "an accepted token has a user and time left");

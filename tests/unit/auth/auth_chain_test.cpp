@@ -110,6 +110,8 @@ TEST_CASE("A verified certificate is its user, by the one name that was chosen",
     CHECK(judge(CertificateName::Dns, peer) == "d7.example");
     CHECK(judge(CertificateName::Uri, peer) == "refused");
     CHECK(judge(CertificateName::Email, peer) == "refused");
+    peer.subject = "CN=device-7,O=Plant";
+    CHECK(judge(CertificateName::Subject, peer) == "CN=device-7,O=Plant");
     peer.common_name = "a\nb";
     CHECK(judge(CertificateName::CommonName, peer) == "refused");
 }
@@ -210,6 +212,37 @@ TEST_CASE("Users of the cluster come and go while those of the file stay", "[aut
     CHECK(sign_in(*alone, "bob", "b") == nullptr);
     // Where nobody is known there is nothing to hide.
     CHECK(alone->judge({2, "bob", "b"}).kind == AuthDecision::Kind::Refused);
+}
+
+TEST_CASE("A listener's own file replaces the common one, and a shared file is read once",
+          "[auth]") {
+    const TempDir dir;
+    std::ofstream(dir.file("common")) << kAlice << "\n";
+    std::ofstream(dir.file("own")) << "alice:" << PasswordHash::make("own") << "\n";
+    AuthOptions options;
+    options.chains.assign(3, {AuthMethod::PasswordFile});
+    options.password_file = dir.file("common");
+    options.listeners = {{"a"},
+                         {"b", CertificateName::None, dir.file("own")},
+                         {"c", CertificateName::None, dir.file("own")}};
+    std::vector<AuthFault> faults;
+    const auto chain = AuthChain::load(options, faults);
+    REQUIRE(chain != nullptr);
+    const auto proof = sign_in(*chain, "alice", kPassword);
+    REQUIRE(proof != nullptr);
+    CHECK_FALSE(chain->holds(*proof, 1));
+    CHECK(chain->judge({1, "alice", kPassword}).check->run() == nullptr);
+    CHECK(chain->judge({1, "alice", "own"}).check->run() != nullptr);
+    const auto alice = [&](const char* url, uint64_t mark) {
+        return chain->user(AuthMethod::PasswordFile, "alice", url, mark);
+    };
+    CHECK(alice("b", 0) == alice("c", 0));
+    CHECK(alice("b", proof->password_mark) != alice("a", 0));
+    CHECK(alice("of another node", alice("b", 0)->hash.mark()) == alice("b", 0));
+    std::ofstream(dir.file("own")) << "alice:nonsense\n";
+    CHECK(AuthChain::load(options, faults) == nullptr);
+    REQUIRE(faults.size() == 1);
+    CHECK(faults[0].listener == 1U);
 }
 
 TEST_CASE("A chain with a faulty file does not exist", "[auth]") {

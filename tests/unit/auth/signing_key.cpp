@@ -31,6 +31,7 @@ int coordinate_bytes(const std::string& curve) {
 }
 
 const EVP_MD* digest_of(const std::string& algorithm) {
+    if (algorithm.starts_with("Ed")) return nullptr;
     if (algorithm.ends_with("256")) return EVP_sha256();
     return algorithm.ends_with("384") ? EVP_sha384() : EVP_sha512();
 }
@@ -57,6 +58,8 @@ SigningKey::SigningKey(const std::string& kind) : kind_(kind) {
     EVP_PKEY* key = nullptr;
     if (kind.starts_with("RSA")) {
         key = EVP_RSA_gen(kind == "RSA" ? 2048U : 1024U);
+    } else if (kind.starts_with("Ed")) {
+        key = EVP_PKEY_Q_keygen(nullptr, nullptr, kind == "Ed448" ? "ED448" : "ED25519");
     } else {
         key = EVP_EC_gen(kind.c_str());
     }
@@ -77,6 +80,13 @@ std::string SigningKey::jwk(const std::string& more) const {
     } else if (kind_.starts_with("RSA")) {
         members = R"("kty":"RSA","n":")" + number_of(key_.get(), OSSL_PKEY_PARAM_RSA_N, 0) +
                   R"(","e":")" + number_of(key_.get(), OSSL_PKEY_PARAM_RSA_E, 0) + '"';
+    } else if (kind_.starts_with("Ed")) {
+        std::string x(57, '\0');
+        std::size_t size = x.size();
+        REQUIRE(EVP_PKEY_get_raw_public_key(key_.get(), reinterpret_cast<unsigned char*>(x.data()),
+                                            &size) == 1);
+        members = R"("kty":"OKP","crv":")" + kind_ + R"(","x":")" +
+                  encode_base64(x.substr(0, size), Base64::Url) + '"';
     } else {
         const int size = coordinate_bytes(kind_);
         members = R"("kty":"EC","crv":")" + kind_ + R"(","x":")" +
@@ -129,7 +139,7 @@ std::string SigningKey::signature(const std::string& algorithm, const std::strin
     REQUIRE(EVP_DigestSign(context, into, &size, bytes, text.size()) == 1);
     EVP_MD_CTX_free(context);
     out.resize(size);
-    return kind_.starts_with("RSA") ? out : raw_signature(out, coordinate_bytes(kind_));
+    return kind_.starts_with("P-") ? raw_signature(out, coordinate_bytes(kind_)) : out;
 }
 
 }  // namespace quorate::broker::test

@@ -11,7 +11,8 @@ namespace quorate::broker::test {
 
 class SigningKey {
   public:
-    // "RSA" (2,048 bits), "RSA-1024", "P-256", "P-384", "P-521" or "oct" (64 bytes).
+    // "RSA" (2,048 bits), "RSA-1024", "P-256", "P-384", "P-521", "Ed25519", "Ed448" or "oct" (64
+    // bytes).
     explicit SigningKey(const std::string& kind);
 
     // The public part, or the secret, as a JWK; `more` are further members: `,"kid":"a"`.

@@ -42,6 +42,8 @@ TEST_CASE("Every algorithm is verified with its kind of key and with no other", 
         {"P-256", {"ES256"}},
         {"P-384", {"ES384"}},
         {"P-521", {"ES512"}},
+        {"Ed25519", {"EdDSA"}},
+        {"Ed448", {"EdDSA"}},
     };
     for (const auto& [kind, own] : kinds) {
         const SigningKey key(kind);
@@ -49,7 +51,8 @@ TEST_CASE("Every algorithm is verified with its kind of key and with no other", 
         for (const char* algorithm : own) {
             INFO(algorithm);
             CHECK(takes(keys, key, algorithm));
-            for (const char* other : {"none", "HS256", "RS256", "PS256", "ES256", "ES384"}) {
+            for (const char* other :
+                 {"none", "HS256", "RS256", "PS256", "ES256", "ES384", "EdDSA"}) {
                 if (std::string(other) != algorithm)
                     CHECK_FALSE(takes(keys, key, algorithm, other));
             }
@@ -80,15 +83,61 @@ TEST_CASE("The example of RFC 7515 for ES256 is verified", "[auth][jwt]") {
     CHECK(keys.verify({"ES256", "", text, ""}) == nullptr);
 }
 
-TEST_CASE("A PEM file may hold several keys, and nothing else", "[auth][jwt]") {
+TEST_CASE("A PEM file may hold several keys, and what else it holds is skipped", "[auth][jwt]") {
     const SigningKey one("RSA");
     const SigningKey other("P-256");
     const TokenKeys keys = good("# of two issuers\n" + one.pem() + "\n" + other.pem());
     CHECK(takes(keys, one, "RS256"));
     CHECK(takes(keys, other, "ES256"));
-    CHECK(bad(one.pem() + SigningKey("RSA-1024").pem()).starts_with("keys: expected only PEM"));
-    CHECK(bad(one.pem() + "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
-              .starts_with("keys: expected only PEM"));
+    const TokenKeys mixed = good("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n" +
+                                 SigningKey("RSA-1024").pem() + one.pem());
+    CHECK(mixed.all().size() == 1);
+    CHECK(takes(mixed, one, "RS256"));
+    REQUIRE(mixed.skipped().size() == 2);
+    CHECK(
+        mixed.skipped()[0].starts_with("keys:1: skipped the key: expected a public key, not a c"));
+    CHECK(mixed.skipped()[1] ==
+          "keys:4: skipped the key: expected an RSA key of 2048 to 8192 bits, got 1024");
+}
+
+TEST_CASE("An Edwards key also verifies under the algorithm named after its curve", "[auth][jwt]") {
+    const SigningKey key("Ed25519");
+    const TokenKeys keys = good(set_of(SigningKey("Ed448").jwk() + "," + key.jwk()));
+    CHECK(takes(keys, key, "EdDSA"));
+    CHECK(takes(keys, key, "Ed25519"));
+    CHECK_FALSE(takes(keys, key, "Ed448"));
+}
+
+TEST_CASE("PEM inside a JWKS does not make it a PEM file", "[auth][jwt]") {
+    const SigningKey key("RSA");
+    std::string pem;
+    for (const char c : key.pem())
+        pem += c == '\n' ? std::string("\\n") : std::string(1, c);
+    const std::string value = R"("value":")" + pem + '"';
+    for (const std::string& text :
+         {R"({"keys":[)" + key.jwk() + R"(],"public_cert":{)" + value + "}}",
+          set_of(key.jwk("," + value)), set_of(R"({"kty":"RSA",)" + value + "}")}) {
+        CHECK(takes(good(text), key, "RS256"));
+    }
+}
+
+TEST_CASE("A key file gives the same key however it was saved", "[auth][jwt]") {
+    const SigningKey key("P-256");
+    for (const std::string& clean : {key.pem(), set_of("\n" + key.jwk() + "\n")}) {
+        std::string windows = "\xEF\xBB\xBF";
+        std::string wide = "\xFF\xFE";
+        std::string indented;
+        for (const char c : clean) {
+            windows += c == '\n' ? std::string(" \r\n") : std::string(1, c);
+            indented += c == '\n' ? std::string("\n\n\t") : std::string(1, c);
+            wide += {c, '\0'};
+        }
+        for (const std::string& saved : {windows, wide, indented})
+            CHECK(good(saved).all().at(0).mark == good(clean).all().at(0).mark);
+    }
+    const std::string secret(32, '\xFF');
+    const std::string padded = R"({"kty":"oct","k":")" + encode_base64(secret, Base64::Padded);
+    CHECK(takes(good(set_of(padded + "\"}")), SigningKey::of_secret(secret), "HS256"));
 }
 
 TEST_CASE("A token without a key's name is tried with few keys", "[auth][jwt]") {
@@ -123,11 +172,13 @@ TEST_CASE("Keys of other kinds and uses are passed over, but one must remain", "
     const std::string others = R"({"kty":"OKP","crv":"Ed25519","x":"AA"},)"
                                R"({"kty":"EC","crv":"secp256k1","x":"AA","y":"AA"},)" +
                                SigningKey("RSA").jwk(R"(,"use":"enc")");
-    CHECK(good(set_of(others + "," + key.jwk(R"(,"use":"sig")"))).all().size() == 1);
-    CHECK(bad(set_of(others)).find("at least one signing key") != std::string::npos);
+    const TokenKeys keys = good(set_of(others + "," + key.jwk(R"(,"use":"sig")")));
+    CHECK(keys.all().size() == 1);
+    CHECK(keys.skipped().size() == 2);  // a key for encryption is no fault
+    CHECK(bad(set_of(others)).find("at least one usable signing key") != std::string::npos);
 }
 
-TEST_CASE("A malformed or weak key refuses the whole file", "[auth][jwt]") {
+TEST_CASE("A malformed or weak key is skipped, and named", "[auth][jwt]") {
     const std::string whole = SigningKey("P-256").jwk();
     for (const std::string& wrong :
          {std::string(R"({"kty":"oct","k":"CANARY"})"), std::string(R"({"kty":"oct","k":5})"),
@@ -138,15 +189,36 @@ TEST_CASE("A malformed or weak key refuses the whole file", "[auth][jwt]") {
           R"({"kty":"EC","crv":"P-256","x":")" + std::string(43, 'A') + R"(","y":")" +
               std::string(43, 'A') + R"("})"}) {
         INFO(wrong);
-        CHECK(bad(set_of(whole + "," + wrong)).find("JWKS entry 2") != std::string::npos);
+        const TokenKeys keys = good(set_of(std::string(whole).append(",").append(wrong)));
+        CHECK(keys.all().size() == 1);
+        REQUIRE(keys.skipped().size() == 1);
+        CHECK(keys.skipped()[0].starts_with("keys: skipped key 2: expected "));
+        CHECK(bad(set_of(wrong)).find("; keys: skipped key 1: expected ") != std::string::npos);
     }
+    const std::string weak = SigningKey("RSA-1024").jwk(R"(,"kid":"old\u001b")");
+    CHECK(
+        good(set_of(weak + "," + whole)).skipped().at(0) ==
+        R"(keys: skipped key 1 (kid "old\u001b"): expected an RSA key of 2048 to 8192 bits, got 1024)");
+}
+
+TEST_CASE("A file that is no key set is refused with the cause or the limit", "[auth][jwt]") {
+    const std::string whole = SigningKey("P-256").jwk();
     for (const std::string& text :
          {std::string(), std::string("CANARY"), std::string("{}"), std::string(R"({"keys":{}})"),
-          std::string(R"({"keys":[]})"), whole, set_of(whole).substr(0, 80),
+          std::string(R"({"keys":[]})"), whole,
           std::string("-----BEGIN PUBLIC KEY-----\nCANARY\n-----END PUBLIC KEY-----\n"),
-          SigningKey("RSA-1024").pem(), std::string(100'000, '[')}) {
+          SigningKey("RSA-1024").pem()}) {
         CHECK(bad(text).starts_with("keys: expected "));
     }
+    CHECK(bad(set_of(whole).substr(0, 80)).starts_with("keys:1: invalid JSON"));
+    CHECK(bad(set_of(whole + ",\n")) ==
+          "keys:2: invalid JSON at column 1: a comma before the closing bracket");
+    CHECK(bad(set_of(std::string(100'000, '[') + std::string(100'000, ']'))) ==
+          "keys: JSON is nested deeper than the limit of 64 levels");
+    std::string many = whole;
+    for (std::size_t i = 0; i < TokenKeys::kKeysMax; ++i)
+        many += "," + whole;
+    CHECK(bad(set_of(many)) == "keys: more keys than the limit of 256");
 }
 
 }  // namespace quorate::broker::test

@@ -36,7 +36,81 @@ std::string verdict(const TokenVerifier& by, const std::string& text, const char
     return proof != nullptr ? proof->username : std::string("refused: ") + why;
 }
 
+// The groups of a token with these further claims, each followed by a bar, or why it is refused.
+std::string groups_by(const std::string& claim, const std::string& more) {
+    const char* why = "";
+    const auto proof =
+        verifier({.groups_claim = claim})
+            .verify(token(R"({"sub":"a","exp":2000000,)" + more + "}"), "c", kNow, why);
+    if (proof == nullptr) return std::string("refused: ") + why;
+    std::string out;
+    for (const std::string& group : proof->groups)
+        out += group + "|";
+    return out;
+}
+
 }  // namespace
+
+TEST_CASE("Every claim option reaches nested claims", "[auth][jwt]") {
+    const TokenVerifier by = verifier({.username_claim = "who.name",
+                                       .client_id_claim = "who.device.id",
+                                       .groups_claim = "realm_access.roles",
+                                       .access_claim = "mqtt.acl"});
+    const std::string nested = token(R"({"exp":2000000,"who":{"name":"ann","device":{"id":"d"}},
+        "realm_access":{"roles":["ops"]},"mqtt":{"acl":{"publish":["a"]}}})");
+    const char* why = "";
+    const auto proof = by.verify(nested, "d", kNow, why);
+    REQUIRE(proof != nullptr);
+    CHECK(proof->username == "ann");
+    CHECK(proof->groups == std::vector<std::string>{"ops"});
+    CHECK(proof->access->publish == std::vector<std::string>{"a"});
+    CHECK(verdict(by, nested, "e") == "refused: the JWT is for another client ID");
+}
+
+TEST_CASE("A name with dots wins over a path, at every level", "[auth][jwt]") {
+    CHECK(groups_by("a.b", R"("a":{"b":["path"]},"a.b":["name"])") == "name|");
+    CHECK(groups_by("https://x.example/roles", R"("https://x.example/roles":["r"])") == "r|");
+    CHECK(groups_by("https://x.example/c.roles", R"("https://x.example/c":{"roles":"r"})") == "r|");
+    CHECK(groups_by("access.my.app.roles", R"("access":{"my.app":{"roles":["r"]}})") == "r|");
+    CHECK(groups_by("a.b.c", R"("a.b":{},"a":{"b":{"c":"r"}})") == "r|");
+    for (const char* path : {"a.b", ".a", "a.", "a..b", "."})
+        CHECK(groups_by(path, R"("a":"text")").empty());
+}
+
+TEST_CASE("Groups are a list of up to 1024, a single text, or null", "[auth][jwt]") {
+    CHECK(groups_by("groups", R"("groups":"plant 7")") == "plant 7|");
+    CHECK(groups_by("groups", R"("groups":null)").empty());
+    CHECK(groups_by("groups", R"("groups":"")").empty());
+    CHECK(groups_by("groups", R"("groups":5)").starts_with("refused"));
+    std::string many = R"("groups":["g")";
+    for (int i = 1; i < 1024; ++i)
+        many += R"(,"g")";
+    CHECK(groups_by("groups", many + "]").size() == 2048);
+    CHECK(groups_by("groups", many + R"(,"g"])") ==
+          "refused: the JWT has more groups than the limit of 1024");
+}
+
+TEST_CASE("A token whose groups were left out is not one without groups", "[auth][jwt]") {
+    for (const char* marker : {R"("_claim_names":{"groups":"src1"})", R"("hasgroups":true)"}) {
+        CHECK(groups_by("groups", marker).find("group overage") != std::string::npos);
+        CHECK(groups_by("", marker).empty());
+        CHECK(groups_by("roles", std::string(marker) + R"(,"roles":["r"])") == "r|");
+    }
+    CHECK(groups_by("groups", R"("_claim_names":{"address":"src1"},"hasgroups":false)").empty());
+}
+
+TEST_CASE("The nesting of header and claims is limited", "[auth][jwt]") {
+    const auto deep = [](std::size_t levels) {
+        return R"("x":)" + std::string(levels, '[') + std::string(levels, ']');
+    };
+    const std::string too_deep = "refused: the JWT is nested deeper than the limit of 64 levels";
+    CHECK(groups_by("groups", deep(63)).empty());
+    CHECK(groups_by("groups", deep(64)) == too_deep);
+    CHECK(groups_by("groups", deep(100'000)) == too_deep);
+    CHECK(verdict(verifier({}), issuer().token("ES256", "{" + deep(1000) + "}", "{}")) == too_deep);
+    CHECK(verdict(verifier({}), issuer().token("ES256", "{" + deep(2000) + "}", "{}")) ==
+          "refused: the JWT header is longer than the limit of 4096 bytes");
+}
 
 TEST_CASE("A token proves its user, groups, and when the connection ends", "[auth][jwt]") {
     const char* why = "";
@@ -118,7 +192,7 @@ TEST_CASE("A token that names no user, or a list that is none, is refused", "[au
     const TokenVerifier by = verifier({.groups_claim = "groups"});
     for (const char* claims :
          {R"({"exp":2000000})", R"({"sub":"","exp":2000000})", R"({"sub":5,"exp":2000000})",
-          R"({"sub":"a\nb","exp":2000000})", R"({"sub":"a","exp":2000000,"groups":"ops"})",
+          R"({"sub":"a\nb","exp":2000000})", R"({"sub":"a","exp":2000000,"groups":{"a":"ops"}})",
           R"({"sub":"a","exp":2000000,"groups":["ops",1]})"}) {
         INFO(claims);
         CHECK(verdict(by, token(claims)) ==

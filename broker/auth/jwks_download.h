@@ -1,0 +1,36 @@
+// The HTTP side of a JWKS URL: which servers are trusted, which redirects are followed.
+//
+// Thread: any; download_jwks() blocks. Errors: Unavailable as "URL: cause", without the URL's
+// query. Bounded: kJwksTimeout for all requests together, kJwksRedirectsMax, TokenKeys::kBytesMax.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <string>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker {
+
+inline constexpr std::chrono::seconds kJwksTimeout{5};
+inline constexpr int kJwksRedirectsMax = 5;
+
+struct JwksSource {
+    std::string url{};
+    // PEM, and then the only CAs. Empty: the system's, SSL_CERT_FILE and SSL_CERT_DIR.
+    std::string ca{};
+};
+
+// For JwksSource::ca. The file must hold at least one certificate, and no damaged one.
+[[nodiscard]] Result<std::string> read_jwks_ca(const std::string& file);
+
+// For messages: a query may hold a secret.
+[[nodiscard]] std::string without_query(const std::string& url);
+
+// Why a redirect between these absolute URLs is not followed; null: it is.
+[[nodiscard]] const char* redirect_fault(const std::string& from, const std::string& to);
+
+// The body of the response. Gives up soon after `stops` is set.
+[[nodiscard]] Result<std::string> download_jwks(const JwksSource& source, std::atomic<bool>& stops);
+
+}  // namespace quorate::broker
