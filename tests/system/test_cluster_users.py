@@ -8,6 +8,7 @@ import unittest
 
 from lib.case import quorate_only
 from lib.nodes import Nodes
+from lib.saved_forms import layouts, quoratectl
 from lib.users import ctl, hashed
 from lib.wait import wait_until
 
@@ -37,6 +38,17 @@ class Users(unittest.TestCase):
         for node in self.nodes:
             self.assertEqual(self.connect(node, "alice", "a").connack.code, 0x86)
         self.assertEqual(client.wait_closed().code, 0x87)
+
+    def test_a_file_of_users_is_stored_alike_however_it_was_saved(self):
+        entry = hashed("x", "p", "--hash-as", "scram-sha-256").strip().removeprefix("x")
+        for form in layouts(""):
+            user = f"j\u00fcrgen {form}"
+            with self.subTest(form):
+                data = layouts(f"{user}{entry}: a, b # note\n")[form]
+                self.assertEqual(quoratectl(self.nodes[0], "user", "put", given=data), (0, "", ""))
+                for node in self.nodes:
+                    self.assertEqual(self.connect(node, user, "p").connack.code, 0)
+                self.assertEqual(ctl(self.nodes[0], "user", "remove", user)[0], 0)
 
     def test_a_weak_hash_is_renewed_at_login_and_nobody_notices(self):
         first, salt = self.nodes[0], b"twelve bytes"
