@@ -118,6 +118,14 @@ class AdminServer::Impl final : public v1::Admin::Service {
           log_(log),
           gate_(access, target_.audit, log) {}
 
+    void use_tokens(AdminTokens tokens) {
+        for (const std::string& warning : tokens.warnings()) {
+            log_.warn({"admin_tokens_warning", "the admin tokens file needs attention"},
+                      {{"warning", warning}});
+        }
+        access.use(std::move(tokens));
+    }
+
     grpc::Status ClusterStatus(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
                                v1::ClusterStatusReply* reply) override {
         if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
@@ -506,7 +514,7 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
 Status AdminServer::read_tokens(const std::string& file) {
     auto read = AdminTokens::read(file);
     if (!read.ok()) return read.error();
-    impl_->access.use(std::move(*read));
+    impl_->use_tokens(std::move(*read));
     return {};
 }
 

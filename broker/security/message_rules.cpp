@@ -3,6 +3,17 @@
 #include <utility>
 
 namespace quorate::broker {
+namespace {
+
+// At a start, the check of the configuration reports them. `rules` may be null.
+template <typename Rules>
+void log_rule_warnings(const Rules& rules, const Log& log) {
+    if (rules == nullptr) return;
+    for (const std::string& warning : rules->warnings())
+        log.warn({"rules_warning", "a rule may not work as intended"}, {{"warning", warning}});
+}
+
+}  // namespace
 
 Status MessageRules::open(const Config& config) {
     const auto of_content = read_content_rules(config);
@@ -20,6 +31,7 @@ bool MessageRules::reload_content(Config& config, const Config& before, const Lo
     auto read = read_content_rules(config);
     if (read.ok()) {
         content = std::move(read).value();
+        log_rule_warnings(content, log);
         return true;
     }
     config.mqtt.content_rules = before.mqtt.content_rules;
@@ -33,6 +45,7 @@ bool MessageRules::reload_queue_rules(Config& config, const Config& before, cons
     auto read = read_queue_rules(config);
     if (read.ok()) {
         queues = std::move(read).value();
+        log_rule_warnings(queues, log);
         return true;
     }
     config.mqtt.queue_rules = before.mqtt.queue_rules;
