@@ -9,6 +9,7 @@
 
 #include "broker/config/rule_list.h"
 #include "broker/config/units.h"
+#include "broker/content/named_file.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"
 #include "proto/mqtt/topic.h"
@@ -63,10 +64,13 @@ class ContentReader final : public RuleReader {
             take_topics(value);
         } else if (key == "max_size") {
             const auto size = parse_size(text(key, value));
-            if (!size) fail(value, "max_size: expected a size such as 16KiB");
+            if (!size) {
+                fail(value, fmt::format("max_size: expected a size such as 16KiB; the units are {}",
+                                        kSizeUnitNames));
+            }
             max_size_ = size.value_or(ByteSize{}).value;
         } else if (key == "text") {
-            const std::string what = text(key, value);
+            const std::string what = lower_case(text(key, value));
             if (what != "always" && what != "declared")
                 fail(value, "text: expected always or declared");
             rule_.checks.push_back(text_check(what == "declared"));
@@ -82,7 +86,7 @@ class ContentReader final : public RuleReader {
         } else if (key == "forbid") {
             add(key, value, pattern_check(texts(key, value)));
         } else if (key == "action") {
-            const std::string what = text(key, value);
+            const std::string what = lower_case(text(key, value));
             if (what != "reject" && what != "drop") fail(value, "action: expected reject or drop");
             rule_.action = what == "drop" ? ContentAction::Drop : ContentAction::Reject;
         } else if (key == "quarantine") {
@@ -113,9 +117,17 @@ class ContentReader final : public RuleReader {
         }
     }
 
+    // `name` becomes the path that was read.
+    Result<std::string> read_named(std::string& name) const {
+        Result<std::string> path = find_named_file(name, std::string(from_.file));
+        if (!path) return path;
+        name = std::move(*path);
+        return from_.read(name);
+    }
+
     void take_schema(const YAML::Node& node) {
-        const std::string name = text("json_schema", node);
-        const Result<std::string> bytes = from_.read(name);
+        std::string name = text("json_schema", node);
+        const Result<std::string> bytes = read_named(name);
         Result<JsonSchema> schema = bytes ? JsonSchema::parse(*bytes, name) : bytes.error();
         if (!schema) return fail(node, "json_schema: " + schema.error().message);
         for (const std::string& each : schema->warnings())
@@ -131,7 +143,8 @@ class ContentReader final : public RuleReader {
                         "protobuf: expected {descriptors: FILE, message: TYPE}, optionally with "
                         "unknown_fields: true");
         }
-        const auto set = from_.read(text("descriptors", node["descriptors"]));
+        std::string name = text("descriptors", node["descriptors"]);
+        const auto set = read_named(name);
         if (!set.ok()) return fail(node, "protobuf: " + set.error().message);
         add("protobuf", node,
             protobuf_check({*set, text("message", node["message"]),

@@ -20,8 +20,8 @@ inline constexpr uint64_t kParsedBytesMax = 256U << 10;
 
 struct ContentText {
     std::string_view text;
-    std::string_view file;  // for messages
-    // The bytes of a schema or of a descriptor set.
+    std::string_view file;  // for messages, and where the files that it names may be
+    // The bytes of a schema or of a descriptor set, by the path that find_named_file() gives.
     std::function<Result<std::string>(const std::string& file)> read;
 };
 

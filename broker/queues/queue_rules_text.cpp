@@ -36,27 +36,6 @@ std::string_view scalar_of(const YAML::Node& value) {
     return value.IsScalar() ? std::string_view(value.Scalar()) : std::string_view();
 }
 
-// The first line with content behind a `---` or `...` that ends the first document, which is the
-// only one that the YAML reader looks at. 0: there is none.
-std::size_t second_document_line(std::string_view text) {
-    constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-    if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-    bool begun = false;
-    bool ended = false;
-    for (std::size_t number = 1; !text.empty(); ++number) {
-        std::string_view line = take_line(text);
-        if (line.starts_with("---") || line.starts_with("...")) {
-            ended = begun;
-            line.remove_prefix(3);
-        }
-        const std::size_t first = line.find_first_not_of(" \t\r");
-        if (first == std::string_view::npos || line[first] == '#' || line[0] == '%') continue;
-        if (ended) return number;
-        begun = true;
-    }
-    return 0;
-}
-
 // Why a pattern is unlikely to select whom its author meant; null if there is no reason.
 const char* pattern_doubt(std::string_view pattern) {
     const auto has = [pattern](std::string_view part) {
@@ -134,7 +113,7 @@ class QueueRuleReader final : public RuleReader {
         } else if (key == "client_id") {
             rule_.client_ids = patterns(key, value);
         } else if (key == "max_queued_messages") {
-            const uint64_t count = parse_count(scalar_of(value)).value_or(0);
+            const uint64_t count = parse_integer(scalar_of(value)).value_or(0);
             if (count == 0 || count > UINT32_MAX) {
                 return refuse(name, value, "a whole number from 1 to 4294967295");
             }
@@ -146,8 +125,10 @@ class QueueRuleReader final : public RuleReader {
             }
             rule_.limits.bytes_max = bytes;
         } else if (key == "queue_full") {
+            std::string word = lower_case(scalar_of(value));
+            std::ranges::replace(word, '-', '_');
             const auto* const known = std::ranges::find_if(
-                kPolicies, [&value](const auto& each) { return each.first == scalar_of(value); });
+                kPolicies, [&word](const auto& each) { return each.first == word; });
             if (known == kPolicies.end()) {
                 return refuse(name, value, "pace, drop_oldest, drop_newest or reject");
             }
@@ -221,11 +202,6 @@ Result<QueueRules> QueueRules::parse(std::string_view text, std::string_view fil
     const Status read =
         reader.read({text, file, kRulesMax, "{user: archiver, max_queued_bytes: 50GiB}"});
     if (!read.ok()) return read.error();
-    if (const std::size_t line = second_document_line(text); line != 0) {
-        return Error{ErrorCode::InvalidArgument,
-                     fmt::format("{}:{}: expected one YAML document; remove the --- or ... above",
-                                 file, line)};
-    }
     return reader.take_rules();
 }
 

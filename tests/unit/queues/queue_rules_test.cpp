@@ -56,6 +56,13 @@ TEST_CASE("The first matching queue rule decides, and the options fill in the re
     CHECK_FALSE(limits_for(rules, "archiver2", "archiver").has_value());
 }
 
+TEST_CASE("Queue rules take the spellings of the options") {
+    const QueueRules rules = rules_of(
+        "rules: [{user: a, max_queued_bytes: 1.5 MB, max_queued_messages: 0x10,\n"
+        "         queue_full: Drop-Oldest}]");
+    CHECK(limits_for(rules, "a", "c") == QueueLimits{16, 1'500'000, QueuePolicy::DropOldest});
+}
+
 TEST_CASE("A user or group pattern never selects an anonymous client") {
     const QueueRules rules = rules_of(
         "rules: [{user: \"*\", queue_full: reject}, {group: \"*\", queue_full: drop_newest}]");
