@@ -1,8 +1,16 @@
 #include "broker/config/command_line.h"
 
+#include <filesystem>
+#include <optional>
+
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "broker/config/mosquitto/conf_file.h"
+#include "broker/config/mosquitto/convert.h"
 #include "broker/config/option_list.h"
 
 namespace quorate::broker {
@@ -12,6 +20,7 @@ constexpr int kBadConfiguration = 2;
 constexpr const char* kExamples = R"(Examples:
   quorate                                       Run a standalone node with the defaults
   quorate --set node.data_dir=/var/lib/quorate  Override one option
+  quorate -c mosquitto.conf                     Run with the configuration of mosquitto
   quorate --config quorate.yaml --check-config  Check a configuration without starting
   quorate --config quorate.yaml --check-acl publish devices/d1/up user=ann
   quorate --hash-password ann >> passwords      Add a user to a password file
@@ -69,14 +78,127 @@ void add_tasks(CLI::App& app, StartBroker& start) {
         ->check(CLI::ExistingFile);
 }
 
-// Fills in the configuration and its warnings. Returns what refuses it, a line for each problem.
-std::string load_and_check(StartBroker& start, const ConfigCheck& check) {
+// The flags that mosquitto has too, and the one that leaves its format behind.
+struct MosquittoFlags {
+    std::vector<uint16_t> ports;
+    bool verbose = false;
+    bool quiet = false;
+    bool daemon = false;
+    bool convert = false;
+};
+
+void add_mosquitto_flags(CLI::App& app, MosquittoFlags& flags) {
+    app.add_option("-p,--port", flags.ports,
+                   "Listen on this loopback port, unless listeners are configured; repeatable")
+        ->option_text("PORT")
+        ->check(CLI::Range(1, 65'535))
+        ->allow_extra_args(false);
+    app.add_flag("-v,--verbose", flags.verbose, "Set log.level to debug");
+    app.add_flag("-q,--quiet", flags.quiet, "Set log.level to error");
+    app.add_flag("-d,--daemon", flags.daemon)->group("");
+    app.add_flag("--convert-config", flags.convert, "Print a mosquitto.conf as YAML and exit")
+        ->needs("--config")
+        ->excludes("--set", "--verbose", "--quiet", "--check-config", "--check-acl", "--restore",
+                   "--import-mosquitto");
+}
+
+using MaybeConversion = std::optional<mosquitto_conf::Conversion>;
+
+// For ConfigSources::convert. `kept`, if not null, gets the whole result of each call.
+auto mosquitto_converter(const MosquittoFlags& flags, MaybeConversion* kept) {
+    return [options = mosquitto_conf::ConvertOptions{flags.ports, flags.convert}, kept](
+               std::string_view text,
+               const std::string& file) -> Result<std::optional<ConvertedConfig>> {
+        if (!mosquitto_conf::is_mosquitto_conf(text, file)) return std::optional<ConvertedConfig>();
+        auto made = mosquitto_conf::convert(text, file, options, mosquitto_conf::this_machine());
+        if (!made) return made.error();
+        if (kept != nullptr) *kept = *made;
+        return std::optional(std::move(made->config));
+    };
+}
+
+ExitNow convert_config(ConfigSources sources, const MosquittoFlags& flags) {
+    MaybeConversion conversion;
+    sources.convert = mosquitto_converter(flags, &conversion);
+    sources.environment.clear();
+    std::vector<std::string> warnings;
+    const Result<Config> config = load_config(sources, nullptr, &warnings);
+    if (!config) return {kBadConfiguration, "", config.error().message + "\n"};
+    if (conversion) return {0, conversion->config.yaml, warning_lines(warnings)};
+    return {kBadConfiguration, "",
+            fmt::format("quorate: --convert-config: expected a mosquitto.conf, but {} is YAML\n",
+                        mosquitto_conf::displayed(sources.file))};
+}
+
+std::string loopback_listeners(const std::vector<uint16_t>& ports) {
+    std::vector<std::string> entries;
+    for (const uint16_t port : ports) {
+        for (const std::string& host : mosquitto_conf::this_machine().loopback())
+            entries.push_back(fmt::format("{{url: 'tcp://{}'}}", HostPort{host, port}.text()));
+    }
+    return fmt::format("listeners=[{}]", fmt::join(entries, ", "));
+}
+
+// Turns -p, -v and -q into settings, which a reload reads again and --set overrides.
+void apply_flags(const MosquittoFlags& flags, StartBroker& start) {
+    std::vector<std::string>& sets = start.sources.sets;
+    if (flags.verbose || flags.quiet) {
+        sets.insert(sets.begin(), flags.quiet ? "log.level=error" : "log.level=debug");
+    }
+    if (flags.ports.empty()) return;
+    MaybeConversion conversion;
     ConfigPlaces places;
-    Result<Config> config = load_config(start.sources, &places);
+    start.sources.convert = mosquitto_converter(flags, &conversion);
+    load_config(start.sources, &places).ignore_because("it is loaded again");
+    const auto listeners = places.find("listeners");
+    if (listeners == places.end()) {
+        sets.insert(sets.begin(), loopback_listeners(flags.ports));
+    } else if (!conversion) {  // the converter has seen the ports
+        start.warnings.push_back(listeners->second + ": listeners: -p is ignored because of it");
+    }
+    start.sources.convert = nullptr;
+}
+
+// Does what mosquitto does before it opens any file. Returns what went wrong.
+std::string take_over(const mosquitto_conf::Conversion& conversion, StartBroker& start) {
+    if (!conversion.user.empty()) {
+        if (const Status switched = mosquitto_conf::switch_user(conversion.user); !switched) {
+            return fmt::format("{}: user: cannot switch to \"{}\": {}\n", conversion.user_place,
+                               conversion.user, switched.error().message);
+        }
+    } else if (::geteuid() == 0) {
+        start.warnings.push_back(
+            mosquitto_conf::displayed(start.sources.file) +
+            ": Quorate runs as root, where mosquitto would switch to the user mosquitto; add a "
+            "user line or start Quorate as another user");
+    }
+    std::error_code ignored;
+    if (start.serves() && std::filesystem::exists(conversion.database, ignored) &&
+        !std::filesystem::exists(start.config.node.data_dir, ignored)) {
+        start.warnings.push_back(fmt::format(
+            "{0} is not read; to keep its retained messages and sessions, run once with "
+            "--import-mosquitto {0} while the data directory {1} does not exist",
+            conversion.database, mosquitto_conf::displayed(start.config.node.data_dir)));
+    }
+    return {};
+}
+
+// Fills in the configuration and its warnings. Returns what refuses it, a line for each problem.
+std::string load_and_check(StartBroker& start, const MosquittoFlags& flags,
+                           const ConfigCheck& check) {
+    apply_flags(flags, start);
+    MaybeConversion conversion;
+    ConfigPlaces places;
+    std::vector<std::string> warnings;
+    start.sources.convert = mosquitto_converter(flags, &conversion);
+    Result<Config> config = load_config(start.sources, &places, &warnings);
+    start.sources.convert = mosquitto_converter(flags, nullptr);
+    start.warnings.insert(start.warnings.end(), warnings.begin(), warnings.end());
     if (!config) return config.error().message + "\n";
     start.config = std::move(*config);
-    std::string problems;
-    for (const ConfigProblem& each : check ? check(start.config) : std::vector<ConfigProblem>()) {
+    std::string problems = conversion ? take_over(*conversion, start) : "";
+    if (!problems.empty() || !check) return problems;
+    for (const ConfigProblem& each : check(start.config)) {
         if (each.warning) {
             start.warnings.push_back(problem_text(each, places));
         } else {
@@ -107,15 +229,19 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     bool print_reference = false;
     HashPassword hash;
     HashToken token;
-    app.add_option("--config", sources.file, "Configuration file (YAML)")->type_name("FILE");
+    app.add_option("-c,--config,--config-file", sources.file,
+                   "Configuration file: YAML or a mosquitto.conf")
+        ->type_name("FILE");
     // Each --set takes one text, which may itself hold commas and brackets.
     app.add_option("--set", sources.sets, "Override one option; the value is YAML")
         ->type_name("PATH=VALUE")
         ->expected(1)
         ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll)
         ->allow_extra_args(false);
-    app.add_flag("--check-config", check_only, "Check the configuration and exit");
+    app.add_flag("--check-config,--test-config", check_only, "Check the configuration and exit");
     add_tasks(app, start);
+    MosquittoFlags flags;
+    add_mosquitto_flags(app, flags);
     app.add_flag("--print-config-reference", print_reference,
                  "Print the option reference and exit");
     add_secrets(app, hash, token);
@@ -134,7 +260,13 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     if (app.count("--hash-password") > 0) return hash;
     if (app.count("--hash-token") > 0) return token;
     if (print_reference) return ExitNow{0, reference_page(), ""};
-    if (const std::string problems = load_and_check(start, check); !problems.empty()) {
+    if (flags.daemon) {
+        return ExitNow{kBadConfiguration, "",
+                       "quorate: -d is not supported: Quorate stays in the foreground; remove -d "
+                       "and run it from a service manager such as systemd\n"};
+    }
+    if (flags.convert) return convert_config(sources, flags);
+    if (const std::string problems = load_and_check(start, flags, check); !problems.empty()) {
         return ExitNow{kBadConfiguration, "", warning_lines(start.warnings) + problems};
     }
     if (check_only) return ExitNow{0, "configuration ok\n", warning_lines(start.warnings)};

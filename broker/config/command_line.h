@@ -59,6 +59,7 @@ using ConfigCheck = std::function<std::vector<ConfigProblem>(const Config&)>;
 
 // `arguments` without the program's name; `environment` as environ. `version` is printed by
 // --version as `quorate VERSION`. `check` is asked about a configuration that is good in itself.
+// Before that, a process of root switches to the `user` that a mosquitto.conf names.
 [[nodiscard]] std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
     const std::string& version, const ConfigCheck& check = {});

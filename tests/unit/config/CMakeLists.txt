@@ -4,3 +4,6 @@ quorate_test(config_test
     DEPS quorate_config)
 target_compile_definitions(config_test PRIVATE
     QUORATE_REFERENCE_PAGE="${PROJECT_SOURCE_DIR}/docs/reference/options.md")
+quorate_test(mosquitto_conf_test SOURCES mosquitto_conf_test.cpp DEPS quorate_config)
+target_compile_definitions(mosquitto_conf_test PRIVATE
+    QUORATE_MOSQUITTO_PAGE="${PROJECT_SOURCE_DIR}/docs/mosquitto-conf.md")

@@ -83,6 +83,34 @@ TEST_CASE("what the machine lacks for a configuration is told with the place of 
     }
 }
 
+TEST_CASE("a warning changes neither the exit code nor standard output", "[config]") {
+    const ConfigCheck check = [](const Config&) {
+        return std::vector<ConfigProblem>{{"log.level", "is loud", "", true}};
+    };
+    const auto checked = parse_command_line({"--check-config", "-v"}, {}, "1.2.3", check);
+    CHECK(std::get<ExitNow>(checked).code == 0);
+    CHECK(std::get<ExitNow>(checked).out == "configuration ok\n");
+    CHECK(std::get<ExitNow>(checked).err ==
+          "quorate: warning: --set log.level: log.level: is loud\n");
+    CHECK(std::get<StartBroker>(parse_command_line({}, {}, "1.2.3", check)).warnings ==
+          std::vector<std::string>{"log.level: is loud"});
+}
+
+TEST_CASE("the short flags of mosquitto work without a file", "[config]") {
+    const Config config = std::get<StartBroker>(run({"-p", "1884", "-v", "-p", "1885"})).config;
+    CHECK(config.listeners.front().url.text() == "tcp://127.0.0.1:1884");
+    CHECK(config.listeners.back().url.port == 1885);
+    CHECK(config.listeners.back().url.local());
+    CHECK(config.log.level == LogLevelOption::Debug);
+    const StartBroker both =
+        std::get<StartBroker>(run({"--set", "listeners=[{url: 'tcp://127.0.0.1:1'}]", "-p", "2"}));
+    CHECK(both.config.listeners.at(0).url.port == 1);
+    CHECK(both.warnings.at(0).ends_with("-p is ignored because of it"));
+    CHECK(exits({"-p", "65536"}).code == 2);
+    CHECK(exits({"--convert-config"}).code == 2);
+    CHECK(exits({"-d"}).err.starts_with("quorate: -d is not supported"));
+}
+
 TEST_CASE("a wrong command line or configuration exits with 2", "[config]") {
     CHECK(exits({"--no-such-flag"}).code == 2);
     CHECK(exits({"stray"}).code == 2);

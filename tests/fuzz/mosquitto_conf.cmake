@@ -1,0 +1,1 @@
+quorate_fuzzer(mosquitto_conf_fuzz SOURCES mosquitto_conf_fuzz.cpp DEPS quorate_config)

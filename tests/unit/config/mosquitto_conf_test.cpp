@@ -1,0 +1,296 @@
+#include <algorithm>
+#include <map>
+#include <string>
+
+#include "broker/config/mosquitto/conf_file.h"
+#include "broker/config/mosquitto/convert.h"
+#include "proto/base/text_file.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::broker::mosquitto_conf {
+namespace {
+
+using namespace std::chrono_literals;
+using Files = std::map<std::string, std::string>;
+
+Machine machine_with(const Files& files) {
+    return {[files](const std::string& file) -> Result<std::string> { return files.at(file); },
+            [files](const std::string& directory) -> Result<Names> {
+                Names names;
+                for (const auto& [path, text] : files) {
+                    if (path.starts_with(directory + "/"))
+                        names.push_back(path.substr(directory.size() + 1));
+                }
+                if (names.empty()) return Error{ErrorCode::NotFound, "absent"};
+                return names;
+            },
+            [](const std::string& host) -> Result<Names> {
+                if (host == "broker.example") return Names{"192.0.2.1", "2001:db8::1"};
+                return Error{ErrorCode::NotFound, "unknown name"};
+            },
+            [](const std::string& interface) {
+                if (interface == "lo") return Names{"127.0.0.1", "::1"};
+                return interface == "eth0" ? Names{"192.0.2.7", "2001:db8::7"} : Names{};
+            },
+            "/home/ann"};
+}
+
+struct Converted {
+    Config config;
+    std::string warnings;
+
+    [[nodiscard]] Names urls() const {
+        Names out;
+        for (const ListenerConfig& each : config.listeners)
+            out.push_back(each.url.text());
+        return out;
+    }
+    [[nodiscard]] bool warns(std::string_view text) const {
+        return warnings.find(text) != std::string::npos;
+    }
+};
+
+Converted converted(const std::string& text, const Files& files = {},
+                    const ConvertOptions& options = {}) {
+    const Result<Conversion> made = convert(text, "/etc/m.conf", options, machine_with(files));
+    INFO((made ? made->config.yaml : made.error().message));
+    REQUIRE(made.ok());
+    CHECK(std::ranges::count(made->config.yaml, '\n') == std::ssize(made->config.places));
+    const Result<Config> config = parse_config(made->config.yaml, "converted.yaml");
+    INFO((config ? std::string() : config.error().message));
+    REQUIRE(config.ok());
+    Converted out{*config, {}};
+    for (const std::string& each : made->config.warnings)
+        out.warnings += each + "\n";
+    return out;
+}
+
+std::string refusal(const std::string& text, const Files& files = {}) {
+    const Result<Conversion> made = convert(text, "m.conf", {}, machine_with(files));
+    INFO(text);
+    REQUIRE_FALSE(made.ok());
+    return made.error().message;
+}
+
+}  // namespace
+
+TEST_CASE("a mosquitto.conf is told from YAML", "[mosquitto]") {
+    for (const char* text : {"listener 1883", "# a\n\n\tport\t1883\r\n", "persistence",
+                             "listner 1883\nallow_anonymous true", "ciphers a:b: c"}) {
+        CHECK(is_mosquitto_conf(text, "quorate.yaml"));
+    }
+    for (const char* text : {"log: {level: info}", "log : {}", "---\nlog:", "{log: {}}", "\"log\":",
+                             "%YAML 1.2\n---", "? log", "&a log:", "!!map {}", "null", "~", "...",
+                             "mqtt.max_qos: 1", "node:\n  name: >\n    listener 1883"}) {
+        CHECK_FALSE(is_mosquitto_conf(text, "mosquitto.conf"));
+    }
+    CHECK(is_mosquitto_conf("listner 1883", "a.conf"));
+    CHECK(is_mosquitto_conf("# nothing\n", "/etc/mosquitto.conf"));
+    CHECK_FALSE(is_mosquitto_conf("# nothing\n", "/etc/mosquitto/quorate.conf"));
+}
+
+TEST_CASE("without a listener, anybody on loopback may connect", "[mosquitto]") {
+    const Converted plain = converted("max_connections -1\n");
+    CHECK(plain.urls() == Names{"tcp://127.0.0.1:1883", "tcp://[::1]:1883"});
+    CHECK(plain.config.allow_anonymous());
+    CHECK(plain.warnings.empty());
+    CHECK(plain.config.metrics.listen.empty());
+    CHECK_FALSE(converted("allow_anonymous false\npassword_file /p").config.allow_anonymous());
+    CHECK(converted("", {}, {{1, 2}}).urls() ==
+          Names{"tcp://127.0.0.1:1", "tcp://[::1]:1", "tcp://127.0.0.1:2", "tcp://[::1]:2"});
+    CHECK(converted("listener 5", {}, {{1}}).warns("m.conf:1: listener: -p is ignored"));
+}
+
+TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]") {
+    const std::map<std::string, Names> cases = {
+        {"listener 1883", {"tcp://*:1883"}},
+        {"listener 1883 # all", {"tcp://*:1883"}},
+        {"listener 1 ::", {"tcp://[::]:1"}},
+        {"listener 1\nsocket_domain ipv4", {"tcp://0.0.0.0:1"}},
+        {"listener 1 localhost\nsocket_domain ipv6", {"tcp://[::1]:1"}},
+        {"listener 1 broker.example", {"tcp://192.0.2.1:1", "tcp://[2001:db8::1]:1"}},
+        {"listener 1\nbind_interface eth0", {"tcp://192.0.2.7:1", "tcp://[2001:db8::7]:1"}},
+        {"listener 1 0.0.0.0\nbind_interface eth0", {"tcp://192.0.2.7:1"}},
+        {"listener 0 run/m.sock", {"unix:///home/ann/run/m.sock"}},
+        {"port 2\nlistener 1\nprotocol websockets", {"ws://*:1/*", "tcp://*:2"}},
+        {"bind_address 127.0.0.1", {"tcp://127.0.0.1:1883"}},
+        {"certfile /c\nkeyfile /k\nlistener 1", {"tcp://*:1", "tls://*:1883"}},
+        {"listener 1\nlistener 2\nprotocol http_api", {"tcp://*:1"}}};
+    for (const auto& [text, urls] : cases) {
+        const Converted made = converted(text);
+        CHECK(made.urls() == urls);
+        CHECK_FALSE(made.config.allow_anonymous());
+    }
+    CHECK(converted("listener 1").warns("no client can connect"));
+    CHECK(converted("listener 0 /s").config.listeners[0].socket_mode == 0770);
+    CHECK(converted("protocol websockets").config.listeners[0].origins == Names{"*"});
+}
+
+TEST_CASE("TLS directives become the listener's options", "[mosquitto]") {
+    const Config config = converted(R"(password_file /users
+psk_file /keys
+listener 1
+certfile /my "certs"/a\b.pem
+keyfile "/k # 1"  # the key
+capath /cas
+crlfile /crl
+require_certificate true
+use_subject_as_username true
+tls_version tlsv1.3
+ciphers HIGH:!aNULL
+ciphers_tls1.3 TLS_AES_128_GCM_SHA256
+listener 2
+psk_hint null
+use_identity_as_username true
+)")
+                              .config;
+    const ListenerConfig& first = config.listeners.at(0);
+    CHECK(first.tls.cert == R"(/my "certs"/a\b.pem)");
+    CHECK(first.tls.key == "/k # 1");
+    CHECK(first.tls.ca_dir == "/cas");
+    CHECK(first.tls.crl == "/crl");
+    CHECK(first.tls.verify_client == VerifyClient::Require);
+    CHECK(first.tls.min_version == TlsVersionOption::Tls13);
+    CHECK(first.tls.ciphers == "HIGH:!aNULL");
+    CHECK(first.tls.ciphersuites == "TLS_AES_128_GCM_SHA256");
+    CHECK(first.auth.certificate_name == CertificateNameOption::Subject);
+    CHECK(config.listeners.at(1).tls.psk_file == "/keys");
+    CHECK(config.listeners.at(1).tls.psk_hint == "null");
+    CHECK(config.auth.password_file.empty());
+}
+
+TEST_CASE("per_listener_settings decides whose the access directives are", "[mosquitto]") {
+    const std::string rest =
+        "listener 1\nallow_anonymous true\nlistener 2\npassword_file /p\nacl_file /a\n";
+    const Config shared = converted(rest).config;
+    CHECK(shared.allow_anonymous(shared.listeners.at(1)));
+    CHECK(shared.auth.password_file == "/p");
+    CHECK(shared.auth.acl == "/a");
+    const Config own = converted("per_listener_settings true\n" + rest).config;
+    CHECK(own.listeners.at(0).auth == ListenerAuth{{}, AllowAnonymous::Yes});
+    CHECK(own.listeners.at(1).auth == ListenerAuth{{}, AllowAnonymous::No, "/p", "/a"});
+    CHECK(own.auth.acl.empty());
+    CHECK(converted("per_listener_settings true\nacl_file /a\nlistener 1")
+              .warns("m.conf:2: acl_file: has no effect"));
+}
+
+TEST_CASE("include_dir reads files in mosquitto's order, each from the start", "[mosquitto]") {
+    const Files files = {{"/etc/d/b.conf", "listener 4"},   {"/etc/d/B.conf", "listener 3"},
+                         {"/etc/d/a.conf", "listener 2"},   {"/etc/d/0.conf", "include_dir /etc/d"},
+                         {"/etc/d/a.conf.off", "plugin x"}, {"/etc/d/c.conf", "max_qos 2"}};
+    const Converted made = converted("listener 1\ninclude_dir d\nprotocol websockets", files);
+    CHECK(made.urls() == Names{"ws://*:1/*", "tcp://*:2", "tcp://*:3", "tcp://*:4"});
+    CHECK(made.warns("/etc/d/0.conf:1: include_dir: ignored"));
+    CHECK(made.warns("/etc/d/c.conf:1: max_qos: has no effect"));
+    Files many;
+    for (int i = 0; i < 257; ++i)
+        many["/d/" + std::to_string(i) + ".conf"] = "";
+    CHECK(refusal("include_dir /d", many).ends_with("limit of 256 included files"));
+}
+
+TEST_CASE("limits keep mosquitto's units and its values for no limit", "[mosquitto]") {
+    const auto mqtt = [](const std::string& text) { return converted(text).config.mqtt; };
+    CHECK(mqtt("persistent_client_expiration 2m").session_expiry_max == 60 * 24h);
+    CHECK(mqtt("persistent_client_expiration 2w").session_expiry_max == 14 * 24h);
+    CHECK(mqtt("persistent_client_expiration 1y").session_expiry_max == 365 * 24h);
+    CHECK(mqtt("max_inflight_messages 0").max_inflight == 65'535);
+    CHECK(mqtt("max_queued_messages 0").max_queued_messages == 4'294'967'295);
+    CHECK(mqtt("max_queued_messages 7").queue_full == QueueFullOption::DropNewest);
+    CHECK(mqtt("max_queued_bytes 0").max_queued_bytes == mib(1U << 20U));
+    CHECK(mqtt("message_size_limit 0").max_packet_size.value == 268'435'460);
+    CHECK(mqtt("message_size_limit 0\nmax_packet_size 500").max_packet_size.value == 500);
+    CHECK(mqtt("message_size_limit 1000").max_packet_size.value == 2024);
+    CHECK(mqtt("max_keepalive 0").server_keep_alive == kNever);
+    CHECK(mqtt("max_keepalive 90").server_keep_alive == 90s);
+    CHECK(mqtt("sys_interval 0").sys_interval == kNever);
+    CHECK(mqtt("listener 1\nmaximum_qos 1").max_qos == 1);
+    CHECK(converted("listener 1\nmax_qos 1\nlistener 2").warns(":2: max_qos: cannot differ"));
+    CHECK(converted("max_packet_size 20").warns("128 is used"));
+    CHECK(converted("listener 1\nmax_connections -1").config.listeners[0].max_connections ==
+          10'000'000);
+}
+
+TEST_CASE("the data directory and the log follow the file", "[mosquitto]") {
+    const Converted made = converted(
+        "persistence_location /var/m\nlog_dest stdout\nlog_dest file /var/m.log\n"
+        "log_type error\nlog_type warning\npersistence false");
+    CHECK(made.config.node.data_dir == "/var/m/quorate-data");
+    CHECK(made.config.log.file == "/var/m.log");
+    CHECK(made.config.log.level == LogLevelOption::Warn);
+    CHECK(made.warns(":2: log_dest: ignored"));
+    CHECK(made.warns(":6: persistence: ignored"));
+    CHECK(converted("persistence_file b.db").config.node.data_dir == "./quorate-data-b");
+}
+
+TEST_CASE("a bridge is named once, without its secrets", "[mosquitto]") {
+    const Converted made = converted("connection a\naddress b\nremote_password hunter2\ntopic #");
+    CHECK(
+        made.warnings.starts_with("/etc/m.conf:1: connection: ignored with its directives up to "
+                                  "line 4: outgoing bridges are not supported"));
+    CHECK_FALSE(made.warns("hunter2"));
+}
+
+TEST_CASE("what affects access or is wrong stops the start at its line", "[mosquitto]") {
+    for (const std::string line : {"plugin /p.so",
+                                   "auth_plugin /p.so",
+                                   "mount_point a/",
+                                   "clientid_prefixes a",
+                                   "use_username_as_clientid true",
+                                   "accept_protocol_versions 5",
+                                   "tls_keyform engine",
+                                   "require_certificate true",
+                                   "use_identity_as_username true",
+                                   "certfile /c",
+                                   "allow_anonymous maybe",
+                                   "max_packet_size 10MB",
+                                   "password_file",
+                                   "acl_file \"/a",
+                                   "persistent_client_expiration 5",
+                                   "persistent_client_expiration m",
+                                   "listener 65536",
+                                   "listener 0",
+                                   "listener 2 absent.example",
+                                   "bind_interface absent",
+                                   "protocol sn",
+                                   "include_dir /absent",
+                                   "topic # both",
+                                   "log_dest file",
+                                   "max_qos 3",
+                                   "port 0"}) {
+        const std::string start = "m.conf:2: " + line.substr(0, line.find(' ')) + ": ";
+        CHECK(refusal("listener 1\n" + line).substr(0, start.size()) == start);
+    }
+    CHECK(refusal("\nlistner\x1b 1") == "m.conf:2: unknown mosquitto directive \"listner?\"");
+    CHECK(refusal("acl_file a\nper_listener_settings true").starts_with("m.conf:2: "));
+    CHECK(refusal("psk_file k\npassword_file p\nlistener 1\npsk_hint h").starts_with("m.conf:4: "));
+    CHECK(converted("use_username_as_clientid false\naccept_protocol_versions 5, 4,3\n"
+                    "memory_limit 0\ntls_keyform pem")
+              .warnings.empty());
+}
+
+TEST_CASE("docs/mosquitto-conf.md has the table of directives", "[mosquitto]") {
+    const Result<std::string> page = read_text_file(QUORATE_MOSQUITTO_PAGE, 1U << 20U);
+    REQUIRE(page.ok());
+    const std::map<Support, std::string> results = {{Support::Honoured, "honoured"},
+                                                    {Support::NotNeeded, "not needed"},
+                                                    {Support::Ignored, "warning"},
+                                                    {Support::Refused, "stops the start"}};
+    const std::string tables = page->substr(page->find("\n## Directives"));
+    std::size_t rows = 0;
+    for (const Directive& each : directives()) {
+        std::string row = "`" + std::string(each.name) + "`";
+        if (each.scope != Scope::Bridge) {
+            row.insert(0, "\n| ").append(" | ").append(results.at(each.support));
+            if (!each.harmless.empty()) row.append(" unless `").append(each.harmless).append("`");
+            row.append(" | ").append(each.note).append(" |\n");
+            ++rows;
+        }
+        INFO(row);
+        CHECK(tables.find(row) != std::string::npos);
+    }
+    for (std::size_t at = 0; (at = tables.find("\n| `", at + 1)) != std::string::npos;)
+        --rows;
+    CHECK(rows == 0);
+}
+
+}  // namespace quorate::broker::mosquitto_conf
