@@ -4,6 +4,8 @@ import base64
 import hashlib
 import hmac
 import json
+import os
+import subprocess
 
 
 def url64(data):
@@ -17,3 +19,25 @@ def jwt(secret, **claims):
 
 def key_set(*secrets):
     return json.dumps({"keys": [{"kty": "oct", "k": url64(each)} for each in secrets]})
+
+
+class EdwardsKey:
+    """An Ed25519 key with a `kid`, made and used by the openssl command."""
+
+    def __init__(self, folder, kid):
+        self.kid, self.path = kid, os.path.join(folder, f"{kid}.key")
+        self.openssl("genpkey", "-algorithm", "ed25519", "-out", self.path)
+        public = self.openssl("pkey", "-in", self.path, "-pubout", "-outform", "DER")[-32:]
+        self.jwk = {"kty": "OKP", "crv": "Ed25519", "kid": kid, "x": url64(public)}
+
+    @staticmethod
+    def openssl(*arguments):
+        return subprocess.run(["openssl", *arguments], check=True, capture_output=True).stdout
+
+    def token(self, **claims):
+        parts = ({"alg": "EdDSA", "kid": self.kid}, {"sub": "ann", "exp": 4e9, **claims})
+        text = ".".join(url64(json.dumps(part).encode()) for part in parts)
+        with open(self.path + ".in", "w", encoding="ascii") as out:
+            out.write(text)
+        return text + "." + url64(self.openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.path,
+                                               "-in", self.path + ".in"))

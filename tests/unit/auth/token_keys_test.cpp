@@ -196,9 +196,9 @@ TEST_CASE("A malformed or weak key is skipped, and named", "[auth][jwt]") {
         CHECK(bad(set_of(wrong)).find("; keys: skipped key 1: expected ") != std::string::npos);
     }
     const std::string weak = SigningKey("RSA-1024").jwk(R"(,"kid":"old\u001b")");
-    CHECK(
-        good(set_of(weak + "," + whole)).skipped().at(0) ==
-        R"(keys: skipped key 1 (kid "old\u001b"): expected an RSA key of 2048 to 8192 bits, got 1024)");
+    CHECK(good(set_of(weak + "," + whole)).skipped().at(0) ==
+          R"(keys: skipped key 1 (kid "old\u001b"): )"
+          "expected an RSA key of 2048 to 8192 bits, got 1024");
 }
 
 TEST_CASE("A file that is no key set is refused with the cause or the limit", "[auth][jwt]") {
