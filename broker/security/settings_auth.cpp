@@ -8,6 +8,7 @@
 #include "broker/auth/key_url.h"
 #include "broker/auth/secret.h"
 #include "broker/content/content_text.h"
+#include "proto/base/environment.h"
 
 namespace quorate::broker {
 namespace {
@@ -151,6 +152,8 @@ AuthFiles read_auth_files(const Config& config, const AuthSecrets& secrets,
     if (config.auth.ban_file.empty()) return files;
     Result<BanList> bans = read_bans(config.auth.ban_file);
     if (bans) {
+        for (const std::string& warning : bans->warnings(SystemClock().wall()))
+            problems.push_back({"auth.ban_file", warning, "", true});
         files.bans = std::make_shared<const BanList>(std::move(bans).value());
     } else {
         problems.push_back({"auth.ban_file", bans.error().message});
