@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from lib.case import quorate_only
-from lib.certs import make_authority, make_leaf
+from lib.certs import make_authority, make_leaf, save_as_utf16
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.wait import wait_until
 
@@ -30,6 +30,10 @@ class MutualTls(unittest.TestCase):
                              "cluster.tls.ca": self.authority[0]})
 
     def test_nodes_with_certificates_of_their_own_form_a_cluster_that_serves(self):
+        # As Windows PowerShell saves them.
+        for option in ("cluster.tls.cert", "cluster.tls.key", "cluster.tls.ca"):
+            options = self.nodes[2].options
+            options[option] = save_as_utf16(options[option], options[option] + ".wide")
         self.nodes.start()
         writer, reader = self.nodes[0].client(), self.nodes[2].client()
         reader.connect("reader")

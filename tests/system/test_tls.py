@@ -4,14 +4,17 @@ import os
 import shutil
 import ssl
 import subprocess
+import time
 import unittest
 
 from lib import transport
 from lib.case import quorate_only
-from lib.certs import make_authority, make_leaf
+from lib.certs import make_authority, make_leaf, revoke, save_as_utf16
 from lib.client import Client
 from lib.file_broker import FileBroker
-from lib.wait import wait_until
+from lib.nodes import CTL
+from lib.transport_cases import VERSIONS, Device
+from lib.wait import let_pass, wait_until
 
 MOSQUITTO_PUB, MOSQUITTO_SUB = shutil.which("mosquitto_pub"), shutil.which("mosquitto_sub")
 KEY = "7f" * 16
@@ -64,6 +67,58 @@ class TlsFiles(unittest.TestCase):
         with self.assertRaises((OSError, AssertionError, EOFError)):
             self.connect(broker, "c", made.client_context(True))
         before.ping()
+
+    def test_versions_and_a_ca_directory_are_reloaded(self):
+        broker = self.broker(verify_client="require", ca="", ca_dir="cas")
+        made, folder = broker.certificates, os.path.join(broker.home, "cas")
+        os.mkdir(folder)
+        shutil.copy(make_authority(made.folder, "ca2")[0], folder)
+        broker.start()
+
+        def visits():
+            return [Device(broker, made.client, version).visit() for version in VERSIONS]
+        self.assertEqual(visits(), ["refused", "refused"])
+        shutil.copy(made.authority[0], folder)
+        broker.listener_extra["tls_options"]["min_version"] = "1.3"
+        broker.reload()
+        self.assertEqual(visits(), ["refused", "new"])
+
+    def test_a_session_is_not_resumed_once_revoked_or_once_the_crl_has_expired(self):
+        broker = self.broker(verify_client="require")
+        made = broker.certificates
+        broker.listener_extra["tls_options"]["crl"] = revoke(made.folder, made.authority)
+        broker.start()
+        revoked = [Device(broker, made.client, version) for version in VERSIONS]
+        self.assertEqual([each.visit() for each in revoked * 2], ["new"] * 2 + ["resumed"] * 2)
+        other = make_leaf(made.folder, "other", made.authority)
+        for life in (2, 8, 32):  # longer only on a machine that is too busy
+            soonest = int(time.time()) + life
+            revoke(made.folder, made.authority, made.client, seconds=life)
+            latest = time.time() + life
+            broker.hang_up()
+            sound = [Device(broker, other, version) for version in VERSIONS]
+            visits = [each.visit() for each in revoked + sound * 2]
+            if time.time() < soonest:
+                break
+        self.assertEqual(visits, ["refused"] * 2 + ["new"] * 2 + ["resumed"] * 2)
+        let_pass(max(0.0, latest + 0.1 - time.time()))
+        self.assertEqual([each.visit() for each in sound], ["refused"] * 2)
+
+    def test_the_admin_api_reads_and_renews_files_in_utf16(self):
+        broker = self.broker()
+        made = broker.certificates
+        names = [os.path.join(broker.home, name) for name in ("admin.crt", "admin.key")]
+        broker.options.update({"admin.tls.cert": names[0], "admin.tls.key": names[1]})
+        for number, name in enumerate(("ca2", "ca3")):
+            authority = make_authority(made.folder, name)
+            for source, target in zip(make_leaf(made.folder, "admin", authority), names):
+                save_as_utf16(source, target)
+            if number == 0:
+                broker.start()
+            command = [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "--cacert", authority[0],
+                       "role", "show"]
+            wait_until(lambda: subprocess.run(command, capture_output=True, timeout=60,
+                                              check=False).returncode == 0, f"signed by {name}")
 
     @unittest.skipUnless(MOSQUITTO_PUB, "mosquitto_pub is not installed")
     def test_a_device_with_a_shared_key_is_the_user_of_its_identity(self):

@@ -3,6 +3,7 @@
 import os
 import ssl
 import subprocess
+import time
 
 
 def run(*arguments):
@@ -17,11 +18,12 @@ def make_authority(folder, name="ca"):
     return cert, key
 
 
-def make_leaf(folder, name, authority, subject_alt="DNS:localhost,IP:127.0.0.1", days="2"):
+def make_leaf(folder, name, authority, subject_alt="DNS:localhost,IP:127.0.0.1", days="2",
+              curve="P-256"):
     """Certificate and key signed by `authority` (cert, key)."""
     key, cert = os.path.join(folder, f"{name}.key"), os.path.join(folder, f"{name}.crt")
     request, extensions = os.path.join(folder, f"{name}.csr"), os.path.join(folder, f"{name}.ext")
-    run("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+    run("req", "-new", "-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-nodes",
         "-subj", f"/CN={name}", "-keyout", key, "-out", request)
     with open(extensions, "w", encoding="ascii") as out:
         out.write(f"subjectAltName={subject_alt}\n")
@@ -30,19 +32,46 @@ def make_leaf(folder, name, authority, subject_alt="DNS:localhost,IP:127.0.0.1",
     return cert, key
 
 
-def revoke(folder, authority, *leaves):
-    """The file of a revocation list of `authority` with just these."""
+def make_expiring(folder, name, authority, end, is_authority=False):
+    """Like make_leaf, but valid until `end`, in seconds since the epoch."""
+    stem = os.path.join(folder, name)
+    with open(f"{stem}.index", "w", encoding="ascii"):
+        pass
+    with open(f"{stem}.cnf", "w", encoding="ascii") as out:
+        out.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={stem}.index\nnew_certs_dir={folder}\n"
+                  "rand_serial=yes\ndefault_md=sha256\npolicy=any\nx509_extensions=kind\n"
+                  f"[any]\ncommonName=supplied\n[kind]\n"
+                  f"basicConstraints=CA:{'true' if is_authority else 'false'}\n")
+    run("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+        "-subj", f"/CN={name}", "-keyout", f"{stem}.key", "-out", f"{stem}.csr")
+    run("ca", "-batch", "-config", f"{stem}.cnf", "-cert", authority[0], "-keyfile", authority[1],
+        "-enddate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(end)), "-in", f"{stem}.csr",
+        "-out", f"{stem}.crt")
+    return f"{stem}.crt", f"{stem}.key"
+
+
+def revoke(folder, authority, *leaves, seconds=2 * 86400):
+    """The file of a revocation list of `authority` with just these, valid for `seconds`."""
     settings, made = os.path.join(folder, "ca.cnf"), authority[0] + ".crl"
     with open(os.path.join(folder, "index.txt"), "w", encoding="ascii"):
         pass
     with open(settings, "w", encoding="ascii") as out:
         out.write(f"[ca]\ndefault_ca=own\n[own]\ndatabase={folder}/index.txt\n"
-                  "default_md=sha256\ndefault_crl_days=2\n")
+                  "default_md=sha256\n")
     common = ["-config", settings, "-cert", authority[0], "-keyfile", authority[1]]
     for leaf in leaves:
         run("ca", *common, "-revoke", leaf[0])
-    run("ca", *common, "-gencrl", "-out", made)
+    run("ca", *common, "-gencrl", "-crlsec", str(seconds), "-out", made)
     return made
+
+
+def save_as_utf16(source, target):
+    with open(source, encoding="ascii") as plain:
+        text = plain.read()
+    with open(target + ".new", "w", encoding="utf-16", newline="\r\n") as out:
+        out.write(text)
+    os.replace(target + ".new", target)
+    return target
 
 
 class Certificates:

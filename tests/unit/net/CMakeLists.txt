@@ -4,7 +4,8 @@ quorate_library(quorate_net_support
     PRIVATE_DEPS OpenSSL::SSL OpenSSL::Crypto)
 quorate_test(net_stages_test
     SOURCES http_upgrade_test.cpp output_buffer_test.cpp proxy_protocol_test.cpp
-            psk_keys_test.cpp ticket_keys_test.cpp tls_identity_test.cpp tls_stream_test.cpp websocket_stream_test.cpp
+            pem_file_test.cpp psk_keys_test.cpp ticket_keys_test.cpp tls_identity_test.cpp
+            tls_protocol_test.cpp tls_stream_test.cpp websocket_stream_test.cpp
     DEPS quorate_net quorate_net_support OpenSSL::SSL OpenSSL::Crypto)
 quorate_test(net_test
     SOURCES connect_limiter_test.cpp connection_test.cpp cost_test.cpp event_loop_test.cpp

@@ -196,7 +196,7 @@ TEST_CASE("without origins a page may connect to the host that it came from") {
         rules.local = local;
         Fields fields;
         fields.host = "Host: " + host + "\r\n";
-        fields.more = "Origin: " + origin + "\r\n";
+        fields.more = "User-Agent: Mozilla/5.0\r\nOrigin: " + origin + "\r\n";
         return ask(fields.text(), rules).status();
     };
     CHECK(asked("https://Mqtt.example", "mqtt.example:8084") == "101");
@@ -208,6 +208,39 @@ TEST_CASE("without origins a page may connect to the host that it came from") {
     // Its name has come to mean this machine.
     CHECK(asked("http://evil.example", "evil.example:8083", true) == "403");
     CHECK(asked("http://localhost", "mqtt.example") == "403");
+}
+
+TEST_CASE("a library may send the address that it dials as Origin, and a rebound page may not") {
+    UpgradeRules rules;
+    rules.origins = {"https://app.example"};
+    const auto asked = [&](const std::string& origin, const std::string& host,
+                           const std::string& more = "") {
+        Fields fields;
+        fields.host = "Host: " + host + "\r\n";
+        fields.more = more + "Origin: " + origin + "\r\n";
+        return ask(fields.text(), rules).status();
+    };
+    CHECK(asked("https://mqtt.example:8083", "mqtt.example:8083") == "101");
+    CHECK(asked("http://mqtt.example:8083", "mqtt.example:8083") == "101");
+    CHECK(asked("https://mqtt.example:443", "mqtt.example") == "101");
+    CHECK(asked("https://::1:8083", "::1:8083") == "101");
+    CHECK(asked("http://mqtt.example:80", "mqtt.example:8083") == "403");
+    CHECK(asked("http://evil.example:8083", "evil.example:8083", "User-Agent: Mozilla/5.0\r\n") ==
+          "403");
+    rules.local = true;
+    CHECK(asked("http://127.0.0.1:8083", "127.0.0.1:8083") == "101");
+    CHECK(asked("https://mqtt.example:443", "mqtt.example") == "101");
+    CHECK(asked("http://evil.example:8083", "evil.example:8083") == "403");
+}
+
+TEST_CASE("an empty body is no body, and the path /* stands for every path") {
+    Fields fields;
+    fields.more = "Content-Length: 0\r\n";
+    CHECK(ask(fields.text()).status() == "101");
+    UpgradeRules rules;
+    rules.path = "/*";
+    fields.line = "GET /any/path?x HTTP/1.1";
+    CHECK(ask(fields.text(), rules).status() == "101");
 }
 
 TEST_CASE("compression is never agreed to") {

@@ -114,3 +114,11 @@ TEST_CASE("an incomplete PROXY header waits for more") {
     CHECK(parse("PROXY TCP4 192.0").state() == ProxyParser::State::NeedMore);
     CHECK(parse(kSignature).state() == ProxyParser::State::NeedMore);
 }
+
+TEST_CASE("an IPv4-mapped source is the IPv4 address") {
+    const auto plain = parse("PROXY TCP4 203.0.113.7 10.0.0.1 1 2\r\n").source();
+    CHECK(parse("PROXY TCP6 ::ffff:203.0.113.7 ::ffff:10.0.0.1 1 2\r\n").source() == plain);
+    const std::string mapped = std::string(10, '\0') + "\xFF\xFF\xCB\0\x71\x07"s;
+    CHECK(parse(version_2(1, 0x21, mapped + mapped + "\0\1\0\2"s)).source() == plain);
+    CHECK(source_of("PROXY TCP6 1::ffff:cb00:7107 ::1 1 2\r\n") == "[1::ffff:cb00:7107]:1");
+}

@@ -80,11 +80,30 @@ TEST_CASE("beside certificates a key proves an identity only when it was used", 
            passed_over.server.peer()->psk_identity.empty()));
 }
 
+TEST_CASE("keys are read as people write them", "[tls][psk]") {
+    const std::string text =
+        GENERATE(as<std::string>(), "pump 7:abcd", "\xEF\xBB\xBFpump 7:ABCD\r\n",
+                 "\t pump 7 : abcd \t\n\n", "pump 7:abcd # since 12:30", "\"pump 7\":'abcd'",
+                 "pump 7:0xabcd", std::string("\xFF\xFEp\0u\0m\0p\0 \0007\0:\0a\0b\0c\0d\0", 24));
+    const auto keys = PskKeys::parse(text, "f");
+    REQUIRE(keys.ok());
+    CHECK((*keys)->find("pump 7") == "\xAB\xCD");
+}
+
+TEST_CASE("a short key is accepted with a warning", "[tls][psk]") {
+    const auto keys = PskKeys::parse("pump #1:" + kHex + "\nodd:abc\n", "f");
+    REQUIRE(keys.ok());
+    CHECK((*keys)->find("pump #1") == kKey);
+    CHECK((*keys)->find("odd") == "\x0A\xBC");
+    CHECK((*keys)->warning().starts_with("f:2: a key of fewer than 16 bytes"));
+    CHECK((*PskKeys::parse("a:" + kHex, "f"))->warning().empty());
+}
+
 TEST_CASE("a line that is no key refuses the file, and is named without it", "[tls][psk]") {
     Certificates certificates;
-    for (const std::string& bad :
-         {std::string(), std::string("a"), ":" + kHex, "a:" + kHex.substr(2), "a:" + kHex + "0",
-          "a:x" + kHex.substr(1), "b:" + kHex, std::string("a\x01:") + kHex}) {
+    for (const std::string& bad : {std::string(), std::string("a"), ":" + kHex, std::string("a:"),
+                                   "a:" + std::string(514, '1'), "a:x" + kHex.substr(1),
+                                   "b:" + kHex, std::string("a\x01:") + kHex}) {
         const auto loaded = PskKeys::load(write(certificates, "b:" + kHex + "\n" + bad + "\n"));
         INFO(bad);
         CHECK(loaded.ok() == bad.empty());
