@@ -95,7 +95,7 @@ CURLcode set_trust(CURL* it, std::string ca) {
         curl_easy_setopt(it, CURLOPT_CAPATH, nullptr);
         return curl_easy_setopt(it, CURLOPT_CAINFO_BLOB, &blob);
     }
-    for (const char* name : {"SSL_CERT_FILE", "CURL_CA_BUNDLE"}) {  // the later one wins
+    for (const char* name : {"CURL_CA_BUNDLE", "SSL_CERT_FILE"}) {  // the later one wins
         if (const char* const file = path_from_environment(name))
             curl_easy_setopt(it, CURLOPT_CAINFO, file);
     }
