@@ -112,12 +112,13 @@ class Secrets(UsersCase):
             quorate("--hash-password", form, "--hash-as", "scram-sha-256", given=data)[1]
             for form, data in forms.items()))
         self.assertEqual(self.code(broker, "plain", PASSWORD.strip()), 0x86)
+        url = f"tcp://127.0.0.1:{broker.ports['tcp']}"
         for form, data in forms.items():
             with self.subTest(form):
                 self.assertEqual(self.code(broker, form, PASSWORD), 0)
                 code, _, err = quoratectl(
-                    broker, "publish", "t", "x", "--broker", f"tcp://127.0.0.1:{broker.ports['tcp']}",
-                    "--user", "plain", "--password-file", write(broker.home, "password", data))
+                    broker, "publish", "t", "x", "--broker", url, "--user", "plain",
+                    "--password-file", write(broker.home, "password", data))
                 self.assertEqual(code, 0, err)
 
     def test_a_token_is_the_same_in_every_encoding(self):
