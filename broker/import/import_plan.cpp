@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -52,6 +53,7 @@ class Planner {
     void add_queue(const MosquittoSession& source, ImportedSession& session);
     void order_sent(ImportedSession& session);
     [[nodiscard]] std::string_view owner_of(const MosquittoSession& source);
+    [[nodiscard]] bool has_listener(uint16_t port) const;
     // False when a client of that listener has no identity here, whatever name it sends.
     [[nodiscard]] bool authenticates(uint16_t port) const;
     [[nodiscard]] bool expired(uint32_t message) const {
@@ -68,6 +70,9 @@ class Planner {
     ImportPlan plan_;
     std::vector<std::pair<uint16_t, bool>> listeners_;  // port, and whether it authenticates
     bool anonymous_allowed_ = false;
+    // Newer versions of mosquitto store no port for an offline client, but one for its messages.
+    std::unordered_map<std::string_view, uint16_t> publisher_ports_;
+    uint64_t owners_of_unknown_listener_ = 0;
 };
 
 ImportPlan Planner::run() {
@@ -82,13 +87,24 @@ ImportPlan Planner::run() {
         add_retained(index);
     for (const MosquittoSession& session : db_.sessions)
         add_session(session);
+    const bool some_open =
+        std::ranges::any_of(listeners_, [](const auto& each) { return !each.second; });
+    if (some_open && owners_of_unknown_listener_ != 0) {
+        plan_.notes.push_back(fmt::format(
+            "{} sessions belong to a user, and their listener is unknown; they cannot be resumed "
+            "through a listener without authentication",
+            owners_of_unknown_listener_));
+    }
     return std::move(plan_);
 }
 
+bool Planner::has_listener(uint16_t port) const {
+    return port != 0 &&
+           std::ranges::any_of(listeners_, [port](const auto& each) { return each.first == port; });
+}
+
 bool Planner::authenticates(uint16_t port) const {
-    const bool known = port != 0 && std::ranges::any_of(listeners_, [port](const auto& each) {
-                           return each.first == port;
-                       });
+    const bool known = has_listener(port);
     return std::ranges::any_of(listeners_, [&](const auto& each) {
         return each.second && (!known || each.first == port);
     });
@@ -100,6 +116,7 @@ void Planner::add_message(const MosquittoMessage& source) {
         if (!source.topic.starts_with("$SYS/")) ++plan_.counts.unreferenced;
         return;
     }
+    if (source.port != 0 && !source.user.empty()) publisher_ports_[source.client_id] = source.port;
     message.topic = source.topic;
     message.payload = source.payload;
     message.qos = source.qos;
@@ -175,7 +192,10 @@ void Planner::add_session(const MosquittoSession& source) {
 }
 
 std::string_view Planner::owner_of(const MosquittoSession& source) {
-    if (source.user.empty() || !authenticates(source.port)) return {};
+    uint16_t port = source.port;
+    const auto published = publisher_ports_.find(source.client_id);
+    if (port == 0 && published != publisher_ports_.end()) port = published->second;
+    if (source.user.empty() || !authenticates(port)) return {};
     if (source.user_doubtful && anonymous_allowed_) {
         note(source.client_id,
              fmt::format("imported without an owner: the file names {}, but this version of "
@@ -183,6 +203,7 @@ std::string_view Planner::owner_of(const MosquittoSession& source) {
                          quoted_name(source.user)));
         return {};
     }
+    if (!has_listener(port)) ++owners_of_unknown_listener_;
     return source.user;
 }
 

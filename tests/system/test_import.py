@@ -139,9 +139,14 @@ class CraftedFile(AloneCase):
         broker.listener_extra = {
             "ws": {"auth": {"password_file": self.with_users["auth.password_file"]}},
             "tcp": {"auth": {"allow_anonymous": True}}}
-        self.imported(broker, crafted(db.client("pump", user="alice", port=broker.ports["tcp"]),
-                                      db.client("meter", user="bob", port=broker.ports["ws"])))
+        self.imported(broker, crafted(
+            db.message(1, "t", client_id="sensor", user="alice", port=broker.ports["tcp"]),
+            db.client("pump", user="alice", port=broker.ports["tcp"]),
+            db.client("meter", user="bob", port=broker.ports["ws"]),
+            db.client("sensor", user="alice"), db.client("silent", user="bob"), db.retained(1)))
+        self.assertIn("1 sessions belong to a user, and their listener is unknown", self.output)
         self.resume(broker.start(), "pump")
+        self.resume(broker, "sensor")
         self.assert_refused(broker, "meter", "bob")
 
     def test_a_large_file(self):

@@ -41,11 +41,13 @@ def settings(at_shutdown=True):
 
 
 def message(number, topic, payload=b"x", *, qos=1, retain=False, expires_at=0, props=None,
-            order="<"):
-    name = topic.encode()
+            order="<", client_id="", user="", port=0):
+    source, owner, name = client_id.encode(), user.encode(), topic.encode()
     return MESSAGE, (struct.pack(order + "Qq", number, expires_at)
-                     + struct.pack(">IHHHHHBB", len(payload), 0, 0, 0, len(name), 0, qos, retain)
-                     + name + payload + (encode_properties(props) if props else b""))
+                     + struct.pack(">IHHHHHBB", len(payload), 0, len(source), len(owner), len(name),
+                                   port, qos, retain)
+                     + source + owner + name + payload
+                     + (encode_properties(props) if props else b""))
 
 
 def retained(number, order="<"):
