@@ -342,6 +342,7 @@ class Channel {
     mqtt::ProtocolVersion version_ = mqtt::ProtocolVersion::V311;
     bool durable_ : 1 = false;
     bool bridge_ : 1 = false;
+    bool may_overrun_ : 1 = false;      // above the Receive Maximum it waits, as in version 3
     bool attached_ : 1 = false;         // attach() was asked: a detach() is owed
     bool blocked_ : 1 = false;          // the packet in front waits for an event
     bool stalled_ : 1 = false;          // on_bytes() left more than the beginning of a packet

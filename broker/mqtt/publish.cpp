@@ -113,7 +113,7 @@ std::optional<Channel::Step> Channel::check_quota(bool repeat) {
         if (answers_qos2_.size() < 2U * receive_maximum_) return std::nullopt;
         return wait();
     }
-    if (version_ != ProtocolVersion::V5) {
+    if (version_ != ProtocolVersion::V5 || may_overrun_) {
         if (owed < receive_maximum_) return std::nullopt;
         return wait();
     }
