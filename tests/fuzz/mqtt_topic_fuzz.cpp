@@ -39,6 +39,11 @@ class Run {
         if (!text.starts_with("$share/")) {
             require(parsed.has_value() == valid_topic_filter(text));
         }
+        if (const std::optional<ParsedFilter> sent = parse_client_filter(text)) {
+            require(parsed.has_value() && valid_topic_filter(sent->filter));
+            if (sent->shared() && text.starts_with(kQueuePrefix))
+                require(parse_filter("$share/" + std::string(text)).has_value());
+        }
         if (!parsed.has_value()) return;
         require(valid_topic_filter(parsed->filter));
         require(text.ends_with(parsed->filter));

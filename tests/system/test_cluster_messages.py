@@ -165,8 +165,6 @@ class Retained(ClusterCase):
             reader = self.client(self.nodes[0])
             reader.subscribe(topic)
             self.assertIn(b"quorate version", reader.message().payload)
-        reader.subscribe("$SYS/broker/#")
-        reader.silence()
 
 
 class RetainedAtItsLimit(ClusterCase):

@@ -131,8 +131,7 @@ class Sys(BrokerCase):
                     values[packet.topic] = packet.payload
             except Timeout:
                 pass
-            # Each node of a cluster counts its own clients, below its own name.
-            return sum(int(v) for t, v in values.items() if t.endswith("clients/connected"))
+            return int(values.get("$SYS/broker/clients/connected", 0))
         self.wait_for(lambda: connected() >= 1, "connected clients are counted")
         self.assertTrue([t for t in values if t.endswith("/version")], sorted(values))
         self.assertTrue([t for t in values if t.endswith("/uptime")], sorted(values))

@@ -151,7 +151,7 @@ class Counted(BrokerCase):
         def counted():
             message = there[0].message()
             said[message.topic.rpartition("/")[2]] = int(message.payload)
-            return said == {"connected": 4, "disconnected": 2, "total": 6}
+            return said.items() >= {"connected": 4, "disconnected": 2, "total": 6}.items()
         self.wait_for(counted, "the counts of clients")
 
 

@@ -92,6 +92,28 @@ TEST_CASE("UNSUBACK has the identifier of its UNSUBSCRIBE and, in version 5, cod
     CHECK(v3.log() == "<- UNSUBACK 800");
 }
 
+TEST_CASE("A $queue filter is the shared subscription of the group $queue") {
+    for (const char* connect : {kV5, kV3}) {
+        Bench bench;
+        bench.connect(connect).send("SUBSCRIBE 1 $queue/a/#:1 $share/$queue/a/#:1 $queue/:1");
+        CHECK(bench.log() == "subscribe 1 a/#:1:share=$queue a/#:1:share=$queue $queue/:1");
+        bench.send("UNSUBSCRIBE 2 $queue/a/#");
+        CHECK(bench.log() == "unsubscribe 2 a/#:share=$queue");
+    }
+}
+
+TEST_CASE("UNSUBSCRIBE of a $queue filter also removes one that a session stores literally") {
+    AttachOutcome outcome;
+    outcome.durable = true;
+    Bench bench;
+    bench.connect(kV5, outcome).send("UNSUBSCRIBE 1 $queue/a b $queue/c $queue/d $queue/e");
+    CHECK(bench.log() ==
+          "unsubscribe 1 a:share=$queue b c:share=$queue d:share=$queue e:share=$queue "
+          "$queue/a $queue/c $queue/d $queue/e");
+    bench.command("unsubscribed 1 0x11 0x11 0x00 0x11 0x00 0x00 0x11 0x11 0x83");
+    CHECK(bench.log() == "<- UNSUBACK 1 0x00 0x11 0x00 0x11 0x83");
+}
+
 TEST_CASE("A filter over our limits is refused alone, the others are subscribed") {
     std::string deep = "a";
     for (int i = 0; i < 100; ++i) {

@@ -169,6 +169,18 @@ TEST_CASE("levels are what stands between the slashes") {
     }
 }
 
+TEST_CASE("$queue/ is a share prefix from clients, and not in stored filters") {
+    const ParsedFilter sent = parse_client_filter("$queue/a/#").value();
+    CHECK(sent.share_name == "$queue");
+    CHECK(sent.filter == "a/#");
+    CHECK(parse_filter("$queue/a/#").value().filter == "$queue/a/#");
+    CHECK_FALSE(parse_client_filter("$queue/a#").has_value());
+    const std::string longest = "$queue/" + std::string(kTopicBytesMax - 14, 'a');
+    CHECK(parse_client_filter(longest).has_value());
+    CHECK(parse_filter("$share/" + longest).has_value());
+    CHECK_FALSE(parse_client_filter(longest + "a").has_value());
+}
+
 TEST_CASE("limits are those of bytes and of levels, inclusive") {
     const TopicLimits limits{10, 3};
     CHECK(within_limits("a/b/c", limits));
