@@ -7,6 +7,7 @@
 #include <cmath>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <stdexcept>
 #include <string>
@@ -342,6 +343,17 @@ class LinkBuilder final : public valijson::ConstraintBuilder {
     const JsonSchema::Compiled& whole_;
 };
 
+// The JSON Pointer from `from` to `value`, if that is inside it.
+std::optional<std::string> pointer_to(const Json& value, const Json& from) {
+    if (&from == &value) return std::string();
+    if (!from.is_structured()) return std::nullopt;
+    for (const auto& item : from.items()) {
+        if (const auto rest = pointer_to(value, item.value()))
+            return (Json::json_pointer() / item.key()).to_string() + *rest;
+    }
+    return std::nullopt;
+}
+
 // Cuts a schema into parts, and refuses what valijson would pass over. Throws, as that does.
 class Cutter {
   public:
@@ -353,11 +365,17 @@ class Cutter {
         parser.addConstraintBuilder(kLink, std::make_unique<LinkBuilder>(whole_).release());
         place_of(root_);
         while (whole_.parts.size() < found_.size()) {
-            const Json alone = cut_out(*found_[whole_.parts.size()]);
+            current_ = found_[whole_.parts.size()];
+            const Json alone = cut_out(*current_);
             auto& part = whole_.parts.emplace_back();
             part.steps += alone.dump().size() / kBytesAStep;
             parser.populateSchema(Value(alone), part.schema);
         }
+    }
+
+    // Of the subschema that run() failed in, quoted: "#/properties/a".
+    [[nodiscard]] std::string place() const {
+        return Json("#" + pointer_to(*current_, root_).value_or("")).dump(-1, ' ', true);
     }
 
   private:
@@ -444,6 +462,7 @@ class Cutter {
     }
 
     const Json& root_;
+    const Json* current_ = &root_;
     std::string_view file_;
     JsonSchema::Compiled& whole_;
     std::vector<const Json*> found_;  // by place
@@ -468,10 +487,12 @@ Result<JsonSchema> JsonSchema::parse(std::string_view bytes, std::string_view fi
         whole->warnings.add(
             fmt::format("{}: an object has a key twice, and only the last one counts", file));
     }
+    Cutter cutter(root, file, *whole);
     try {
-        Cutter(root, file, *whole).run();
+        cutter.run();
     } catch (const std::exception& failure) {
-        return Error{ErrorCode::InvalidArgument, fmt::format("{}: {}", file, failure.what())};
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("{}: in {:.200}: {}", file, cutter.place(), failure.what())};
     }
     return JsonSchema(std::move(whole));
 }

@@ -144,7 +144,10 @@ TEST_CASE("what other validators read in another way is reported", "[content]") 
     CHECK(schema(R"({"maximum":1,"maximum":2})").warnings().size() == 1);
 }
 
-TEST_CASE("a syntax error of a schema names its line", "[content]") {
+TEST_CASE("a mistake in a schema names its line or its subschema", "[content]") {
+    CHECK(JsonSchema::parse(R"({"properties":{"a/b":{"anyOf":[true,{"type":"Text"}]}}})", "s")
+              .error()
+              .message.starts_with(R"(s: in "#/properties/a~1b/anyOf/1": )"));
     CHECK(JsonSchema::parse("\xEF\xBB\xBF{\r\n// note\r\n}", "s").error().message ==
           "s:2: invalid JSON at column 1: JSON has no comments");
 }
