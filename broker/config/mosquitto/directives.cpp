@@ -61,7 +61,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
     {"psk_hint", Listener, Text, Honoured,
      "tls.psk_hint; needs use_identity_as_username unless the listener is open to all"},
     {"psk_file", Security, Text, Honoured, "tls.psk_file of the listeners with psk_hint"},
-    {"dhparamfile", Listener, Text, NotNeeded, "key exchange uses elliptic curves"},
+    {"dhparamfile", Listener, Text, NotNeeded, "OpenSSL selects the parameters"},
     {"tls_engine", Listener, Unread, Refused, kNoEngines},
     {"tls_engine_kpass_sha1", Listener, Unread, Refused, kNoEngines},
     {"tls_keyform", Listener, Word, Refused, kNoEngines, "pem"},

@@ -313,7 +313,7 @@ class ListenerWriter {
 
     void write_listener(const ListenerUrl& url, const Endpoint& endpoint) {
         const Section& section = *endpoint.section;
-        out_.item("url", yaml_string(url.text()), endpoint.from);
+        out_.item("url", yaml_path(url.text()), endpoint.from);
         if (url.transport == Transport::Unix) out_.put("socket_mode", "\"0770\"");
         if (url.web_socket()) write_origins(section);
         if (const Setting* const proxy = section.find("enable_proxy_protocol")) {

@@ -32,7 +32,7 @@ Machine machine_with(const Files& files) {
                 if (interface == "lo") return Names{"127.0.0.1", "::1"};
                 return interface == "eth0" ? Names{"192.0.2.7", "2001:db8::7"} : Names{};
             },
-            "/home/ann"};
+            "/srv/mqtt"};
 }
 
 struct Converted {
@@ -111,7 +111,7 @@ TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]"
         {"listener 1 broker.example", {"tcp://192.0.2.1:1", "tcp://[2001:db8::1]:1"}},
         {"listener 1\nbind_interface eth0", {"tcp://192.0.2.7:1", "tcp://[2001:db8::7]:1"}},
         {"listener 1 0.0.0.0\nbind_interface eth0", {"tcp://192.0.2.7:1"}},
-        {"listener 0 run/m.sock", {"unix:///home/ann/run/m.sock"}},
+        {"listener 0 run/m.sock", {"unix:///srv/mqtt/run/m.sock"}},
         {"port 2\nlistener 1\nprotocol websockets", {"ws://*:1/*", "tcp://*:2"}},
         {"bind_address 127.0.0.1", {"tcp://127.0.0.1:1883"}},
         {"certfile /c\nkeyfile /k\nlistener 1", {"tcp://*:1", "tls://*:1883"}},

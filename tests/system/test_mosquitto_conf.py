@@ -1,0 +1,126 @@
+"""quorate -c mosquitto.conf, compared with mosquitto on the same files."""
+
+import os
+import pathlib
+import pwd
+import signal
+import stat
+import subprocess
+import unittest
+
+from lib import mosquitto_conf as conf
+from lib import transport
+from lib.broker import BINARY
+from lib.client import Client
+from lib.ports import free_port
+from lib.wait import wait_until
+
+
+def quorate(folder, *arguments):
+    return subprocess.run([BINARY, *arguments], cwd=folder, capture_output=True, text=True,
+                          timeout=60, check=False)
+
+
+class Running(unittest.TestCase):
+    def setUp(self):
+        self.broker = conf.ConfBroker()
+        self.addCleanup(self.broker.stop)
+        self.home = pathlib.Path(self.broker.home)
+        self.path = self.home / "mosquitto.conf"
+
+    def assert_as_expected(self, site):
+        self.assertEqual(site.admitted(), conf.ADMITTED)
+        self.assertEqual(conf.delivered(site, site, site), conf.DELIVERED)
+        self.assertEqual(stat.S_IMODE((site.home / "mqtt.sock").stat().st_mode), 0o770)
+
+    def test_clients_see_the_same_of_mosquitto_the_file_and_its_conversion(self):
+        files = conf.AccessFiles(conf.scratch(self))
+        theirs = conf.Site(conf.scratch(self), files)
+        conf.run_mosquitto(self, theirs.path, theirs.ports["tls"])
+        self.assert_as_expected(theirs)
+        ours = conf.Site(self.home, files)
+        self.broker.start()
+        self.assert_as_expected(ours)
+        self.assertTrue((self.home / "quorate-data").is_dir())
+        self.broker.kill()
+        converted = quorate(self.home, "-c", self.path, "--convert-config")
+        self.assertEqual(converted.returncode, 0, converted.stderr)
+        self.path.write_text(converted.stdout)  # the content decides, not the name
+        self.broker.start()
+        self.assert_as_expected(ours)
+
+    def test_a_container_file_with_websockets_and_a_reload(self):
+        plain, web = free_port(), free_port()
+        text = (f"persistence true\npersistence_location {self.home}/data/\n"
+                f"log_dest file {self.home}/mosquitto.log\npid_file /absent/mosquitto.pid\n"
+                f"listener {plain} localhost\nlistener {web} 127.0.0.1\nprotocol websockets\n")
+        self.path.write_text(text + "allow_anonymous true\n")
+        (self.home / "data").mkdir()
+        (self.home / "data" / "mosquitto.db").touch()
+        self.broker.start()
+        for output in (self.broker.output(), (self.home / "mosquitto.log").read_text()):
+            self.assertIn("mosquitto.conf:4: pid_file: ignored", output)
+            self.assertIn(f"--import-mosquitto {self.home}/data/mosquitto.db", output)
+        stream = transport.WebSocket(transport.open_tcp("127.0.0.1", web), path="/ws",
+                                     extra=["Origin: https://panel.example"])
+        with Client(stream) as browser:
+            connack = browser.connect("b" * 1000, keep_alive=0)
+            self.assertEqual(connack.code, 0)
+            self.assertNotIn("server_keep_alive", connack.props)
+            topic = "/".join(["level-" * 5] * 200)
+            browser.subscribe(topic)
+            browser.publish(topic, b"deep")
+            self.assertEqual(browser.message().payload, b"deep")
+            self.path.write_text(text + "allow_anonymous false\n")
+            self.broker.process.send_signal(signal.SIGHUP)
+            browser.wait_closed()
+
+        def refused():
+            with Client(transport.open_tcp("127.0.0.1", plain)) as client:
+                return client.connect("late").code != 0
+        wait_until(refused, "anonymous clients are refused")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can switch users")
+    def test_root_switches_to_the_user_of_the_file(self):
+        nobody, port = pwd.getpwnam("nobody"), free_port()
+        os.chown(self.home, nobody.pw_uid, nobody.pw_gid)
+        self.path.write_text("user nobody\n")
+        self.broker.arguments += ["-p", str(port)]
+        self.broker.start()
+        status = pathlib.Path(f"/proc/{self.broker.process.pid}/status").read_text()
+        self.assertIn("Uid:" + f"\t{nobody.pw_uid}" * 4, status)
+        self.assertEqual((self.home / "quorate-data").stat().st_gid, nobody.pw_gid)
+        with Client(transport.open_tcp("127.0.0.1", port)) as client:
+            self.assertEqual(client.connect("local").code, 0)
+
+
+class WithoutStarting(unittest.TestCase):
+    def run_with(self, text, *arguments):
+        folder = conf.scratch(self)
+        (folder / "m.conf").write_text(text)
+        return quorate(folder, "--config-file", "m.conf", *arguments)
+
+    def test_the_conversion_names_what_is_lost(self):
+        done = self.run_with("listener 1883\nallow_anonymous true\nconnection up\naddress a\n"
+                             "remote_password hunter2\n", "--convert-config")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn('- url: "tcp://*:1883"  # listener (m.conf:1)\n', done.stdout)
+        self.assertIn("#   m.conf:3: connection: ignored", done.stdout)
+        self.assertIn("quorate: warning: m.conf:3: connection: ignored", done.stderr)
+        self.assertNotIn("hunter2", done.stdout + done.stderr)
+
+    def test_a_refusal_names_the_line_of_the_mosquitto_conf(self):
+        for line in ("mount_point a/", "password_file absent", "listner 1"):
+            with self.subTest(line):
+                done = self.run_with(f"# first\nlistener 1 127.0.0.1\n{line}\n", "--check-config")
+                self.assertEqual((done.returncode, done.stdout), (2, ""))
+                self.assertRegex(done.stderr, r"(?m)^m\.conf:3: ")
+
+    def test_yaml_is_not_converted(self):
+        done = self.run_with("log: {level: info}\n", "--convert-config")
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("m.conf is YAML", done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
