@@ -96,10 +96,7 @@ void add_mosquitto_flags(CLI::App& app, MosquittoFlags& flags) {
     app.add_flag("-v,--verbose", flags.verbose, "Set log.level to debug");
     app.add_flag("-q,--quiet", flags.quiet, "Set log.level to error");
     app.add_flag("-d,--daemon", flags.daemon)->group("");
-    app.add_flag("--convert-config", flags.convert, "Print a mosquitto.conf as YAML and exit")
-        ->needs("--config")
-        ->excludes("--set", "--verbose", "--quiet", "--check-config", "--check-acl", "--restore",
-                   "--import-mosquitto");
+    app.add_flag("--convert-config", flags.convert, "Print a mosquitto.conf as YAML and exit");
 }
 
 using MaybeConversion = std::optional<mosquitto_conf::Conversion>;
@@ -117,7 +114,13 @@ auto mosquitto_converter(const MosquittoFlags& flags, MaybeConversion* kept) {
     };
 }
 
-ExitNow convert_config(ConfigSources sources, const MosquittoFlags& flags) {
+ExitNow convert_config(const StartBroker& start, const MosquittoFlags& flags) {
+    ConfigSources sources = start.sources;
+    if (sources.file.empty() || !sources.sets.empty() || flags.verbose || flags.quiet ||
+        !start.serves()) {
+        return {kBadConfiguration, "",
+                "quorate: --convert-config needs -c FILE, and takes no other flag but -p\n"};
+    }
     MaybeConversion conversion;
     sources.convert = mosquitto_converter(flags, &conversion);
     sources.environment.clear();
@@ -177,7 +180,7 @@ std::string take_over(const mosquitto_conf::Conversion& conversion, StartBroker&
         !std::filesystem::exists(start.config.node.data_dir, ignored)) {
         start.warnings.push_back(fmt::format(
             "{0} is not read; to keep its retained messages and sessions, run once with "
-            "--import-mosquitto {0} while the data directory {1} does not exist",
+            "--import-mosquitto {0} before the first start, or stop Quorate and delete {1} first",
             conversion.database, mosquitto_conf::displayed(start.config.node.data_dir)));
     }
     return {};
@@ -265,7 +268,7 @@ std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
                        "quorate: -d is not supported: Quorate stays in the foreground; remove -d "
                        "and run it from a service manager such as systemd\n"};
     }
-    if (flags.convert) return convert_config(sources, flags);
+    if (flags.convert) return convert_config(start, flags);
     if (const std::string problems = load_and_check(start, flags, check); !problems.empty()) {
         return ExitNow{kBadConfiguration, "", warning_lines(start.warnings) + problems};
     }
