@@ -184,7 +184,8 @@ void add_name_with_hash(std::string_view rest, BanLine& ban) {
 Result<BanLine> parse_ban_line(const TextLine& line) {
     TextLine rest = line;
     const std::string kind = lower_ascii(take_word(rest.text));
-    if (kind != "user" && kind != "client" && kind != "address") return line.error(kBanForm);
+    if (kind != "user" && kind != "client" && kind != "address")
+        return line.error(unknown_word(kBanForm, kind));
     const bool quoted = rest.text.starts_with('"') || rest.text.starts_with('\'');
     const Result<BanParts> parts =
         quoted ? split_quoted(rest) : Result<BanParts>(split_unquoted(rest.text, false));

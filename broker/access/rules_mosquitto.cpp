@@ -45,7 +45,7 @@ class MosquittoReader {
         const std::string word = lower_ascii(take_word(rest));
         if (word == "user") return take_user(line, rest);
         if (word == "topic" || word == "pattern") return take_rule(line, word, rest);
-        return line.error("expected user, topic or pattern");
+        return line.error(unknown_word("expected user, topic or pattern", word));
     }
 
     AccessRules finish() && {

@@ -47,4 +47,10 @@ std::string_view hidden_flaw(std::string_view text) {
     return {};
 }
 
+std::string unknown_word(std::string_view expected, std::string_view word) {
+    const std::string_view flaw = hidden_flaw(word);
+    if (flaw.empty()) return std::string(expected);
+    return fmt::format("{}; {} {}", expected, quoted_text(word), flaw);
+}
+
 }  // namespace quorate::broker

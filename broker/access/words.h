@@ -19,4 +19,7 @@ namespace quorate::broker {
 // Why a name or topic is probably not what its author saw on the screen; empty: no such reason.
 [[nodiscard]] std::string_view hidden_flaw(std::string_view text);
 
+// `expected`, and the hidden flaw of the word that was found instead, if it has one.
+[[nodiscard]] std::string unknown_word(std::string_view expected, std::string_view word);
+
 }  // namespace quorate::broker

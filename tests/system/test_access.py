@@ -283,7 +283,7 @@ class CommandLine(unittest.TestCase):
             self.assertEqual(result.returncode, 2, result)
             self.assertIn(f"auth.acl: invalid ACL file: {broker.rules_path}:", result.stdout)
 
-    def test_doubtful_rules_are_reported_and_an_ended_ban_stops_nothing(self):
+    def test_doubtful_rules_and_bans_are_reported_and_stop_nothing(self):
         broker = AccessBroker('rules:\n- {deny: all, user: "guest*"}\n- {allow: all}\n',
                               {"auth.ban_file": "bans"})
         self.addCleanup(broker.stop)
@@ -297,6 +297,7 @@ class CommandLine(unittest.TestCase):
             outputs.append(result.stdout)
         for output in outputs:
             self.assertEqual(output.count("acl:2: user"), 1, output)
+            self.assertEqual(output.count("bans:2: the ban has ended"), 1, output)
         for client_id, code in (("lost", 0x8A), ("found", 0)):
             client = broker.client()
             self.addCleanup(client.close)

@@ -128,7 +128,8 @@ class Broker:
         entries = []
         for name in self.transports:
             if name == "unix":
-                entries.append({"url": f"unix://{self.socket_path}"})
+                entries.append({"url": f"unix://{self.socket_path}",
+                                **self.listener_extra.get(name, {})})
                 continue
             entry = {"url": f"{name}://127.0.0.1:{self.ports[name]}"}
             if name in ("tls", "wss"):

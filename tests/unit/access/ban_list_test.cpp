@@ -123,6 +123,12 @@ TEST_CASE("A line may list addresses, and mapped ones are IPv4", "[access]") {
         CHECK_FALSE(bans.holds("", "", address(other), seconds(1)));
 }
 
+TEST_CASE("A no-break space after a keyword is named", "[access]") {
+    const auto parsed = BanList::parse("user\u00A0u", "bans");
+    REQUIRE_FALSE(parsed.ok());
+    CHECK(parsed.error().message.find("no-break") != std::string::npos);
+}
+
 TEST_CASE("One bad line refuses the whole list and is named", "[access]") {
     for (const char* wrong :
          {"user", "user ", "mallory", "users mallory", "address 10.0.0.1/8", "address host",

@@ -83,7 +83,7 @@ TEST_CASE("what is wrong with a rule is told with its line", "[access]") {
     CHECK_THAT(refused_rule("{allow: all, qos: 3}"), StartsWith("acl:3: qos"));
     CHECK_THAT(refused_rule("{allow: subscribe, retain: true}"), StartsWith("acl:3: retain"));
     CHECK_THAT(refused_rule("{allow: publish, shared: true}"), StartsWith("acl:3: shared"));
-    CHECK_THAT(refused_rule("{allow: publish, anonymous: 1}"), StartsWith("acl:3: anonymous"));
+    CHECK_THAT(refused_rule("{allow: publish, anonymous: 2}"), StartsWith("acl:3: anonymous"));
     CHECK_THAT(refused_rule("{allow: publish"), StartsWith("acl:"));
 }
 
@@ -135,6 +135,7 @@ TEST_CASE("a line that mosquitto would not read is told with its number", "[acce
     CHECK(refusal("topic read a#\n").starts_with("acl:1: expected a topic filter"));
     CHECK(refusal("topic read # all\n").starts_with("acl:1: expected a topic filter"));
     CHECK(refusal("topic raed # # all\n").starts_with("acl:1: expected read, write"));
+    CHECK(refusal("topic a\nuser\u00A0b\n").find("no-break") != std::string::npos);
     CHECK(refusal("topic\n") == "acl:1: expected a topic");
     CHECK(refusal("# x\nusr ann\ntopic a\n") == "acl:2: expected user, topic or pattern");
 }
