@@ -78,9 +78,10 @@ later source overrides an earlier one. `--set mqtt.max_qos=1` and `QUORATE_MQTT_
 double underscore is a dot) set one option to a YAML value. An empty value keeps the default.
 
 Units: durations `250ms`, `30s`, `1h30m`, `7d`, `2w`, `1y`, `never`; sizes `64KiB`, `1.5GiB`, `10MB`
-or plain bytes; rates `100/s`, `10/min`, or `off` for no limit. Paths may contain `${NAME}` and start
-with `~`. [Configuration](../configuration.md#values) has all spellings. "Changes with" says when a
-new value takes effect: on SIGHUP, at the next start, or only when the data directory is created.
+or plain bytes; rates `100/s`, `10/min`, or `off` for no limit. Paths may contain `${NAME}` and
+start with `~`. [Configuration](../configuration.md#values) has all spellings. "Changes with" says
+when a new value takes effect: on SIGHUP, at the next start, or only when the data directory is
+created.
 )";
 
 struct ListenerKey {

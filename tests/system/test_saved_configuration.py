@@ -2,12 +2,15 @@
 
 import os
 import pathlib
+import subprocess
+import tempfile
 import unittest
 from unittest import mock
 
 from lib.broker import BINARY, Broker, command_line
 from lib.case import quorate_only
 from lib.file_broker import FileBroker
+from lib.nodes import CTL
 
 TEXT = """\
 ---
@@ -73,6 +76,19 @@ class SavedConfiguration(unittest.TestCase):
         self.assertTrue(client.connect("durable", clean=False).session_present)
         self.assertIn("exists under this literal name", broker.output())
         self.assertIn("exists under this literal name", "\n".join(broker.hang_up("ok")))
+
+    def test_quoratectl_decodes_its_contexts_and_limits_their_nesting(self):
+        text = ('{"current": "", "contexts": {"plant": {"servers": ["127.0.0.1:1"], "tls_ca": "",'
+                '\r\n"tls_cert": "", "tls_key": "", "server_name": ""}}}')
+        with tempfile.TemporaryDirectory(prefix="quorate-test-") as folder:
+            file = pathlib.Path(folder, "contexts.json")
+            for saved, good, words in ((text.encode("utf-16"), True, "plant"),
+                                       (b"[" * 100_000, False, "limit of 64")):
+                file.write_bytes(saved)
+                done = subprocess.run([CTL, "context", "list"], capture_output=True, text=True,
+                                      env={"QUORATECTL_CONFIG": str(file)}, timeout=30, check=False)
+                self.assertEqual(done.returncode == 0, good, done.stderr)
+                self.assertIn(words, done.stdout + done.stderr)
 
 
 if __name__ == "__main__":

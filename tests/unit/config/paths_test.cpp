@@ -33,7 +33,7 @@ class PathScene {
     }
     Result<Config> load(const std::string& yaml) {
         write("etc/q.yaml", yaml);
-        return load_config({"etc/q.yaml", {}, {"HOME=/home/q", "DIR=/srv", "EMPTY="}}, nullptr,
+        return load_config({"etc/q.yaml", {}, {"HOME=/users/q", "DIR=/srv", "EMPTY="}}, nullptr,
                            &warnings);
     }
 
@@ -51,8 +51,8 @@ TEST_CASE("variables and ~ are expanded in a path", "[config]") {
     PathScene scene;
     for (const auto& [written, meant] :
          std::vector<std::pair<std::string, std::string>>{{"${DIR}/data", "/srv/data"},
-                                                          {"~/data", "/home/q/data"},
-                                                          {"~", "/home/q"},
+                                                          {"~/data", "/users/q/data"},
+                                                          {"~", "/users/q"},
                                                           {"${UNSET:-/var}/${EMPTY:-d}", "/var/d"},
                                                           {"$${DIR}", "${DIR}"},
                                                           {"./~", "./~"},
@@ -67,7 +67,7 @@ TEST_CASE("variables and ~ are expanded in a path", "[config]") {
     CHECK_FALSE(scene.load("log: {file: '${DIR/q'}").ok());
     CHECK(scene.load("node: {data_dir: $DIR/data}")->node.data_dir == "$DIR/data");
     CHECK(scene.warnings.size() == 1);
-    CHECK(scene.load("listeners: unix://~/s")->listeners[0].url.path == "/home/q/s");
+    CHECK(scene.load("listeners: unix://~/s")->listeners[0].url.path == "/users/q/s");
     CHECK(scene.load("tracing: {target: 'unix:${DIR}/s'}")->tracing.target == "unix:/srv/s");
     CHECK_FALSE(scene.load("listeners: unix://${DIR}/" + std::string(103, 's')).ok());
 }
@@ -102,7 +102,7 @@ TEST_CASE("an input file may be beside the configuration, and outputs do not mov
     CHECK(config.auth.password_file == "users");
     CHECK(config.log.file == "log");
     CHECK(config.node.data_dir == "data");
-    CHECK(config.listeners[0].tls.cert == "/home/q/c");
+    CHECK(config.listeners[0].tls.cert == "/users/q/c");
     CHECK(config.listeners[0].tls.sni[0].key == "etc/k");
     CHECK(scene.warnings ==
           std::vector<std::string>{
