@@ -252,7 +252,7 @@ YamlFault syntax_fault(std::string_view text, const YAML::Exception& failure) {
             return {number, "invalid YAML: remove the Markdown fence (```)"};
         if (line.find('\t') < line.find_first_not_of(" \t"))
             return {number, "invalid YAML: the line is indented with a tab, use spaces"};
-        if (has(kNoBreakSpace) && (number == failed || content.starts_with(kNoBreakSpace)))
+        if (lookalike_in(content) == kNoBreakHint || (number == failed && has(kNoBreakSpace)))
             return {number, fmt::format("invalid YAML: the line has {}", kNoBreakHint)};
         if (number != failed) continue;
         if (has("${")) hint = "; inside [] or {}, put a value with ${...} in quotes";
