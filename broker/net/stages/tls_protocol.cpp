@@ -30,6 +30,7 @@ constexpr std::string_view kDefaultPskSuites =
     "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384";
 // In TLS 1.2 the groups also limit the curve of a client's certificate.
 constexpr std::string_view kDefaultGroups = "X25519:P-256:P-384:P-521";
+constexpr const char* kFastGroups = "X25519:P-256";
 constexpr std::string_view kNeverEnabled = ":!aNULL:!eNULL";
 constexpr std::size_t kListBytesMax = 8'192;
 
@@ -41,6 +42,9 @@ constexpr std::array<std::string_view, 22> kRetiredAlgorithms = {
     "3DES", "DES",  "EXP",  "EXPORT", "EXPORT40", "EXPORT56", "IDEA", "KRB5",
     "LOW",  "MD5",  "RC2",  "RC4",    "SEED",     "SSLv2",    "aDH",  "aECDH",
     "kDH",  "kDHd", "kDHr", "kECDH",  "MEDIUM",   "aGOST"};
+// The same of key exchanges that some builds lack.
+constexpr std::array<std::string_view, 9> kOptionalAlgorithms = {
+    "ADH", "DH", "DHE", "DSS", "EDH", "aDSS", "kDHE", "kDHEPSK", "kEDH"};
 
 std::vector<std::string> names_in(std::string_view list, std::string_view separators = ":,; \t\n") {
     std::vector<std::string> names;
@@ -65,7 +69,8 @@ bool is_tls13_suite(std::string_view name) {
     return std::ranges::find(kTls13Suites, name) != kTls13Suites.end();
 }
 
-bool is_retired(std::string_view name) {
+bool may_be_absent(std::string_view name) {
+    if (std::ranges::find(kOptionalAlgorithms, name) != kOptionalAlgorithms.end()) return true;
     return std::ranges::any_of(names_in(name, "-+"), [](const std::string& part) {
         return std::ranges::find(kRetiredAlgorithms, part) != kRetiredAlgorithms.end();
     });
@@ -92,7 +97,7 @@ std::string check_cipher(SSL_CTX* scratch, const std::string& word, bool first) 
         if (!adds || selects_any(scratch, name + std::string(kNeverEnabled))) return {};
         return "expected suites that authenticate and encrypt, got " + quoted_name(word);
     }
-    if (!adds && is_retired(name)) return {};
+    if (!adds && may_be_absent(name)) return {};
     const std::string_view own_name = OPENSSL_cipher_name(name.c_str());
     return fmt::format("expected names that `openssl ciphers` knows, got {}{}", quoted_name(word),
                        own_name == "(NONE)" ? "" : fmt::format("; write {}", own_name));
@@ -129,6 +134,30 @@ std::string check_groups(SSL_CTX* scratch, const std::string& list) {
 
 int version_number(TlsVersion version) {
     return version == TlsVersion::Tls12 ? TLS1_2_VERSION : TLS1_3_VERSION;
+}
+
+// Whether an extension of the ClientHello, a list of 16-bit values behind its length, has `value`.
+bool offers(SSL* ssl, unsigned extension, std::size_t length_bytes, int value) {
+    const unsigned char* list = nullptr;
+    std::size_t size = 0;
+    if (SSL_client_hello_get0_ext(ssl, extension, &list, &size) != 1) return false;
+    for (std::size_t at = length_bytes; at + 1 < size; at += 2) {
+        if (list[at] * 256 + list[at + 1] == value) return true;
+    }
+    return false;
+}
+
+// In TLS 1.3 OpenSSL takes whichever key share a client sends first, and P-384 costs many times as
+// much as X25519. Certificates do not depend on the groups there.
+int prefer_fast_groups(SSL* ssl, int*, void*) noexcept {
+    constexpr int kP256 = 23;  // RFC 8446 §4.2.7
+    constexpr int kX25519 = 29;
+    if (offers(ssl, TLSEXT_TYPE_supported_versions, 1, TLS1_3_VERSION) &&
+        (offers(ssl, TLSEXT_TYPE_supported_groups, 2, kX25519) ||
+         offers(ssl, TLSEXT_TYPE_supported_groups, 2, kP256))) {
+        SSL_set1_groups_list(ssl, kFastGroups);
+    }
+    return SSL_CLIENT_HELLO_SUCCESS;
 }
 
 // From 3.2 on, OpenSSL rates the CCM8 suites below every security level, although RFC 7925
@@ -185,6 +214,8 @@ bool set_tls_protocol(SSL_CTX* context, const TlsOptions& options) {
     std::string suites = colon_list(options.ciphersuites);
     if (suites.empty() && psk) suites = kDefaultPskSuites;
     const std::string groups = colon_list(options.groups.empty() ? kDefaultGroups : options.groups);
+    if (options.groups.empty() && options.max_version == TlsVersion::Tls13)
+        SSL_CTX_set_client_hello_cb(context, prefer_fast_groups, nullptr);
     SSL_CTX_set0_security_ex_data(context,
                                   reinterpret_cast<void*>(SSL_CTX_get_security_callback(context)));
     SSL_CTX_set_security_callback(context, allow_ccm8);

@@ -122,6 +122,8 @@ TlsClient::TlsClient(const TlsClientOptions& options) : impl_(std::make_unique<I
         REQUIRE(SSL_CTX_set_cipher_list(impl_->context, options.ciphers12.c_str()) == 1);
     if (!options.suites13.empty())
         REQUIRE(SSL_CTX_set_ciphersuites(impl_->context, options.suites13.c_str()) == 1);
+    if (!options.groups.empty())
+        REQUIRE(SSL_CTX_set1_groups_list(impl_->context, options.groups.c_str()) == 1);
     if (!options.ca_file.empty()) {
         REQUIRE(SSL_CTX_load_verify_file(impl_->context, options.ca_file.c_str()) == 1);
         SSL_CTX_set_verify(impl_->context, SSL_VERIFY_PEER, nullptr);

@@ -45,6 +45,7 @@ struct TlsClientOptions {
     int version_min = 0;
     std::string ciphers12;  // empty: OpenSSL's default
     std::string suites13;   // the same of TLS 1.3
+    std::string groups;     // the first one gets the key share
     std::string host = "localhost";
     std::string psk_identity;  // empty: it has no shared key
     std::string psk;           // its bytes

@@ -60,7 +60,7 @@ TEST_CASE("published cipher lists are accepted", "[tls]") {
     TlsOptions options;
     options.ciphers =
         GENERATE(as<std::string>(), "DEFAULT:!aNULL:!eNULL:!LOW:!EXPORT:!SSLv2:@STRENGTH",
-                 "EECDH+AESGCM, EDH+AESGCM, +SHA1",
+                 "EECDH+AESGCM, AES256+EECDH, !kDHE, +SHA1",
                  "HIGH:!MD5:!RC4:!3DES:!PSK:!EDH-RSA-DES-CBC3-SHA", "ALL:@SECLEVEL=1");
     options.groups = "prime256v1, secp384r1";
     CHECK(check_tls_protocol(options).empty());
@@ -83,6 +83,20 @@ TEST_CASE("versions, suites and groups are those of the options", "[tls]") {
     Pair pair(context_of(options), {});
     pair.carry();
     CHECK(pair.client.group().find("384") != std::string::npos);
+}
+
+TEST_CASE("a slow group is used only with a client that has no fast one", "[tls]") {
+    Certificates certificates;
+    const auto context = context_of(certificates.options());
+    for (const auto& [offered, chosen] : {std::pair{"P-384:X25519", "X25519"},
+                                          {"P-521:P-256", "prime256v1"},
+                                          {"P-384", "secp384r1"}}) {
+        TlsClientOptions client;
+        client.groups = offered;
+        Pair pair(context, client);
+        pair.carry();
+        CHECK(pair.client.group() == chosen);
+    }
 }
 
 TEST_CASE("a wide list enables no anonymous or unencrypted suite", "[tls]") {
