@@ -12,7 +12,7 @@ from lib.broker import CALM, MOSQUITTO, ROOT
 from lib.client import Client
 from lib.device_cases import Devices
 from lib.mosquitto import Mosquitto
-from lib.wait import wait_until
+from lib.wait import DEADLINE, wait_until
 
 needs_mosquitto = unittest.skipUnless(shutil.which(MOSQUITTO), "mosquitto is not installed")
 
@@ -163,7 +163,7 @@ class Bridges:
                            "bridge_protocol_version mqttv50\n")
             topics = set()
             while len(topics) < 200:
-                topics.add(reader.message().topic)
+                topics.add(reader.message(DEADLINE).topic)
             self.assertNotIn("receive_maximum_exceeded", self.nodes[0].output())
 
     class UnderRules(Case):
