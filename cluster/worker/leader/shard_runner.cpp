@@ -360,6 +360,7 @@ void ShardRunner::end_leading() {
     feed_.clear();
     kept_qos0_.clear();
     let_gos_.clear();
+    if (policy().lanes_resend) claims_.clear();  // alone, what waits is still proposed
     supervisor_.clear();
     // Among other nodes the lanes send them to the next leader.
     for (const std::string& command : gate_.take_all()) {
@@ -527,23 +528,12 @@ void ShardRunner::tell_presence(SessionId id) {
     }
 }
 
-// The leader decides and the log carries the decision, so replicas of every version stay equal.
-bool ShardRunner::propose_claim(std::string_view command) {
-    auto decoded = decode_command(command);
-    auto* attach = decoded.ok() ? std::get_if<Attach>(&decoded->body) : nullptr;
-    if (attach == nullptr || attach->identity.empty() || !loaded() ||
-        !state_->unclaimed(attach->client_id)) {
-        return false;
-    }
-    attach->adopts = true;
-    std::string claim;
-    encode_command(claim, decoded->header, decoded->body);
-    propose_now(claim);
-    return true;
-}
-
 bool ShardRunner::defers(std::string_view command) {
-    if (is_attach(command) && propose_claim(command)) return true;
+    if (is_attach(command) && loaded()) {
+        const auto adopting = claims_.claim(command, *state_);
+        if (adopting) propose_now(*adopting);
+        return adopting.has_value();
+    }
     return !gate_.open() && lane_class_of(command) == LaneClass::Publish && !gate_.admit(command);
 }
 

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "cluster/group/worker.h"
+#include "cluster/shard/session_claims.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
@@ -120,8 +121,6 @@ class ShardRunner final : public GroupRunnerBase {
     void work() override;
     bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
     bool defers(std::string_view command) override;
-    // True when the Attach is for an unclaimed session, and was proposed as one that adopts it.
-    bool propose_claim(std::string_view command);
     // This node's limits, as far as the cluster's feature level allows them.
     void propose_limits();
     void report_usage(const QueueUsage& now);
@@ -166,6 +165,7 @@ class ShardRunner final : public GroupRunnerBase {
     KeptQos0 kept_qos0_;
     QueueSupervisor supervisor_;
     PublishGate gate_;
+    SessionClaims claims_;
     QueueUsage usage_;           // as last told to the node's budgets
     bool limits_final_ = false;  // no higher feature level would change what this leader proposed
     bool flow_scheduled_ = false;

@@ -57,6 +57,14 @@ void Harness::restart() {
     state_ = loaded();
 }
 
+void Harness::mark_never_connected(std::string_view client_id) {
+    const auto session = state_->session(client_id);
+    REQUIRE(session);
+    state_->mark_never_connected(session->id);
+    twin_->mark_never_connected(session->id);
+    apply(leader_header(), Tick{});  // writes the record
+}
+
 std::string flat(std::string_view topic, std::string_view payload, mqtt::QoS qos, bool retain,
                  std::optional<uint32_t> expiry_s, uint64_t publisher) {
     mqtt::MessageView view;

@@ -32,6 +32,8 @@ class Harness {
     }
     // Throws the state away and loads it again, as a restart does.
     void restart();
+    // On both replicas, as an import does.
+    void mark_never_connected(std::string_view client_id);
 
     [[nodiscard]] ShardState& state() { return *state_; }
     [[nodiscard]] const ShardOptions& options() const { return options_; }
