@@ -15,6 +15,9 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>  // has class Cache from RocksDB 8 on
+#endif
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
