@@ -11,6 +11,11 @@ add_subdirectory(storage)
 add_subdirectory(cluster)
 add_subdirectory(broker)
 add_subdirectory(bench)
+quorate_optimize(-O1 quorate_wire quorate_backup quorate_control quorate_config quorate_admin
+                 quorate_inspect quorate_security quorate_server quorate_metrics quorate_import
+                 quorate_hook)
+# Not for the server: the linker may pick any library's copy of an inline function.
+quorate_optimize(-Og quorate_ctl quoratectl)
 if(QUORATE_TESTS)
     enable_testing()
     add_subdirectory(tests)

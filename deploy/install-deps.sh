@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Installs the Debian packages Quorate needs, on Debian 12 or 13 or Ubuntu 24.04.
+# Installs the Debian packages Quorate needs, on Debian 12 or 13.
 #
 #   deploy/install-deps.sh            what a build and a first try need
 #   deploy/install-deps.sh --tests    also what tests/run.sh needs
+#
+# valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
 # containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS).
@@ -21,7 +23,7 @@ build_requirements=(
     libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc
     librocksdb-dev libuv1-dev libssl-dev libspdlog-dev libfmt-dev libyaml-cpp-dev
     nlohmann-json3-dev libcli11-dev libxxhash-dev libjemalloc-dev libwslay-dev libboost-dev
-    prometheus-cpp-dev libre2-dev libargon2-dev libvalijson-dev ca-certificates
+    prometheus-cpp-dev libre2-dev libargon2-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
 )
 test_requirements=(
@@ -34,7 +36,7 @@ test_requirements=(
 # What a test is skipped without: a large browser, a bare root, Prometheus' promtool.
 optional_requirements=(
     cmd:promtool=prometheus cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
-    logrotate
+    logrotate haproxy curl cmd:systemd-nspawn=systemd-container
 )
 
 # For the suite `kubernetes`, which is skipped without them.
@@ -42,7 +44,8 @@ kubernetes_requirements=(cmd:runc=runc containernetworking-plugins iptables conn
 kubernetes_from_conda=('kubernetes-'{server,node,client}'=1.34.3' 'kubernetes-helm=4.2' coredns)
 # Only unpacked: installed, they would run as services, and containerd would displace Docker's.
 kubernetes_unpacked=(containerd etcd-server)
-kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$(realpath "$(dirname "$0")/..")/build-kubernetes}
+project=$(realpath "$(dirname "$0")/..")
+kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$project/build-kubernetes}
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
@@ -99,6 +102,18 @@ apt_install() {
         apt-get install -y -q --no-install-recommends "$@" >&2
 }
 
+has_valijson() {
+    installed libvalijson-dev || [ -s "$project/build-tools/libvalijson-dev.version" ]
+}
+
+unpack_valijson() (
+    mkdir -p "$project/build-tools" && cd "$project/build-tools" && rm -f libvalijson-dev_*.deb &&
+        apt-get download -q -o APT::Sandbox::User="$(id -un)" libvalijson-dev &&
+        dpkg-deb -x libvalijson-dev_*.deb . &&
+        dpkg-deb -f libvalijson-dev_*.deb Version >libvalijson-dev.version &&
+        rm libvalijson-dev_*.deb
+)
+
 has_kubernetes_tools() {
     grep -qsxF "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" "$kubernetes_tools/installed"
 }
@@ -128,9 +143,11 @@ case "${1:-}" in
     *) say "expected no argument or --tests, got $1"; exit 2 ;;
 esac
 
-command -v dpkg-query >/dev/null || { say "expected a Debian or Ubuntu system"; exit 1; }
+command -v dpkg-query >/dev/null || { say "expected a Debian system"; exit 1; }
 mapfile -t missing < <(missing_packages "${required[@]}")
 mapfile -t wanted < <(missing_packages ${optional[@]+"${optional[@]}"})
+# The package lists are usually good enough, and then this needs no root.
+has_valijson || unpack_valijson >/dev/null 2>&1 || missing+=(libvalijson-dev)
 if [ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ] && [ ${#tools[@]} -eq 0 ]; then exit 0; fi
 if [ ${#as_root[@]} -ne 0 ] && ! command -v sudo >/dev/null; then
     say "missing: ${missing[*]} ${wanted[*]} ${tools[*]}; run this as root or install sudo"
@@ -143,6 +160,10 @@ if ! "${as_root[@]}" apt-get update -q >&2; then say "apt-get update failed; usi
 mapfile -t missing < <(missing_packages "${required[@]}")
 if [ ${#missing[@]} -gt 0 ] && ! apt_install "${missing[@]}"; then
     say "could not install: ${missing[*]}"
+    exit 1
+fi
+if ! has_valijson && ! unpack_valijson >&2; then
+    say "could not unpack libvalijson-dev into $project/build-tools"
     exit 1
 fi
 for package in ${wanted[@]+"${wanted[@]}"}; do

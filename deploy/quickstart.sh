@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
 # WebSocket on 127.0.0.1:8083. Prints commands to try once the broker is ready. The first build
-# takes about 20 CPU minutes.
+# takes about 10 CPU minutes.
 #
 #   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
 #   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
@@ -21,6 +21,7 @@ metrics_port=${QUICKSTART_METRICS_PORT:-9641}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-data}
 build_dir=${QUICKSTART_BUILD_DIR:-build}
 ready_seconds=60
+build_cpu_minutes=10
 detach=false
 nodes=1
 
@@ -49,6 +50,14 @@ while [ $# -gt 0 ]; do
     shift
 done
 
+# One compiler per core, and per GiB of memory.
+jobs=$(awk -v cores="$(nproc)" '/^MemAvailable:/ {
+    gib = int($2 / 1048576); print gib < 1 ? 1 : gib < cores ? gib : cores }' /proc/meminfo)
+jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-${jobs:-1}}
+if [ ! -x "$build_dir/bin/quoratectl" ]; then
+    say "the first build takes about $((build_cpu_minutes / jobs + 1)) minutes here" \
+        "($build_cpu_minutes CPU minutes, $jobs at a time); missing packages add about 2 minutes"
+fi
 deploy/install-deps.sh
 
 # A build directory that exists keeps its settings, so that tests and this script can share it.
@@ -56,8 +65,8 @@ if [ ! -f "$build_dir/CMakeCache.txt" ]; then
     say "configuring in $build_dir"
     cmake -S . -B "$build_dir" -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF >&2
 fi
-say "building (the first build takes about 20 CPU minutes: 10 to 15 minutes on 2 cores)"
-cmake --build "$build_dir" --target quorate quoratectl >&2
+say "building"
+cmake --build "$build_dir" --parallel "$jobs" --target quorate quoratectl >&2
 
 if [ "$nodes" -gt 1 ]; then
     export QUICKSTART_DATA_DIR=${QUICKSTART_DATA_DIR:-$PWD/quorate-cluster}

@@ -5,6 +5,7 @@ To be run where it was built: it asks that machine's dpkg."""
 
 import json
 import os
+import pathlib
 import platform
 import re
 import subprocess
@@ -13,6 +14,8 @@ import urllib.parse
 
 # Compiled in, so the loader does not know of them.
 HEADERS = ("boost/beast.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "valijson/validator.hpp")
+# Versions of the packages that install-deps.sh has unpacked instead of installing them.
+UNPACKED = pathlib.Path(__file__).resolve().parent.parent.glob("build-tools/*.version")
 
 
 def output(*command):
@@ -23,11 +26,14 @@ def components(program):
     libraries = re.findall(r"=> (/\S+)", output("ldd", program))
     # dpkg knows some below /lib and some below /usr/lib.
     files = ["*" + os.path.realpath(path).removeprefix("/usr") for path in libraries]
-    files += ["/usr/include/" + header for header in HEADERS]
+    files += ["/usr/include/" + header for header in HEADERS
+              if os.path.exists("/usr/include/" + header)]
     owners = {line.split(": ")[0] for line in output("dpkg-query", "-S", *files).splitlines()
               if not line.startswith("diversion ")}
     system = platform.freedesktop_os_release()["ID"]
-    for line in output("dpkg-query", "-Wf", "${Package} ${Version}\n", *owners).splitlines():
+    lines = output("dpkg-query", "-Wf", "${Package} ${Version}\n", *owners).splitlines()
+    lines += [f"{file.stem} {file.read_text()}" for file in UNPACKED if file.stem not in owners]
+    for line in lines:
         name, version = line.split()
         quoted = "@".join(map(urllib.parse.quote, (name, version)))
         yield {"type": "library", "name": name, "version": version,

@@ -24,7 +24,11 @@ endif()
 add_library(quorate_flags INTERFACE)
 target_include_directories(quorate_flags INTERFACE "${PROJECT_SOURCE_DIR}")
 target_compile_options(quorate_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wsign-conversion
-                                               -Werror -fno-omit-frame-pointer)
+                                               -fno-omit-frame-pointer)
+# A new compiler's warning is for developers to fix, and must not stop a user's build.
+if(QUORATE_TESTS)
+    target_compile_options(quorate_flags INTERFACE -Werror)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     target_compile_options(quorate_flags INTERFACE -Wthread-safety)
 endif()
@@ -75,6 +79,16 @@ function(quorate_unity name)
     set_source_files_properties(${QUORATE_UNITY_EXCLUSIONS} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
     # gcc takes an included source for a header and warns about its file-local types.
     target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+endfunction()
+
+# quorate_optimize(level name ...): for code that no message passes through, where -O3 only makes
+# the build longer.
+function(quorate_optimize level)
+    foreach(name IN LISTS ARGN)
+        if(TARGET ${name} AND NOT QUORATE_SANITIZE)
+            target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:${level}>)
+        endif()
+    endforeach()
 endfunction()
 
 # quorate_library(name SOURCES a.cpp ... DEPS lib ... [PRIVATE_DEPS lib ...])

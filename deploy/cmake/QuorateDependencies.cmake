@@ -1,5 +1,5 @@
-# Finds the libraries on Debian 12 and 13 and Ubuntu 24.04, whatever form their packages give, and
-# names each one the same: the rest of the build never asks which distribution this is.
+# Finds the libraries on Debian 12 and 13, whatever form their packages give, and names each one
+# the same: the rest of the build never asks which distribution this is.
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
@@ -7,7 +7,6 @@ find_package(OpenSSL 3.0 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(nlohmann_json REQUIRED)
-find_package(valijson REQUIRED)
 find_package(CLI11 REQUIRED)
 find_package(RocksDB REQUIRED)
 find_package(prometheus-cpp REQUIRED)
@@ -28,6 +27,13 @@ if(TARGET yaml-cpp::yaml-cpp)
 else()
     target_link_libraries(quorate_yaml INTERFACE yaml-cpp)
 endif()
+
+# deploy/install-deps.sh unpacks it, because its package depends on Qt.
+find_path(VALIJSON_INCLUDE_DIR valijson/validator.hpp
+          PATHS "${PROJECT_SOURCE_DIR}/build-tools/usr/include" REQUIRED)
+add_library(valijson INTERFACE)
+target_include_directories(valijson SYSTEM INTERFACE "${VALIJSON_INCLUDE_DIR}")
+target_compile_definitions(valijson INTERFACE VALIJSON_USE_EXCEPTIONS=1)
 
 add_library(quorate_wslay INTERFACE)
 target_link_libraries(quorate_wslay INTERFACE "${WSLAY_LIBRARY}")

@@ -13,12 +13,15 @@ foreach(name link admin nodes shards upkeep views health inspect hook otlp)
                 "quorate/v1/${name}.proto"
         DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/v1/${name}.proto" protobuf::protoc
         VERBATIM)
+    set_source_files_properties("${stem}.grpc.pb.cc" PROPERTIES UNITY_GROUP services)
     list(APPEND generated "${stem}.pb.cc" "${stem}.grpc.pb.cc")
 endforeach()
 
 add_library(quorate_wire STATIC ${generated})
 target_include_directories(quorate_wire SYSTEM PUBLIC "${generated_root}")
 target_link_libraries(quorate_wire PUBLIC gRPC::grpc++ protobuf::libprotobuf)
+# The services are one batch, which parses gRPC's headers once. The messages share file-local names.
+set_target_properties(quorate_wire PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_MODE GROUP)
 # Sanitizers need every object of a program; the generated code has no need of the warnings.
 target_compile_options(quorate_wire PRIVATE -w)
 if(QUORATE_SANITIZE STREQUAL "address")
