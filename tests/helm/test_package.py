@@ -1,8 +1,7 @@
 #!/usr/bin/python3
 """The Debian package: made by cpack, installed into a copy of this system, and its service runs.
 
-With CLEAN_ROOT_MIRROR (such as http://deb.debian.org/debian) it is installed into a bare Debian 12
-instead, which has only what the package says it depends on, and logrotate.
+tests/install/clean_root.sh does the same in bare systems, and under systemd.
 """
 
 import glob
@@ -18,7 +17,6 @@ from lib.broker import BINARY
 
 BUILD = os.path.dirname(os.path.dirname(os.path.abspath(BINARY)))
 SERVICE = os.path.join(ROOT, "deploy", "debian", "quorate.service")
-MIRROR = os.environ.get("CLEAN_ROOT_MIRROR")
 # In a namespace of its own: a system with a layer above it that is thrown away.
 INSTALL = """
 set -e
@@ -38,7 +36,8 @@ export DEBIAN_FRONTEND=noninteractive
 rm -rf /run/systemd/system
 dpkg -i package.deb
 quorate --config /etc/quorate/quorate.yaml --check-config
-sed -i 's/^# log:/log:/' /etc/quorate/quorate.yaml
+test -L /etc/systemd/system/multi-user.target.wants/quorate.service
+sed -i '/^#log:/,+1s/^#//' /etc/quorate/quorate.yaml
 install -d -o quorate -g quorate /run/quorate
 await() { timeout 60 grep -q -m 1 "$1" <(tail -n +1 -F "$2" 2>/dev/null); }
 setpriv --reuid=quorate --regid=quorate --clear-groups --no-new-privs --bounding-set=-all \
@@ -58,7 +57,7 @@ echo "# kept" >>/etc/quorate/quorate.yaml
 dpkg -r quorate
 test -e /etc/quorate/quorate.yaml -a -d /var/lib/quorate
 dpkg -P quorate
-test ! -e /etc/quorate/quorate.yaml -a ! -e /var/lib/quorate -a ! -e /var/log/quorate
+test ! -e /etc/quorate/quorate.yaml -a -s /var/lib/quorate/FORMAT -a ! -e /var/log/quorate
 echo "all of it"
 """
 
@@ -73,31 +72,21 @@ class Package(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return glob.glob(os.path.join(folder, "*.deb"))[0]
 
-    def bare_root(self, folder, package):
-        root = os.path.join(folder, "bare")
-        needs = subprocess.check_output(["dpkg-deb", "--field", package, "Depends"], text=True)
-        for command in (["debootstrap", "--variant=minbase", "bookworm", root, MIRROR],
-                        ["chroot", root, "apt-get", "satisfy", "--yes", "--no-install-recommends",
-                         needs.strip(), "logrotate"]):
-            done = subprocess.run(command, capture_output=True, text=True, check=False)
-            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        return root
-
-    @unittest.skipUnless(MIRROR or shutil.which("logrotate"), "logrotate is not installed")
+    @unittest.skipUnless(shutil.which("logrotate"), "logrotate is not installed")
     @unittest.skipUnless(os.geteuid() == 0, "needs root for namespaces")
     def test_it_installs_serves_rotates_its_log_and_leaves_what_it_should(self):
         with tempfile.TemporaryDirectory() as folder:
             package = self.make(folder)
             layers = os.path.join(folder, "layers")
             os.makedirs(layers)
-            system = self.bare_root(folder, package) if MIRROR else "/"
             done = subprocess.run(
                 ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "bash", "-c",
-                 INSTALL, "install", layers, package, system], input=TRY, capture_output=True,
+                 INSTALL, "install", layers, package, "/"], input=TRY, capture_output=True,
                 text=True, timeout=300, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertIn("\nworld\n", done.stdout)
         self.assertIn("all of it", done.stdout)
+        self.assertIn("kept the data in /var/lib/quorate", done.stderr)
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
     def test_its_service_is_understood_and_confined(self):
