@@ -5,7 +5,7 @@
 #   tests/run.sh                    every suite: style lint unit seeds sim compile asan tsan system
 #                                   cluster cluster-conformance interop helm kubernetes chaos fuzz
 #   tests/run.sh unit system ...    only these
-#   tests/run.sh clean-root         both commands in a bare Debian 12 root; needs root and a mirror
+#   tests/run.sh clean-root         installation in bare Debian 12 and 13; needs root and a mirror
 #   tests/run.sh search             every state of small Raft groups, in wider scopes than `sim` has
 #   tests/run.sh attacks            each attack for 60 s; needs a machine that does nothing else
 #

@@ -449,7 +449,7 @@ def fuzz_one(log, program, name):
 
 
 def suite_clean_root(log):
-    code, text = log.run(["bash", "tests/system/clean_root.sh"], CLEAN_ROOT_SECONDS_MAX)
+    code, text = log.run(["bash", "tests/install/clean_root.sh"], CLEAN_ROOT_SECONDS_MAX)
     if code == 77:
         return Tally(skipped=1, note=text.strip().splitlines()[-1] if text.strip() else "")
     return Tally(passed=1) if code == 0 else Tally(failed=1)

@@ -156,7 +156,7 @@ SLEEPS = {
 MAY_SLEEP = {
     "tests/system/lib/wait.py": "the pause of every loop that waits for a condition, and time as "
                                 "the stimulus of a test",
-    "tests/system/clean_root.sh": "the pause of a loop with a deadline, in a shell",
+    "tests/install/service.sh": "the pause of a loop with a deadline, in a shell",
     "tests/interop/js/scenarios.js": "a deadline: the timer ends the test that waits",
 }
 # The same on the whole text, comments included.

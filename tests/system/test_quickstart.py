@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """deploy/quickstart.sh as a person runs it, with ports and a data directory of the test's own.
 
-What it needs is built already (tests/run.sh does that first); tests/system/clean_root.sh proves the
-way from a bare machine.
+What it needs is built already (tests/run.sh does that first); tests/install/clean_root.sh proves
+the way from a bare machine.
 """
 
 import os
