@@ -114,6 +114,30 @@ auto mosquitto_converter(const MosquittoFlags& flags, MaybeConversion* kept) {
     };
 }
 
+// For the reloads of a node that started with `first`. Its listeners stay open, so they must not
+// get access rules that were derived for other listeners.
+auto reload_converter(const MosquittoFlags& flags, const mosquitto_conf::Conversion& first) {
+    return [flags, local_only = first.local_only, per_listener = first.per_listener](
+               std::string_view text,
+               const std::string& file) -> Result<std::optional<ConvertedConfig>> {
+        MaybeConversion fresh;
+        auto made = mosquitto_converter(flags, &fresh)(text, file);
+        if (!made) return made;
+        std::string_view change;
+        if (!fresh) {
+            change = "changing to YAML or to an empty file";
+        } else if (fresh->local_only && !local_only) {
+            change = "removing the last listener";
+        } else if (fresh->per_listener != per_listener) {
+            change = "changing per_listener_settings";
+        }
+        if (change.empty()) return made;
+        return Error{
+            ErrorCode::InvalidArgument,
+            fmt::format("{}: {} needs a restart", mosquitto_conf::displayed(file), change)};
+    };
+}
+
 ExitNow convert_config(const StartBroker& start, const MosquittoFlags& flags) {
     ConfigSources sources = start.sources;
     if (sources.file.empty() || !sources.sets.empty() || flags.verbose || flags.quiet ||
@@ -164,16 +188,24 @@ void apply_flags(const MosquittoFlags& flags, StartBroker& start) {
 
 // Does what mosquitto does before it opens any file. Returns what went wrong.
 std::string take_over(const mosquitto_conf::Conversion& conversion, StartBroker& start) {
-    if (!conversion.user.empty()) {
-        if (const Status switched = mosquitto_conf::switch_user(conversion.user); !switched) {
-            return fmt::format("{}: user: cannot switch to \"{}\": {}\n", conversion.user_place,
-                               conversion.user, switched.error().message);
+    start.pid_file = conversion.pid_file;
+    std::string user = conversion.user;
+    std::string place = conversion.user_place;
+    // Unlike mosquitto, Quorate cannot run without a directory to write to.
+    if (user.empty() && mosquitto_conf::belongs_to(start.config.node.data_dir, "mosquitto")) {
+        user = "mosquitto";
+        place = mosquitto_conf::displayed(start.sources.file);
+    }
+    if (!user.empty()) {
+        if (const Status switched = mosquitto_conf::switch_user(user); !switched) {
+            return fmt::format("{}: user: cannot switch to \"{}\": {}\n", place, user,
+                               switched.error().message);
         }
     } else if (::geteuid() == 0) {
         start.warnings.push_back(
             mosquitto_conf::displayed(start.sources.file) +
-            ": Quorate runs as root, where mosquitto would switch to the user mosquitto; add a "
-            "user line or start Quorate as another user");
+            ": Quorate runs as root because the data directory does not belong to the user "
+            "mosquitto; change its owner, add a user line or start Quorate as another user");
     }
     std::error_code ignored;
     if (start.serves() && std::filesystem::exists(conversion.database, ignored) &&
@@ -196,6 +228,7 @@ std::string load_and_check(StartBroker& start, const MosquittoFlags& flags,
     start.sources.convert = mosquitto_converter(flags, &conversion);
     Result<Config> config = load_config(start.sources, &places, &warnings);
     start.sources.convert = mosquitto_converter(flags, nullptr);
+    if (conversion) start.sources.convert = reload_converter(flags, *conversion);
     start.warnings.insert(start.warnings.end(), warnings.begin(), warnings.end());
     if (!config) return config.error().message + "\n";
     start.config = std::move(*config);

@@ -33,6 +33,8 @@ struct StartBroker {
     std::string mosquitto_db{};
     // About the configuration, each with its place; not yet reported.
     std::vector<std::string> warnings{};
+    // Of a mosquitto.conf; empty: none.
+    std::string pid_file{};
 
     [[nodiscard]] bool serves() const {
         return access_question.empty() && backup.empty() && mosquitto_db.empty();
@@ -59,7 +61,7 @@ using ConfigCheck = std::function<std::vector<ConfigProblem>(const Config&)>;
 
 // `arguments` without the program's name; `environment` as environ. `version` is printed by
 // --version as `quorate VERSION`. `check` is asked about a configuration that is good in itself.
-// Before that, a process of root switches to the `user` that a mosquitto.conf names.
+// Before that, a process of root switches to the user that a mosquitto.conf implies.
 [[nodiscard]] std::variant<StartBroker, ExitNow, HashPassword, HashToken> parse_command_line(
     const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
     const std::string& version, const ConfigCheck& check = {});

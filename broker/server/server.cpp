@@ -24,6 +24,7 @@
 #include "broker/import/import_mosquitto.h"
 #include "broker/security/access_question.h"
 #include "broker/server/broker.h"
+#include "broker/server/pid_file.h"
 #include "broker/server/settings.h"
 #include "broker/server/start_checks.h"
 #include "proto/base/log.h"
@@ -80,7 +81,7 @@ bool stop_asked() {
 }
 
 // The exit code; nothing when the node was fenced.
-std::optional<int> serve(Broker& broker, const sigset_t& set) {
+std::optional<int> serve(Broker& broker, const sigset_t& set, PidFile& pid_file) {
     while (!broker.drainer().left()) {
         if (broker.fenced()) return std::nullopt;
         const timespec second{1, 0};
@@ -100,14 +101,17 @@ std::optional<int> serve(Broker& broker, const sigset_t& set) {
         again = again || stop_asked();
         return again;
     });
-    if (again) std::_Exit(0);
+    if (again) {
+        pid_file.remove();
+        std::_Exit(0);
+    }
     broker.stop();
     return 0;
 }
 
 // One incarnation of the node. The exit code; nothing when it was fenced.
 std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_t& set,
-                                   bool& announced) {
+                                   PidFile& pid_file, bool& announced) {
     if (const auto failure = broker.open(stop_asked)) {
         if (broker.fenced() && failure->exit_code != 0) return std::nullopt;
         logger.flush();
@@ -115,6 +119,11 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
         return failure->exit_code;
     }
     if (!std::exchange(announced, true)) {
+        if (const Status written = pid_file.write(); !written) {
+            Log(logger, "config")
+                .warn({"pid_file_failed", "running without a PID file"},
+                      {{"detail", written.error().message}});
+        }
         std::string listeners;
         for (const std::string& url : broker.listeners())
             listeners += " " + url;
@@ -122,7 +131,7 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
         fmt::print("quorate ready{}\n", listeners);
         std::fflush(stdout);
     }
-    return serve(broker, set);
+    return serve(broker, set, pid_file);
 }
 
 // On standard error, where the operator sees them, and in a log that is kept or collected.
@@ -154,11 +163,12 @@ int run(StartBroker& start, const ServerSeams& seams) {
     raise_descriptor_limit();
     forbid_core_dumps();
     const BuildInfo build{QUORATE_VERSION, QUORATE_REVISION, __VERSION__};
+    PidFile pid_file(start.pid_file);
     CarryOver carried(start.config);
     for (bool announced = false;;) {
         auto broker =
             std::make_unique<Broker>(std::move(carried), start.sources, **logger, build, seams);
-        if (const auto code = run_incarnation(*broker, **logger, set, announced)) {
+        if (const auto code = run_incarnation(*broker, **logger, set, pid_file, announced)) {
             (*logger)->flush();
             return *code;
         }
@@ -206,7 +216,8 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
         environment.emplace_back(*entry);
     }
-    const bool check_only = std::ranges::count(arguments, "--check-config") > 0;
+    const bool check_only = std::ranges::count(arguments, "--check-config") > 0 ||
+                            std::ranges::count(arguments, "--test-config") > 0;
     auto parsed = parse_command_line(arguments, environment, QUORATE_VERSION,
                                      check_only ? check_start : check_surroundings);
     if (const auto* start = std::get_if<StartBroker>(&parsed);

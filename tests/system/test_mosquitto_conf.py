@@ -59,8 +59,8 @@ class Running(unittest.TestCase):
         (self.home / "data" / "mosquitto.db").touch()
         self.broker.start()
         for output in (self.broker.output(), (self.home / "mosquitto.log").read_text()):
-            self.assertIn("mosquitto.conf:4: pid_file: ignored", output)
             self.assertIn(f"--import-mosquitto {self.home}/data/mosquitto.db", output)
+        self.assertIn("event=pid_file_failed", (self.home / "mosquitto.log").read_text())
         stream = transport.WebSocket(transport.open_tcp("127.0.0.1", web), path="/ws",
                                      extra=["Origin: https://panel.example"])
         with Client(stream) as browser:
@@ -79,6 +79,38 @@ class Running(unittest.TestCase):
             with Client(transport.open_tcp("127.0.0.1", plain)) as client:
                 return client.connect("late").code != 0
         wait_until(refused, "anonymous clients are refused")
+
+    def test_a_reload_does_not_open_a_listener_that_stays(self):
+        port, log = free_port(), self.home / "log"
+        common = f"log_dest file {log}\n"
+        self.path.write_text(f"{common}listener {port} 127.0.0.1\n")
+        self.broker.start()
+        for text, change in (("", "removing the last listener"),
+                             (f"per_listener_settings true\nlistener {free_port()} 127.0.0.1\n",
+                              "changing per_listener_settings")):
+            self.path.write_text(common + text)
+            self.broker.process.send_signal(signal.SIGHUP)
+            wait_until(lambda change=change: change in log.read_text(), "the reload is refused")
+            with Client(transport.open_tcp("127.0.0.1", port)) as client:
+                self.assertNotEqual(client.connect("anonymous").code, 0)
+
+    def test_the_pid_file_exists_while_the_node_runs(self):
+        file = self.home / "mosquitto.pid"
+        self.path.write_text(f"pid_file {file}\nlistener {free_port()} 127.0.0.1\n")
+        self.broker.start()
+        self.assertEqual(stat.S_IMODE(file.stat().st_mode), 0o644)
+        self.assertNotEqual(quorate(self.home, "-c", self.path).returncode, 0)
+        self.assertEqual(int(file.read_text()), self.broker.process.pid)
+        self.broker.process.terminate()
+        wait_until(lambda: not file.exists(), "the PID file is removed")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can switch users")
+    def test_root_switches_to_mosquitto_in_its_directory(self):
+        user = pwd.getpwnam("mosquitto")
+        os.chown(self.home, user.pw_uid, user.pw_gid)
+        self.path.write_text(f"listener {free_port()} 127.0.0.1\n")
+        self.broker.start()
+        self.assertEqual((self.home / "quorate-data").stat().st_uid, user.pw_uid)
 
     @unittest.skipUnless(os.geteuid() == 0, "only root can switch users")
     def test_root_switches_to_the_user_of_the_file(self):
@@ -115,6 +147,12 @@ class WithoutStarting(unittest.TestCase):
                 done = self.run_with(f"# first\nlistener 1 127.0.0.1\n{line}\n", "--check-config")
                 self.assertEqual((done.returncode, done.stdout), (2, ""))
                 self.assertRegex(done.stderr, r"(?m)^m\.conf:3: ")
+
+    def test_both_names_of_the_check_find_an_unusable_data_directory(self):
+        for flag in ("--check-config", "--test-config"):
+            done = self.run_with("persistence_location m.conf/\n", flag)
+            self.assertEqual(done.returncode, 2, flag)
+            self.assertIn("m.conf:1: node.data_dir: cannot use", done.stderr)
 
     def test_yaml_is_not_converted(self):
         done = self.run_with("log: {level: info}\n", "--convert-config")

@@ -109,6 +109,13 @@ void write_log_level(const Section& global, YamlWriter& out, Findings& findings)
     if (from != nullptr) out.put("level", kLevels.at(level), from);
 }
 
+void write_admin_off(YamlWriter& out) {
+    out.section("admin");
+    out.comment("Off, because it would let every user of this machine bypass the access rules.");
+    out.comment("For quoratectl, set admin.socket, or admin.listen with admin.tokens_file.");
+    out.put("listen", "\"\"");
+}
+
 void report_bridges(const std::vector<Section>& bridges, Findings& findings) {
     for (const Section& bridge : bridges) {
         const Setting& first = bridge.settings.front();
@@ -134,9 +141,13 @@ Result<Conversion> convert(std::string_view text, const std::string& file,
     Conversion result{{}, write_data_dir(conf.global, out, findings)};
     // Lines that could not be read would make those that depend on them look wrong.
     if (findings.errors.empty()) {
-        write_limits(conf.global, write_listeners(conf, options.ports, machine, out, findings), out,
-                     findings);
+        const WrittenListeners listeners =
+            write_listeners(conf, options.ports, machine, out, findings);
+        write_limits(conf.global, listeners.sections, out, findings);
+        if (listeners.restricted) write_admin_off(out);
+        result.local_only = listeners.local_only;
     }
+    result.per_listener = conf.per_listener();
     out.section("log");
     write_log_level(conf.global, out, findings);
     write_log_file(conf.global, out, findings);
@@ -150,6 +161,13 @@ Result<Conversion> convert(std::string_view text, const std::string& file,
         result.user_place = user->place;
         if (options.stands_alone) {
             findings.warn(*user, "has no YAML option; start Quorate as " + user->text);
+        }
+    }
+    if (const Setting* const pid_file = conf.global.find("pid_file")) {
+        result.pid_file = pid_file->text;
+        if (options.stands_alone) {
+            findings.warn(*pid_file,
+                          "has no YAML option; let the service manager track the process");
         }
     }
     drop_repeats(findings.errors);

@@ -24,6 +24,9 @@ struct Conversion {
     std::string database;  // where mosquitto keeps its data
     std::string user{};    // to run as; empty: not set
     std::string user_place{};
+    std::string pid_file{};     // empty: not set
+    bool local_only = false;    // the file names no listener
+    bool per_listener = false;  // per_listener_settings
 };
 
 [[nodiscard]] Result<Conversion> convert(std::string_view text, const std::string& file,

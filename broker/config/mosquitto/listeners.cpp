@@ -39,7 +39,7 @@ bool opens_default_listener(const Setting& setting) {
     if (name == "require_certificate" || name.starts_with("use_")) return setting.number != 0;
     return name == "cafile" || name == "capath" || name == "certfile" || name == "keyfile" ||
            name == "crlfile" || name == "ciphers" || name == "psk_hint" || name == "psk_file" ||
-           name == "socket_domain" || name == "password_file";
+           name == "socket_domain" || name == "bind_interface" || name == "password_file";
 }
 
 // Owner: write_listeners().
@@ -49,7 +49,7 @@ class ListenerWriter {
                    Findings& findings)
         : conf_(conf), machine_(machine), out_(out), findings_(findings) {}
 
-    std::vector<const Section*> write(const std::vector<uint16_t>& ports) {
+    WrittenListeners write(const std::vector<uint16_t>& ports) {
         std::vector<const Section*> written;
         out_.section("listeners");
         for (const Endpoint& endpoint : endpoints(ports)) {
@@ -65,7 +65,9 @@ class ListenerWriter {
             findings_.warn(*total, "applies to each listener, not to their sum");
         }
         write_global_auth(written);
-        return written;
+        const bool restricted =
+            std::ranges::any_of(written, [this](const Section* each) { return restricts(*each); });
+        return {std::move(written), local_only_, restricted};
     }
 
   private:
@@ -132,9 +134,12 @@ class ListenerWriter {
         const auto cause = std::ranges::find_if(settings, opens_default_listener);
         if (out.from == nullptr && cause != settings.end()) {
             out.from = &*cause;
-            findings_.warn(*cause,
-                           "opens port 1883 on all addresses, as in mosquitto, because no "
-                           "listener line comes before it in its file");
+            findings_.warn(
+                *cause,
+                fmt::format(
+                    "opens port 1883 on all addresses{}, as in mosquitto, because "
+                    "no listener line comes before it in its file",
+                    out.section->find("bind_interface") != nullptr ? " of the interface" : ""));
         }
         return out;
     }
@@ -176,6 +181,13 @@ class ListenerWriter {
 
     [[nodiscard]] bool allows(const Setting* anonymous) const {
         return anonymous != nullptr ? anonymous->number != 0 : local_only_;
+    }
+
+    [[nodiscard]] bool restricts(const Section& section) const {
+        const Section& security = security_of(section);
+        return !allows(anonymous_setting(section)) || security.find("password_file") != nullptr ||
+               security.find("acl_file") != nullptr || section.find("psk_hint") != nullptr ||
+               section.enabled("require_certificate");
     }
 
     void check_tls(const Section& section) {
@@ -235,6 +247,10 @@ class ListenerWriter {
             findings_.warn(*acl,
                            "without password_file, all clients count as anonymous, whatever user "
                            "name they send");
+        } else if (passwords && anonymous == nullptr && local_only_) {
+            findings_.warn(*security_of(section).find("password_file"),
+                           "clients without a user name are accepted too, because the file has no "
+                           "listener; add allow_anonymous false");
         } else if (!passwords && !allows(anonymous)) {
             findings_.warn(endpoint.from != nullptr ? *endpoint.from : *anonymous,
                            "no client can connect, as in mosquitto 2; add password_file or "
@@ -416,10 +432,8 @@ class ListenerWriter {
 
 }  // namespace
 
-std::vector<const Section*> write_listeners(const ConfFile& conf,
-                                            const std::vector<uint16_t>& ports,
-                                            const Machine& machine, YamlWriter& out,
-                                            Findings& findings) {
+WrittenListeners write_listeners(const ConfFile& conf, const std::vector<uint16_t>& ports,
+                                 const Machine& machine, YamlWriter& out, Findings& findings) {
     return ListenerWriter(conf, machine, out, findings).write(ports);
 }
 

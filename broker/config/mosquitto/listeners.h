@@ -11,11 +11,15 @@
 
 namespace quorate::broker::mosquitto_conf {
 
+struct WrittenListeners {
+    std::vector<const Section*> sections;  // those that became listeners
+    bool local_only = false;               // the file names no listener
+    bool restricted = false;               // on some listener, not everybody may do everything
+};
+
 // Writes the sections `listeners` and `auth`. `ports` are those of -p, for a file that has no
-// listener. Returns the sections of `conf` that became listeners.
-std::vector<const Section*> write_listeners(const ConfFile& conf,
-                                            const std::vector<uint16_t>& ports,
-                                            const Machine& machine, YamlWriter& out,
-                                            Findings& findings);
+// listener.
+WrittenListeners write_listeners(const ConfFile& conf, const std::vector<uint16_t>& ports,
+                                 const Machine& machine, YamlWriter& out, Findings& findings);
 
 }  // namespace quorate::broker::mosquitto_conf

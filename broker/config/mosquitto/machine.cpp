@@ -11,6 +11,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/base/text_file.h"
@@ -90,6 +91,21 @@ Machine this_machine() {
     return {[](const std::string& file) { return read_file_bytes(file, kIncludedBytesMax); },
             directory_entries, host_addresses, interface_addresses,
             std::filesystem::current_path(ignored)};
+}
+
+bool belongs_to(const std::string& path, const std::string& user) {
+    passwd entry{};
+    passwd* found = nullptr;
+    std::array<char, 16'384> buffer{};
+    ::getpwnam_r(user.c_str(), &entry, buffer.data(), buffer.size(), &found);
+    if (found == nullptr) return false;
+    std::error_code ignored;
+    for (auto at = std::filesystem::absolute(path, ignored); at.has_relative_path();
+         at = at.parent_path()) {
+        struct stat status {};
+        if (::stat(at.c_str(), &status) == 0) return status.st_uid == entry.pw_uid;
+    }
+    return false;
 }
 
 Status switch_user(const std::string& name) {

@@ -28,6 +28,9 @@ struct Machine {
 
 [[nodiscard]] Machine this_machine();
 
+// Whether the user owns `path` or, if that does not exist, the nearest directory above it.
+[[nodiscard]] bool belongs_to(const std::string& path, const std::string& user);
+
 // Gives up root for good, for the user and its groups. Does nothing unless the process is root.
 [[nodiscard]] Status switch_user(const std::string& name);
 

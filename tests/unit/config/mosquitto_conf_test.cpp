@@ -113,6 +113,7 @@ TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]"
         {"listener 1 0.0.0.0\nbind_interface eth0", {"tcp://192.0.2.7:1"}},
         {"listener 0 run/m.sock", {"unix:///srv/mqtt/run/m.sock"}},
         {"port 2\nlistener 1\nprotocol websockets", {"ws://*:1/*", "tcp://*:2"}},
+        {"bind_interface eth0", {"tcp://192.0.2.7:1883", "tcp://[2001:db8::7]:1883"}},
         {"bind_address 127.0.0.1", {"tcp://127.0.0.1:1883"}},
         {"certfile /c\nkeyfile /k\nlistener 1", {"tcp://*:1", "tls://*:1883"}},
         {"listener 1\nlistener 2\nprotocol http_api", {"tcp://*:1"}}};
@@ -220,6 +221,21 @@ TEST_CASE("the data directory and the log follow the file", "[mosquitto]") {
     CHECK(made.warns(":2: log_dest: ignored"));
     CHECK(made.warns(":6: persistence: ignored"));
     CHECK(converted("persistence_file b.db").config.node.data_dir == "./quorate-data-b");
+}
+
+TEST_CASE("the admin port is off if the file restricts access", "[mosquitto]") {
+    const std::string open = "per_listener_settings true\nlistener 1\nallow_anonymous true\n";
+    CHECK_FALSE(converted(open).config.admin.listen.empty());
+    for (const char* more :
+         {"password_file /p", "acl_file /a", "listener 2", "psk_hint h\npsk_file /k",
+          "certfile /c\nkeyfile /k\ncafile /a\nrequire_certificate true"}) {
+        CHECK(converted(open + more).config.admin.listen.empty());
+    }
+}
+
+TEST_CASE("a password file that anonymous clients bypass by default is named", "[mosquitto]") {
+    CHECK(converted("password_file /p").warns(":1: password_file: clients without a user name"));
+    CHECK(converted("password_file /p\nallow_anonymous false").warnings.empty());
 }
 
 TEST_CASE("a bridge is named once, without its secrets", "[mosquitto]") {
