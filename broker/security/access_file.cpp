@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -27,6 +28,18 @@ Result<SharedRules> load_acl_file(const Config& config, const std::string& file)
     return std::make_shared<const AccessRules>(std::move(rules).value());
 }
 
+std::vector<std::string> warnings_of(const Config& config, const std::string& file,
+                                     const AccessRules& rules) {
+    std::vector<std::string> warnings = rules.warnings();
+    const auto uses = [&](const ListenerConfig& each) { return acl_file_of(config, each) == file; };
+    if (!config.listeners.empty() && std::ranges::none_of(config.listeners, uses)) {
+        warnings.push_back(file +
+                           ": no listener uses this file, since each has an auth.acl of its "
+                           "own, which replaces it; copy its rules there");
+    }
+    return warnings;
+}
+
 SharedRules followed_by(const SharedRules& of_file, const std::vector<AccessRules>& lists) {
     std::vector<const AccessRules*> all;
     if (of_file != nullptr) all.push_back(of_file.get());
@@ -48,14 +61,7 @@ Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& confi
     };
     if (!common || std::ranges::all_of(config.listeners, uses_common)) return common;
     std::vector<std::string> warnings;
-    if (*common != nullptr) {
-        warnings = (*common)->warnings();
-        if (std::ranges::none_of(config.listeners, uses_common)) {
-            warnings.push_back(config.auth.acl +
-                               ": no listener uses this file, since each has an auth.acl of its "
-                               "own, which replaces it; copy its rules there");
-        }
-    }
+    if (*common != nullptr) warnings = warnings_of(config, config.auth.acl, **common);
     std::map<std::string, SharedRules> files{{config.auth.acl, *common}};
     std::vector<AccessRules::Listener> listeners;
     for (const ListenerConfig& listener : config.listeners) {
@@ -70,6 +76,23 @@ Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& confi
         listeners.push_back({listener.url.text(), file->second});
     }
     return std::make_shared<const AccessRules>(std::move(listeners), *common, std::move(warnings));
+}
+
+void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems) {
+    std::set<std::string> seen;
+    const auto check = [&](const std::string& file, const std::string& option) {
+        if (file.empty() || !seen.insert(file).second) return;
+        const Result<SharedRules> rules = load_acl_file(config, file);
+        if (!rules) {
+            problems.push_back({option, "invalid ACL file: " + rules.error().message});
+            return;
+        }
+        for (const std::string& warning : warnings_of(config, file, **rules))
+            problems.push_back({option, warning, "", true});
+    };
+    check(config.auth.acl, "auth.acl");
+    for (std::size_t i = 0; i < config.listeners.size(); ++i)
+        check(config.listeners[i].auth.acl, "listeners[" + std::to_string(i) + "].auth.acl");
 }
 
 Result<std::shared_ptr<const AccessRules>> join_access_rules(

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/access/access_rules.h"
+#include "broker/config/checks.h"
 #include "broker/config/config.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/result.h"
@@ -19,6 +20,8 @@ namespace quorate::broker {
 
 // The rules and warnings of all files. Null when the configuration names no ACL file.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> load_access_rules(const Config& config);
+// Adds the errors and warnings of each file, under the first option that names it.
+void check_acl_files(const Config& config, std::vector<ConfigProblem>& problems);
 // `of_file` may be null. Null: there are no rules at all.
 [[nodiscard]] Result<std::shared_ptr<const AccessRules>> join_access_rules(
     std::shared_ptr<const AccessRules> of_file, const cluster::MetaRules& of_cluster,

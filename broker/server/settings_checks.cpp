@@ -86,9 +86,9 @@ void add_warnings(const std::vector<std::string>& warnings, const std::string& o
 // `rules`: a Result of a pointer, which is null if no file is configured.
 template <typename Rules>
 void check_rule_file(const Rules& rules, const std::string& option,
-                     std::vector<ConfigProblem>& problems, const char* prefix = "") {
+                     std::vector<ConfigProblem>& problems) {
     if (!rules.ok()) {
-        problems.push_back({option, prefix + rules.error().message});
+        problems.push_back({option, rules.error().message});
     } else if (*rules != nullptr) {
         add_warnings((*rules)->warnings(), option, problems);
     }
@@ -169,7 +169,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     }
     check_output(log_options(config.log).file, "log.file", problems);
     if (config.audit.enabled) check_output(config.audit.file, "audit.file", problems);
-    check_rule_file(load_access_rules(config), "auth.acl", problems, "invalid ACL file: ");
+    check_acl_files(config, problems);
     check_rule_file(read_content_rules(config), "mqtt.content_rules", problems);
     check_rule_file(read_queue_rules(config), "mqtt.queue_rules", problems);
     check_ordered_topics(config, problems);

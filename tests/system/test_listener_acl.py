@@ -32,6 +32,16 @@ class OneNode(ListenerAclCases, unittest.TestCase):
                 cwd=broker.home).returncode == 0]
         self.assertEqual([allowed(each) for each in TRANSPORTS], [["common"], ["ws"], []])
 
+    def test_a_mistake_is_reported_under_the_listeners_option(self):
+        broker = self.nodes[0]
+        self.addCleanup(write_files, broker, FILES)
+        write_files(broker, {"ws.acl": "topic deny a/*\n", "unix.yaml": "rules: [{allow: x}]\n"})
+        result = command_line("--config", broker.path, "--check-config", cwd=broker.home)
+        told = result.stdout + result.stderr
+        self.assertNotEqual(result.returncode, 0, told)
+        self.assertRegex(told, r"listeners\[1\]\.auth\.acl: .*ws\.acl:1: ")
+        self.assertRegex(told, r"listeners\[2\]\.auth\.acl: invalid ACL file: .*unix\.yaml:1: ")
+
 
 if __name__ == "__main__":
     unittest.main()
