@@ -61,9 +61,16 @@ int listener_likeness(std::string_view one, std::string_view other) {
         return url.find("//127.") != url.npos || url.find("//[::1]") != url.npos ||
                url.find("//localhost:") != url.npos;
     };
-    if (one == other) return 5;
+    // "tcp://10.0.0" of "tcp://10.0.0.1:1883"; a host without a dot stays whole.
+    const auto network = [](std::string_view url) {
+        const std::string_view host = url.substr(0, url.rfind(':'));
+        return host.substr(0, host.rfind('.'));
+    };
+    if (one == other) return 9;
     if (scheme(one) != scheme(other)) return 0;
-    return 1 + (port(one) == port(other) ? 2 : 0) + (loopback(one) == loopback(other) ? 1 : 0);
+    // Loopback weighs most: such a listener is often the one without an ACL.
+    return 1 + (loopback(one) == loopback(other) ? 4 : 0) + (port(one) == port(other) ? 2 : 0) +
+           (network(one) == network(other) ? 1 : 0);
 }
 
 }  // namespace
@@ -168,10 +175,9 @@ void AccessRules::each(const Principal& who, std::string_view topic, AccessKinds
     }
 }
 
-// The author of a will may have used another node, or a listener that has changed since. If several
-// listeners are equally likely, one that allows it is enough: the author's own did at CONNECT.
+// The author of a will may have used another node, or a listener that has changed since.
 template <typename Ask>
-AccessVerdict AccessRules::ask_listener(const Principal& who, Ask ask) const {
+AccessVerdict AccessRules::ask_listener(const Principal& who, Tie tie, Ask ask) const {
     const auto verdict_of = [&](const AccessRules* rules) {
         if (rules != nullptr) return ask(*rules);
         return who.access != nullptr ? ask(AccessRules()) : AccessVerdict{true, false, nullptr};
@@ -179,19 +185,21 @@ AccessVerdict AccessRules::ask_listener(const Principal& who, Ask ask) const {
     int best = 0;
     for (const Listener& listener : listeners_)
         best = std::max(best, listener_likeness(listener.url, who.listener));
-    if (best == 0) return verdict_of(common_.get());
+    if (best == 0 && (common_ != nullptr || tie == Tie::AnyAllows))
+        return verdict_of(common_.get());
     AccessVerdict verdict;
     for (const Listener& listener : listeners_) {
-        if (!verdict.allowed && listener_likeness(listener.url, who.listener) == best)
-            verdict = verdict_of(listener.rules.get());
+        if (listener_likeness(listener.url, who.listener) != best) continue;
+        verdict = verdict_of(listener.rules.get());
+        if (verdict.allowed == (tie == Tie::AnyAllows)) break;
     }
     return verdict;
 }
 
-AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic,
-                                  AccessKinds kinds) const {
+AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic, AccessKinds kinds,
+                                  Tie tie) const {
     if (!listeners_.empty()) {
-        return ask_listener(who,
+        return ask_listener(who, tie,
                             [&](const AccessRules& own) { return own.decide(who, topic, kinds); });
     }
     const OwnNames names(who);
@@ -218,7 +226,7 @@ AccessVerdict AccessRules::decide(const Principal& who, std::string_view topic,
 AccessVerdict AccessRules::decide_subscription(const Principal& who, std::string_view filter,
                                                AccessKinds kind) const {
     if (!listeners_.empty()) {
-        return ask_listener(who, [&](const AccessRules& own) {
+        return ask_listener(who, Tie::AllAllow, [&](const AccessRules& own) {
             return own.decide_subscription(who, filter, kind);
         });
     }

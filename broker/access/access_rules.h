@@ -85,6 +85,9 @@ class AccessRules {
         Any,    // made, and only what is allowed is delivered, as mosquitto does
     };
 
+    // What it takes when a client's listener may be any of several of this node.
+    enum class Tie : uint8_t { AllAllow, AnyAllows };
+
     struct Listener {
         std::string url;
         std::shared_ptr<const AccessRules> rules;  // null: it has no ACL
@@ -109,7 +112,7 @@ class AccessRules {
     // To publish to a topic, or to be sent what was published there. With several bits of one kind
     // it is allowed when any of them would be.
     [[nodiscard]] AccessVerdict decide(const Principal& who, std::string_view topic,
-                                       AccessKinds kinds) const;
+                                       AccessKinds kinds, Tie tie = Tie::AllAllow) const;
     // To subscribe: allowed when each topic that the filter can match is. `filter` without
     // "$share/{name}/"; one bit of `kind`.
     [[nodiscard]] AccessVerdict decide_subscription(const Principal& who, std::string_view filter,
@@ -145,7 +148,7 @@ class AccessRules {
                                                    AccessKinds kind) const;
     // ask(rules) with the rules of the listener that `who` names.
     template <typename Ask>
-    [[nodiscard]] AccessVerdict ask_listener(const Principal& who, Ask ask) const;
+    [[nodiscard]] AccessVerdict ask_listener(const Principal& who, Tie tie, Ask ask) const;
 
     std::vector<AccessRule> rules_;
     std::vector<Gate> gates_;  // of the rules, by position

@@ -73,13 +73,21 @@ class MosquittoReader {
     };
 
     // What stands between quotes, if they enclose all but a comment.
-    std::optional<std::string> unquoted(const TextLine& line, std::string_view text) {
+    static std::optional<std::string> in_quotes(const TextLine& line, std::string_view text) {
         const auto words = split_words({line.file, line.number, text});
         if (!words || words->size() != 1 || !words->front().quoted) return std::nullopt;
-        warnings_.add(line.number,
-                      fmt::format("read as {}; remove the quotes, which mosquitto would keep",
-                                  quoted_text(words->front().text)));
         return words->front().text;
+    }
+
+    // The same, with a warning.
+    std::optional<std::string> unquoted(const TextLine& line, std::string_view text) {
+        std::optional<std::string> inner = in_quotes(line, text);
+        if (inner) {
+            warnings_.add(line.number,
+                          fmt::format("read as {}; remove the quotes, which mosquitto would keep",
+                                      quoted_text(*inner)));
+        }
+        return inner;
     }
 
     Status take_user(const TextLine& line, std::string_view rest) {
@@ -111,7 +119,7 @@ class MosquittoReader {
         }
         // In `topic raed #` the first word is no topic.
         const bool commented = after.starts_with('#') && word.find('/') != std::string_view::npos;
-        if (after.empty() || commented || word.starts_with('"')) {
+        if (after.empty() || commented || (word.starts_with('"') && in_quotes(line, rest))) {
             access = access_of("readwrite");
             after = rest;
         }
@@ -119,6 +127,11 @@ class MosquittoReader {
         // No valid filter has a blank before a #.
         const std::string topic =
             unquoted(line, after).value_or(std::string(before_comment(after, "#")));
+        // As a comment, the # of `topic deny a/ #` would leave everything below a/ allowed.
+        if (after.starts_with(topic) && trim_blanks(after.substr(topic.size())) == "#") {
+            return line.error(
+                "expected /# or a comment after the topic; join the # to the topic or remove it");
+        }
         const bool pattern = kind == "pattern";
         const auto places = pattern ? TopicPattern::Places::Percent : TopicPattern::Places::None;
         auto parsed = TopicPattern::parse(topic, places);

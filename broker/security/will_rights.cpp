@@ -54,7 +54,10 @@ bool rules_allow(const WillRights::Known& known, const WillAuthor& author,
     who.access = author.token ? &access : nullptr;
     who.peer = author.peer;
     who.listener = author.listener;
-    return rules.decide(who, topic, publish_kind(will.qos, will.retain || author.retain)).allowed;
+    // Without a delay its own node, which knows the listener, has watched over it until now.
+    const auto tie = author.delayed ? AccessRules::Tie::AllAllow : AccessRules::Tie::AnyAllows;
+    const AccessKinds kind = publish_kind(will.qos, will.retain || author.retain);
+    return rules.decide(who, topic, kind, tie).allowed;
 }
 
 // Why a will is not published. Null: it is.

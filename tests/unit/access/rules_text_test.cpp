@@ -136,6 +136,10 @@ TEST_CASE("a line that mosquitto would not read is told with its number", "[acce
     CHECK(refusal("topic read # all\n").starts_with("acl:1: expected a topic filter"));
     CHECK(refusal("topic raed # # all\n").starts_with("acl:1: expected read, write"));
     CHECK(refusal("topic a\nuser\u00A0b\n").find("no-break") != std::string::npos);
+    for (const char* line : {"topic deny a/ #", "pattern deny a/%c\t#", "topic a/b #"})
+        CHECK(refusal(line).starts_with("acl:1: expected /# or a comment"));
+    CHECK(refusal("topic \"deny\" a/#\n").starts_with("acl:1: expected read, write"));
+    CHECK(accepted("topic \"a b\" # why\ntopic read a/# #why\n").size() == 2);
     CHECK(refusal("topic\n") == "acl:1: expected a topic");
     CHECK(refusal("# x\nusr ann\ntopic a\n") == "acl:2: expected user, topic or pattern");
 }
@@ -232,18 +236,20 @@ TEST_CASE("a client of another node is judged by the listener most like its own"
                            {"tcp://10.0.0.1:1884", only("guest")},
                            {"tls://10.0.0.1:8883", only("tls")}},
                           only("common"));
-    const auto topics = [&all](std::string_view listener) {
+    using Tie = AccessRules::Tie;
+    const auto topics = [&all](std::string_view listener, Tie tie = Tie::AllAllow) {
         Principal who;
         who.listener = listener;
         std::string out;
         for (const std::string topic : {"lan", "guest", "tls", "common"})
-            out += all.decide(who, topic, kAllPublish).allowed ? topic + " " : "";
+            out += all.decide(who, topic, kAllPublish, tie).allowed ? topic + " " : "";
         return out;
     };
     CHECK(topics("tcp://127.0.0.1:1883") == "lan guest tls common ");
     CHECK(topics("tcp://10.0.0.2:1883") == "lan ");
     CHECK(topics("tcp://10.0.0.2:1884") == "guest ");
-    CHECK(topics("tcp://10.0.0.2:2000") == "lan guest ");
+    CHECK(topics("tcp://10.0.0.2:2000").empty());
+    CHECK(topics("tcp://10.0.0.2:2000", Tie::AnyAllows) == "lan guest ");
     CHECK(topics("tls://10.0.0.2:2000") == "tls ");
     CHECK(topics("ws://10.0.0.2:80/mqtt") == "common ");
     const TokenAccess token{{"tls"}, {}};
@@ -252,6 +258,22 @@ TEST_CASE("a client of another node is judged by the listener most like its own"
     bearer.access = &token;
     CHECK(all.decide(bearer, "tls", kAllPublish).allowed);
     CHECK_FALSE(all.decide(bearer, "lan", kAllPublish).allowed);
+}
+
+TEST_CASE("a listener without an ACL does not stand in for one that has one", "[access]") {
+    const auto own = std::make_shared<const AccessRules>(accepted("topic a"));
+    const auto unrestricted = [&own](const char* open, const char* guarded, const char* used) {
+        const AccessRules all({{open, nullptr}, {guarded, own}}, nullptr);
+        Principal who;
+        who.listener = used;
+        CHECK(all.decide(who, "a", kAllPublish).allowed);
+        return all.decide(who, "b", kAllPublish).allowed;
+    };
+    CHECK_FALSE(unrestricted("tcp://127.0.0.1:1883", "tcp://0.0.0.0:1884", "tcp://0.0.0.0:1883"));
+    CHECK_FALSE(unrestricted("tcp://127.0.0.1:0", "tcp://127.0.0.1:0", "tcp://127.0.0.1:0"));
+    CHECK_FALSE(unrestricted("tcp://a:1", "tls://a:2", "ws://b:3/mqtt"));
+    CHECK_FALSE(unrestricted("tcp://10.0.0.1:1", "tcp://10.0.1.1:1", "tcp://10.0.1.2:1"));
+    CHECK(unrestricted("tcp://10.0.0.1:1", "tcp://10.0.1.1:1", "tcp://10.0.0.2:1"));
 }
 
 }  // namespace quorate::broker::test
