@@ -6,6 +6,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
+from lib import mqtt_wire as wire
 from lib.broker import BINARY, Broker
 from lib.case import quorate_only
 from lib.certs import Certificates, make_authority
@@ -83,6 +84,35 @@ class Fetches(IdentityCases, unittest.TestCase):
         provider.pages["/keys"] = (503, "")
         self.assertEqual(self.code(broker, "x", self.new.token()), 0x88)
         self.assertEqual(self.code(broker, "x", self.key.token()), 0)
+
+    def test_waiting_clients_may_leave_and_outlast_a_reload_but_not_a_stop(self):
+        provider = self.provider(secure=False)
+        broker = self.start(provider.url + "/keys")
+
+        def begin(name, token):
+            client = broker.client(5)
+            client.deadline = 30
+            self.addCleanup(client.close)
+            client.send(wire.connect(name, username="x", password=token.encode()))
+            return client
+        new, stray = self.new.token(), self.stray.token()
+        provider.publish(self.key.jwk, self.new.jwk)
+        provider.awake.clear()
+        gone = begin("gone", new)
+        wait_until(lambda: len(provider.requests) == 2, "the fetch for the new key")
+        gone.close()
+        stays, stranger = begin("stays", new), begin("stranger", stray)
+        broker.hang_up()
+        self.assert_logged(broker, "config_reloaded")
+        provider.awake.set()
+        self.assertEqual([each.expect(wire.CONNACK).code for each in (stays, stranger)], [0, 0x86])
+        provider.awake.clear()
+        self.addCleanup(provider.awake.set)
+        before = len(provider.requests)
+        begin("late", stray)
+        wait_until(lambda: len(provider.requests) > before, "a fetch that is not answered")
+        broker.process.terminate()
+        self.assertEqual(broker.process.wait(30), 0)
 
     def test_a_failed_fetch_is_logged_with_its_cause(self):
         provider, plain = self.provider(), self.provider(secure=False)
