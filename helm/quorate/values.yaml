@@ -31,6 +31,16 @@ auth:
   usersSecret: ""
   allowAnonymous: false
   acl: ""
+  # JSON Web Tokens, beside passwords. `caSecret` holds a private CA for the URL in `keys`.
+  jwt:
+    keys: ""
+    caSecret: ""
+    issuer: ""
+    audience: ""
+    usernameClaim: sub
+    clientIdClaim: ""
+    groupsClaim: groups
+    accessClaim: ""
 
 # Broker options, as in quorate.yaml. See docs/reference/options.md.
 config: {}

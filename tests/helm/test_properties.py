@@ -66,6 +66,23 @@ class Single(chart.ChartCase):
         links = chart.one(objects, "Certificate", "-links")["spec"]
         self.assertIn("quorate:///name/quorate-15", links["uris"])
 
+    def test_the_ca_of_the_jwks_is_mounted_where_the_configuration_names_it(self):
+        objects, _, _, pod = nodes_of(values_of("jwt"))
+        self.assertEqual(chart.server_config(objects)["auth"]["jwt"], {
+            "keys": "https://localhost/certs", "ca": "/etc/quorate/jwt/ca.crt", "issuer": "",
+            "audience": "mqtt", "username_claim": "sub", "client_id_claim": "device",
+            "groups_claim": "realm_access.roles", "access_claim": ""})
+        volume = next(each for each in pod["volumes"] if each["name"] == "config")
+        self.assertIn(
+            {"secret": {"name": "company-ca", "items": [{"key": "ca.crt", "path": "jwt/ca.crt"}]}},
+            volume["projected"]["sources"])
+        self.refused({"auth": {"jwt": {"caSecret": "company-ca"}}}, "auth.jwt.keys")
+
+    def test_without_keys_the_configuration_has_no_jwt_section(self):
+        for jwt in ({}, None):  # None: reused values of a chart without this section
+            objects = nodes_of({"auth": {"usersSecret": "u", "jwt": jwt}})[0]
+            self.assertNotIn("jwt", chart.server_config(objects)["auth"])
+
     def test_threads_follow_the_processors_the_container_has(self):
         for cpu, threads in ((None, 2), ("500m", 2), ("2500m", 3), (4, 4), ("96", 64)):
             resources = {"requests": {"cpu": cpu} if cpu else {"cpu": "1"}, "limits": {}}

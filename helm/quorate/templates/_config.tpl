@@ -68,6 +68,20 @@
 {{- dict "cert" (printf "/etc/quorate/%s/tls.crt" .) "key" (printf "/etc/quorate/%s/tls.key" .) "ca" (printf "/etc/quorate/%s/ca.crt" .) | toJson -}}
 {{- end -}}
 
+{{/* auth.jwt of quorate.yaml; empty without keys. With --reuse-values, a release of an earlier
+     chart lacks the values that are not given. */}}
+{{- define "quorate.jwt" -}}
+{{- $given := default dict .Values.auth.jwt -}}
+{{- $jwt := dict -}}
+{{- if $given.keys -}}
+{{- range $name, $value := omit $given "caSecret" -}}{{- $_ := set $jwt (snakecase $name) $value -}}{{- end -}}
+{{- if $given.caSecret -}}{{- $_ := set $jwt "ca" "/etc/quorate/jwt/ca.crt" -}}{{- end -}}
+{{- else if $given.caSecret -}}
+{{- fail "auth.jwt.caSecret: has no effect without auth.jwt.keys" -}}
+{{- end -}}
+{{- toJson $jwt -}}
+{{- end -}}
+
 {{/* quorate.yaml. What differs from pod to pod comes by the environment, what depends on the number
      of pods by start.sh. */}}
 {{- define "quorate.config" -}}
@@ -91,6 +105,7 @@
     "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_file" "/run/quorate/users") -}}
 {{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
 {{- if .Values.auth.acl -}}{{- $_ := set $config.auth "acl" "/etc/quorate/acl" -}}{{- end -}}
+{{- with include "quorate.jwt" . | fromJson -}}{{- $_ := set $config.auth "jwt" . -}}{{- end -}}
 {{- /* Six write buffers may exist, and a password takes 64 MiB while it is checked. */ -}}
 {{- $memory := include "quorate.memory" . | int -}}
 {{- $sized := dict

@@ -112,6 +112,12 @@ spec:
                 {{- end }}
           {{- end }}
           {{- end }}
+          {{- with dig "jwt" "caSecret" "" .Values.auth }}
+          - secret:
+              name: {{ . | quote }}
+              items:
+                - {key: ca.crt, path: jwt/ca.crt}
+          {{- end }}
     {{- if not .Values.persistence.enabled }}
     - name: data
       emptyDir: {sizeLimit: {{ .Values.persistence.size }}}
