@@ -79,7 +79,7 @@ ExitNow wrong(std::string_view message) {
 Result<AccessAnswer> explain_access(std::span<const std::string> listeners,
                                     const AccessRules* rules, const AccessQuestion& question) {
     const std::string& topic = question.topic;
-    const auto filter = mqtt::parse_filter(topic);
+    const auto filter = mqtt::parse_client_filter(topic);
     if (question.publish && !mqtt::valid_topic_name(topic))
         return expected("a topic name without wildcards");
     if (!question.publish && !filter) return expected("a valid topic filter");

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -12,6 +13,7 @@ from lib.broker import CALM, MOSQUITTO, ROOT
 from lib.client import Client
 from lib.device_cases import Devices
 from lib.mosquitto import Mosquitto
+from lib.users import ctl
 from lib.wait import DEADLINE, wait_until
 
 needs_mosquitto = unittest.skipUnless(shutil.which(MOSQUITTO), "mosquitto is not installed")
@@ -210,6 +212,7 @@ class Bridges:
             self.assertEqual(long.subscribe("$share/$queue/jobs/+", "$queue/plain/x",
                                             "$queue/other", qos=1).codes,
                              [1, NOT_AUTHORIZED, NOT_AUTHORIZED])
+            self.check_acl_answers()
             writer = self.client("writer")
             got = []
             for n in range(4):
@@ -221,6 +224,17 @@ class Bridges:
                              [0, NO_SUBSCRIPTION])
             short.unsubscribe("$queue/jobs/+")
             wait_until(lambda: writer.publish("jobs/a", b"x", qos=1).code == 0x10, "no members")
+
+        def check_acl_answers(self) -> None:
+            node = self.nodes[0]
+            for topic_filter, verdict in (("$queue/jobs/+", "allowed"), ("plain/x", "allowed"),
+                                          ("$queue/plain/x", "denied")):
+                offline = subprocess.run(
+                    [*node.command(), "--check-acl", "subscribe", topic_filter], cwd=node.home,
+                    capture_output=True, text=True, timeout=DEADLINE, check=False)
+                self.assertRegex(offline.stdout, rf"^{verdict}: \S+:\d+: ")
+                self.assertRegex(ctl(node, "acl", "test", "subscribe", topic_filter)[1],
+                                 rf"{verdict}: \S+:\d+: ")
 
         def check_durable_sessions(self) -> None:
             for version in BRIDGE_LEVEL:
