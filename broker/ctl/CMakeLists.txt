@@ -11,7 +11,8 @@ quorate_library(quorate_ctl
             commands/topic.cpp commands/trace.cpp commands/user.cpp
     DEPS quorate_base quorate_audit_chain quorate_backup_file quorate_mqtt
          nlohmann_json::nlohmann_json
-    PRIVATE_DEPS quorate_config quorate_wire fmt::fmt CLI11::CLI11 quorate_yaml OpenSSL::SSL)
+    PRIVATE_DEPS quorate_config quorate_pem quorate_wire fmt::fmt CLI11::CLI11 quorate_yaml
+                 OpenSSL::SSL)
 quorate_executable(quoratectl SOURCES main.cpp DEPS quorate_ctl fmt::fmt)
 # gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug 105651).
 target_compile_options(quorate_ctl PUBLIC $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)

@@ -18,6 +18,7 @@
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
 #include "proto/base/text_file.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::ctl {
 namespace {
@@ -48,7 +49,6 @@ constexpr const char* kChooseServer =
     "use`";
 
 constexpr std::size_t kAdminTokenBytesMax = 4096;
-constexpr std::size_t kPemBytesMax = 16U << 20U;
 
 // The server may not need the file, so the call goes on without it.
 std::string or_warning(Answer<std::string> text) {
@@ -59,7 +59,10 @@ std::string or_warning(Answer<std::string> text) {
 }
 
 std::string pem_text(const std::string& path) {
-    return path.empty() ? "" : or_warning(read_text_input(path, kPemBytesMax));
+    if (path.empty()) return {};
+    Result<std::string> text = pem::decode(or_warning(read_input(path, pem::kFileBytesMax)));
+    if (text) return std::move(*text);
+    return or_warning(Refusal{ExitCode::Usage, path + ": " + text.error().message});
 }
 
 ExitCode exit_code_of(grpc::StatusCode code) {

@@ -13,7 +13,10 @@
 #include <unistd.h>
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
+
+#include "proto/pem/pem_file.h"
 
 namespace quorate::ctl {
 namespace {
@@ -31,6 +34,53 @@ Error broken() {
     const char* reason = ERR_reason_error_string(ERR_get_error());
     return {ErrorCode::Unavailable,
             reason != nullptr ? reason : "the broker closed the connection"};
+}
+
+Error flag_error(const char* flag, const std::string& cause) {
+    return {ErrorCode::InvalidArgument, std::string(flag) + ": " + cause};
+}
+
+Status load_broker_ca(SSL_CTX* context, const std::string& file) {
+    if (file.empty()) {
+        if (SSL_CTX_set_default_verify_paths(context) == 1) return {};
+        return flag_error("--broker-ca", "cannot load the system's CAs: " + pem::openssl_reason());
+    }
+    const auto bundle = pem::read_authorities(file);
+    if (!bundle) return flag_error("--broker-ca", bundle.error().message);
+    for (const pem::Certificate& each : bundle->certificates) {
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get()) != 1)
+            return flag_error("--broker-ca", pem::openssl_reason());
+    }
+    return {};
+}
+
+Status load_client_chain(SSL_CTX* context, const std::string& file) {
+    if (file.empty()) return flag_error("--client-key", "requires --client-cert");
+    const auto chain = pem::read_chain(file);
+    if (!chain) return flag_error("--client-cert", chain.error().message);
+    for (const pem::Certificate& each : chain->certificates) {
+        const bool taken = each == chain->certificates.front()
+                               ? SSL_CTX_use_certificate(context, each.get()) == 1
+                               : SSL_CTX_add1_chain_cert(context, each.get()) == 1;
+        if (!taken) return flag_error("--client-cert", pem::openssl_reason());
+    }
+    return {};
+}
+
+// Unlike pem::read_private_key, lets OpenSSL ask for the passphrase of an encrypted key.
+Status load_client_key(SSL_CTX* context, const std::string& file) {
+    if (file.empty()) return flag_error("--client-cert", "requires --client-key");
+    Result<std::string> read = pem::read_text(file);
+    if (!read) return flag_error("--client-key", read.error().message);
+    std::string& text = *read;
+    const std::unique_ptr<BIO, decltype(&BIO_free)> in(
+        BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), &BIO_free);
+    const pem::PrivateKey key(in ? PEM_read_bio_PrivateKey(in.get(), nullptr, nullptr, nullptr)
+                                 : nullptr);
+    OPENSSL_cleanse(text.data(), text.size());
+    if (key && SSL_CTX_use_PrivateKey(context, key.get()) == 1) return {};
+    return flag_error("--client-key", "expected the private key of --client-cert in \"" + file +
+                                          "\": " + pem::openssl_reason());
 }
 
 }  // namespace
@@ -92,15 +142,10 @@ Status BrokerStream::prepare_tls(const MqttRequest& to, const std::string& host)
     SSL_CTX* const context = owned.get();
     if (context == nullptr) return broken();
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
-    const int trusts = to.tls_ca.empty() ? SSL_CTX_set_default_verify_paths(context)
-                                         : SSL_CTX_load_verify_file(context, to.tls_ca.c_str());
-    if (trusts != 1)
-        return Error{ErrorCode::InvalidArgument, "cannot load the CA certificate of --broker-ca"};
-    if ((!to.tls_cert.empty() || !to.tls_key.empty()) &&
-        (SSL_CTX_use_certificate_chain_file(context, to.tls_cert.c_str()) != 1 ||
-         SSL_CTX_use_PrivateKey_file(context, to.tls_key.c_str(), SSL_FILETYPE_PEM) != 1)) {
-        return Error{ErrorCode::InvalidArgument,
-                     "cannot load --client-cert and --client-key as a matching pair"};
+    if (Status status = load_broker_ca(context, to.tls_ca); !status) return status;
+    if (!to.tls_cert.empty() || !to.tls_key.empty()) {
+        if (Status status = load_client_chain(context, to.tls_cert); !status) return status;
+        if (Status status = load_client_key(context, to.tls_key); !status) return status;
     }
     bio_ = BIO_new_ssl(context, 1);
     SSL* ssl = nullptr;

@@ -22,6 +22,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "proto/pem/pem_file.h"
+
 namespace quorate::ctl {
 namespace {
 
@@ -130,19 +132,18 @@ Result<KeyPair> read_ca(const std::filesystem::path& directory) {
         return Error{ErrorCode::Corrupt, text};
     };
     KeyPair ca;
-    OpenSslPtr<BIO, BIO_free> file(BIO_new_file(certificate.c_str(), "r"));
-    if (!file) return unreadable(certificate);
-    ca.certificate.reset(PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr));
-    if (!ca.certificate || X509_check_ca(ca.certificate.get()) == 0)
-        return unusable(certificate + " is not a CA certificate in PEM format");
+    if (::access(certificate.c_str(), R_OK) != 0) return unreadable(certificate);
+    Result<pem::Bundle> chain = pem::read_chain(certificate);
+    if (!chain) return unusable(chain.error().message);
+    ca.certificate.reset(chain->certificates.front().release());
+    if (X509_check_ca(ca.certificate.get()) == 0)
+        return unusable(certificate + " is not a CA certificate");
     if (X509_cmp_current_time(X509_get0_notAfter(ca.certificate.get())) <= 0)
         return unusable("the CA certificate " + certificate + " has expired");
-    file.reset(BIO_new_file(key.c_str(), "r"));
-    if (!file) return unreadable(key);
-    const auto no_passphrase = [](char*, int, int, void*) { return -1; };
-    ca.key.reset(PEM_read_bio_PrivateKey(file.get(), nullptr, no_passphrase, nullptr));
-    if (!ca.key || X509_check_private_key(ca.certificate.get(), ca.key.get()) != 1)
-        return unusable(key + " is not the unencrypted PEM key of " + certificate);
+    if (::access(key.c_str(), R_OK) != 0) return unreadable(key);
+    Result<pem::PrivateKey> secret = pem::read_private_key(key, "", ca.certificate.get());
+    if (!secret) return unusable(secret.error().message);
+    ca.key.reset(secret->release());
     return ca;
 }
 

@@ -100,8 +100,8 @@ MAY_INCLUDE = {
                        "storage/disk_watch.h", "proto/pem"),
     "broker/server": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                       "broker/import", "broker/inspect", "storage"),
-    "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "broker/config/units.h",
-                   "broker/config/yaml_document.h"),
+    "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem",
+                   "broker/config/units.h", "broker/config/yaml_document.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
     "tests": ("proto", "storage", "cluster", "broker", "bench", "tests"),
 }
