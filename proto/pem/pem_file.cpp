@@ -107,11 +107,18 @@ Result<Bundle> read_bundle(const std::string& file, std::size_t bytes_max, std::
     return bundle;
 }
 
-// Also "5ed36f99.0", as `openssl rehash` names them.
-bool is_named_as_certificate(const std::filesystem::path& file) {
-    const std::string ending = file.extension().string();
-    return ending == ".pem" || ending == ".crt" || ending == ".cer" ||
-           (ending.size() > 1 && ending.find_first_not_of("0123456789", 1) == std::string::npos);
+// The names that `openssl rehash` reads, and those that it makes: "5ed36f99.0" and "5ed36f99.r0".
+// A CA that was retired by renaming it to "ca.crt.old" or "ca.crt.1" must not stay trusted.
+bool is_named_as_pem(const std::filesystem::path& file) {
+    std::string ending = file.extension().string();
+    for (char& each : ending)
+        each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
+    if (ending == ".pem" || ending == ".crt" || ending == ".cer" || ending == ".crl") return true;
+    const std::string hash = file.stem().string();
+    const std::size_t number = ending.starts_with(".r") ? 2 : 1;
+    return hash.size() == 8 && hash.find_first_not_of("0123456789abcdef") == std::string::npos &&
+           ending.size() > number &&
+           ending.find_first_not_of("0123456789", number) == std::string::npos;
 }
 
 // Collects the files of a CA directory, which may also hold keys, notes and serial numbers.
@@ -119,12 +126,10 @@ class DirectoryReader {
   public:
     Status add(const std::filesystem::path& path) {
         const std::string file = path.string();
-        const auto unusable = [&](const Error& error) {
-            return is_named_as_certificate(path) ? expected(kAuthorities, file, error.message)
-                                                 : Status();
-        };
+        const bool named_as_pem = is_named_as_pem(path);
+        if (!named_as_pem && path.extension() != ".der") return {};
         Result<std::string> bytes = bytes_of(file, kFileBytesMax);
-        if (!bytes) return unusable(bytes.error());
+        if (!bytes) return expected(kAuthorities, file, bytes.error().message);
         const Wipe wipe_bytes(*bytes);
         bytes_read_ += bytes->size();
         if (bytes_read_ > kDirectoryBytesMax) {
@@ -139,8 +144,9 @@ class DirectoryReader {
             if (certificate) in_der_.emplace_back(file, std::move(certificate));
             return {};
         }
+        if (!named_as_pem) return {};
         Result<std::string> text = decode(*bytes);
-        if (!text) return unusable(text.error());
+        if (!text) return expected(kAuthorities, file, text.error().message);
         const Wipe wipe_text(*text);
         Result<Bundle> bundle = parse_bundle(*text);
         if (!bundle) return expected(kAuthorities, file, bundle.error().message);
@@ -159,7 +165,8 @@ class DirectoryReader {
                 return expected(kAuthorities, found.first, kDerCause);
         }
         if (all_.certificates.empty())
-            return expected(kAuthorities, directory, "no file in the directory holds one");
+            return expected(kAuthorities, directory,
+                            "no .pem, .crt or .cer file in the directory holds one");
         return std::move(all_);
     }
 

@@ -50,7 +50,7 @@ struct Bundle {
 [[nodiscard]] Result<Bundle> read_chain(const std::string& file);
 // At least one certificate.
 [[nodiscard]] Result<Bundle> read_authorities(const std::string& file);
-// Of every PEM file in the directory, whatever its name; at least one certificate.
+// Of the files named *.pem, *.crt, *.cer, *.crl or by `openssl rehash`; at least one certificate.
 [[nodiscard]] Result<Bundle> read_authority_directory(const std::string& directory);
 // At least one revocation list.
 [[nodiscard]] Result<Bundle> read_crls(const std::string& file);

@@ -95,7 +95,7 @@ TEST_CASE("a key's password is read however it was saved", "[tls][pem]") {
     check_refused(pem::read_private_key(key, password + "x", nullptr), "cannot read");
 }
 
-TEST_CASE("every PEM file of a CA directory is trusted", "[tls][pem]") {
+TEST_CASE("the PEM files of a CA directory are trusted, but not their backups", "[tls][pem]") {
     Certificates certificates;
     certificates.make_client("device", "/CN=device");
     certificates.make_stranger();
@@ -105,7 +105,9 @@ TEST_CASE("every PEM file of a CA directory is trusted", "[tls][pem]") {
     check_refused(TlsContext::create(options), "No such file");
     std::filesystem::create_directories(options.ca_dir + "/below");
     saved(options.ca_dir + "/README", "Put CAs here.");
-    check_refused(TlsContext::create(options), "no file in the directory holds one");
+    for (const std::string name : {"ca.crt.old", "ca.crt.1", "ca.pem~", "0123abcd.0.bak"})
+        saved(options.ca_dir + "/" + name, content_of(ca));
+    check_refused(TlsContext::create(options), "file in the directory holds one");
     saved(options.ca_dir + "/plant.der", der_of(ca));
     check_refused(TlsContext::create(options), "plant.der");
     saved(options.ca_dir + "/plant", as_utf16(content_of(ca)));
