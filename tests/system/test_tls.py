@@ -17,7 +17,7 @@ from lib.transport_cases import VERSIONS, Device
 from lib.wait import let_pass, wait_until
 
 MOSQUITTO_PUB, MOSQUITTO_SUB = shutil.which("mosquitto_pub"), shutil.which("mosquitto_sub")
-KEY = "7f" * 16
+KEY = "0000" + "7f" * 14  # leading zero bytes count, as in mosquitto
 
 
 def write(path, text):
@@ -120,6 +120,30 @@ class TlsFiles(unittest.TestCase):
             wait_until(lambda: subprocess.run(command, capture_output=True, timeout=60,
                                               check=False).returncode == 0, f"signed by {name}")
 
+    def test_quoratectl_reads_files_in_utf16(self):
+        broker = self.broker(verify_client="require")
+        made = broker.certificates
+        broker.options.update({"admin.tls.cert": made.server[0], "admin.tls.key": made.server[1],
+                               "admin.tls.ca": made.authority[0]})
+        broker.start()
+        folder = os.path.join(broker.home, "wide")
+        os.mkdir(folder)
+        ca, _, cert, key = (
+            save_as_utf16(source, os.path.join(folder, name)) for source, name in
+            zip((*made.authority, *made.client), ("ca.crt", "ca.key", "c.crt", "c.key")))
+
+        def ctl(*words):
+            done = subprocess.run([CTL, *words], capture_output=True, text=True, timeout=60,
+                                  check=False)
+            return done.returncode, done.stderr
+        publish = ("publish", "a", "m", "--broker", f"tls://localhost:{broker.ports['tls']}",
+                   "--broker-ca", ca, "--client-cert", cert, "--client-key")
+        self.assertEqual(ctl(*publish, key), (0, ""))
+        self.assertIn("expected the private key of --client-cert", ctl(*publish, made.server[1])[1])
+        self.assertEqual(ctl("--server", f"127.0.0.1:{broker.admin_port}", "--cacert", ca,
+                             "--cert", cert, "--key", key, "role", "show"), (0, ""))
+        self.assertEqual(ctl("cert", "admin", "ada", "--dir", folder)[0], 0)
+
     @unittest.skipUnless(MOSQUITTO_PUB, "mosquitto_pub is not installed")
     def test_a_device_with_a_shared_key_is_the_user_of_its_identity(self):
         broker = self.broker({"auth.allow_anonymous": True, "auth.acl": "acl"}, ("tcp", "tls"),
@@ -146,6 +170,7 @@ class TlsFiles(unittest.TestCase):
             message = reader.message()
             self.assertEqual((message.topic, message.payload), ("of/pump-7", version.encode()))
             self.assertNotEqual(publish("of/pump-7", version, "00" * 16), 0)
+            self.assertNotEqual(publish("of/pump-7", version, KEY.lstrip("0")), 0)
 
     @unittest.skipUnless(MOSQUITTO_SUB, "mosquitto_sub is not installed")
     def test_a_key_that_was_withdrawn_ends_its_connections(self):
