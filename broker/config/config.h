@@ -360,6 +360,13 @@ struct TracingConfig {
     uint32_t begin_one_in = 0;
 };
 
+// A path that is opened under another name than it is written with (paths.h).
+struct ResolvedPath {
+    std::string option;
+    std::string written;
+    std::string used;
+};
+
 struct Config {
     NodeConfig node;
     std::vector<ListenerConfig> listeners = {
@@ -375,6 +382,7 @@ struct Config {
     LogConfig log;
     AuditConfig audit;
     TracingConfig tracing;
+    std::vector<ResolvedPath> resolved_paths{};
 
     // auth.allow_anonymous with `auto` decided: true only while clients have no other way to
     // authenticate and every listener that does not say more itself is local.

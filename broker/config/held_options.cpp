@@ -1,5 +1,6 @@
 #include "broker/config/held_options.h"
 
+#include "broker/config/paths.h"
 #include "broker/config/yaml_loader.h"
 
 namespace quorate::broker {
@@ -33,6 +34,7 @@ Result<std::vector<OptionChange>> HeldOptions::carry_out(const OptionOrder& orde
     ConfigPlaces named;
     auto fresh = changed_config(std::move(base), order.document, order.set, named);
     if (!fresh.ok()) return fresh.error();
+    reuse_paths(*fresh, loaded_.resolved_paths);
     for (const std::string& path : unset)
         named.emplace(path, "");
 

@@ -100,34 +100,6 @@ class PathResolver {
         address = std::string(kUnix) + path;
     }
 
-    // `files`: TlsFiles or TlsCertificate.
-    template <typename Files>
-    void certificate(const std::string& section, Files& files) {
-        input(section + ".cert", files.cert);
-        input(section + ".key", files.key);
-        input(section + ".key_password_file", files.key_password_file);
-        input(section + ".ocsp", files.ocsp);
-    }
-
-    void tls(const std::string& section, TlsFiles& files) {
-        certificate(section, files);
-        input(section + ".ca", files.ca);
-        input(section + ".ca_dir", files.ca_dir);
-        input(section + ".crl", files.crl);
-        input(section + ".psk_file", files.psk_file);
-        for (std::size_t i = 0; i < files.sni.size(); ++i)
-            certificate(fmt::format("{}.sni[{}]", section, i), files.sni[i]);
-    }
-
-    // `options`: HookConfig or TracingConfig.
-    template <typename Service>
-    void service(const std::string& section, Service& options) {
-        target(section + ".target", options.target);
-        input(section + ".ca", options.ca);
-        input(section + ".cert", options.cert);
-        input(section + ".key", options.key);
-    }
-
     [[nodiscard]] std::vector<ConfigProblem> take_problems() { return std::move(problems_); }
 
   private:
@@ -209,39 +181,108 @@ class PathResolver {
     std::vector<ConfigProblem> problems_;
 };
 
+enum class PathKind : uint8_t { DataDirectory, Input, Output, AuditLog, Target };
+
+struct PathOption {
+    std::string option;
+    std::string* path;
+    PathKind kind = PathKind::Input;
+};
+
+// `files`: TlsFiles or TlsCertificate.
+template <typename Files>
+void add_certificate_paths(const std::string& section, Files& files, std::vector<PathOption>& out) {
+    out.push_back({section + ".cert", &files.cert});
+    out.push_back({section + ".key", &files.key});
+    out.push_back({section + ".key_password_file", &files.key_password_file});
+    out.push_back({section + ".ocsp", &files.ocsp});
+}
+
+void add_tls_paths(const std::string& section, TlsFiles& files, std::vector<PathOption>& out) {
+    add_certificate_paths(section, files, out);
+    out.push_back({section + ".ca", &files.ca});
+    out.push_back({section + ".ca_dir", &files.ca_dir});
+    out.push_back({section + ".crl", &files.crl});
+    out.push_back({section + ".psk_file", &files.psk_file});
+    for (std::size_t i = 0; i < files.sni.size(); ++i)
+        add_certificate_paths(fmt::format("{}.sni[{}]", section, i), files.sni[i], out);
+}
+
+// `options`: HookConfig or TracingConfig.
+template <typename Service>
+void add_service_paths(const std::string& section, Service& options, std::vector<PathOption>& out) {
+    out.push_back({section + ".target", &options.target, PathKind::Target});
+    out.push_back({section + ".ca", &options.ca});
+    out.push_back({section + ".cert", &options.cert});
+    out.push_back({section + ".key", &options.key});
+}
+
+std::vector<PathOption> path_options(Config& config) {
+    std::vector<PathOption> out;
+    out.push_back({"node.data_dir", &config.node.data_dir, PathKind::DataDirectory});
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        ListenerConfig& listener = config.listeners[i];
+        const std::string option = fmt::format("listeners[{}]", i);
+        if (listener.url.transport == Transport::Unix)
+            out.push_back({option + ".url", &listener.url.path, PathKind::Output});
+        add_tls_paths(option + ".tls", listener.tls, out);
+        out.push_back({option + ".auth.password_file", &listener.auth.password_file});
+        out.push_back({option + ".auth.acl", &listener.auth.acl});
+    }
+    add_tls_paths("cluster.tls", config.cluster.tls, out);
+    add_tls_paths("admin.tls", config.admin.tls, out);
+    out.push_back({"admin.socket", &config.admin.socket, PathKind::Output});
+    out.push_back({"admin.tokens_file", &config.admin.tokens_file});
+    out.push_back({"mqtt.queue_rules", &config.mqtt.queue_rules});
+    out.push_back({"mqtt.content_rules", &config.mqtt.content_rules});
+    out.push_back({"auth.acl", &config.auth.acl});
+    out.push_back({"auth.password_file", &config.auth.password_file});
+    out.push_back({"auth.ban_file", &config.auth.ban_file});
+    out.push_back({"auth.jwt.keys", &config.auth.jwt.keys});
+    out.push_back({"auth.jwt.ca", &config.auth.jwt.ca});
+    add_service_paths("auth.hook", config.auth.hook, out);
+    add_service_paths("tracing", config.tracing, out);
+    out.push_back({"log.file", &config.log.file, PathKind::Output});
+    if (config.audit.enabled) out.push_back({"audit.file", &config.audit.file, PathKind::AuditLog});
+    return out;
+}
+
 }  // namespace
 
 std::vector<ConfigProblem> resolve_paths(Config& config,
                                          const std::vector<std::string>& environment,
                                          const std::string& config_file) {
     PathResolver paths(environment, config_file);
-    paths.data_directory(config.node.data_dir);
-    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
-        ListenerConfig& listener = config.listeners[i];
-        const std::string option = fmt::format("listeners[{}]", i);
-        if (listener.url.transport == Transport::Unix)
-            paths.output(option + ".url", listener.url.path);
-        paths.tls(option + ".tls", listener.tls);
-        paths.input(option + ".auth.password_file", listener.auth.password_file);
-        paths.input(option + ".auth.acl", listener.auth.acl);
+    for (const PathOption& each : path_options(config)) {
+        std::string& path = *each.path;
+        const std::string written = path;
+        switch (each.kind) {
+            case PathKind::DataDirectory:
+                paths.data_directory(path);
+                break;
+            case PathKind::Input:
+                paths.input(each.option, path);
+                break;
+            case PathKind::Output:
+                paths.output(each.option, path);
+                break;
+            case PathKind::AuditLog:
+                paths.output(each.option, path, path_exists(path));
+                break;
+            case PathKind::Target:
+                paths.target(each.option, path);
+                break;
+        }
+        if (path != written) config.resolved_paths.push_back({each.option, written, path});
     }
-    paths.tls("cluster.tls", config.cluster.tls);
-    paths.tls("admin.tls", config.admin.tls);
-    paths.output("admin.socket", config.admin.socket);
-    paths.input("admin.tokens_file", config.admin.tokens_file);
-    paths.input("mqtt.queue_rules", config.mqtt.queue_rules);
-    paths.input("mqtt.content_rules", config.mqtt.content_rules);
-    paths.input("auth.acl", config.auth.acl);
-    paths.input("auth.password_file", config.auth.password_file);
-    paths.input("auth.ban_file", config.auth.ban_file);
-    paths.input("auth.jwt.keys", config.auth.jwt.keys);
-    paths.input("auth.jwt.ca", config.auth.jwt.ca);
-    paths.service("auth.hook", config.auth.hook);
-    paths.service("tracing", config.tracing);
-    paths.output("log.file", config.log.file);
-    if (config.audit.enabled)
-        paths.output("audit.file", config.audit.file, path_exists(config.audit.file));
     return paths.take_problems();
+}
+
+void reuse_paths(Config& config, const std::vector<ResolvedPath>& known) {
+    for (const PathOption& each : path_options(config)) {
+        const auto found = std::ranges::find(known, each.option, &ResolvedPath::option);
+        if (found != known.end() && found->written == *each.path) *each.path = found->used;
+    }
 }
 
 }  // namespace quorate::broker

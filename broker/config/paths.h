@@ -17,4 +17,8 @@ namespace quorate::broker {
                                                        const std::vector<std::string>& environment,
                                                        const std::string& config_file);
 
+// Gives the paths that are written as in `known` the values that they got then. It reads neither
+// the environment nor the file system, so `config` may come from an admin client.
+void reuse_paths(Config& config, const std::vector<ResolvedPath>& known);
+
 }  // namespace quorate::broker

@@ -242,9 +242,22 @@ class Reader {
         for (const YAML::Node& item : *items) {
             const std::string option = fmt::format("listeners[{}]", out.size());
             places_[option] = place_of(item);
-            out.push_back(read_listener(item, option));
+            ListenerConfig listener = read_listener(item, option);
+            if (!drop_repeat(listener, out, option)) out.push_back(std::move(listener));
         }
         value = std::move(out);
+    }
+
+    // Listeners on port 0 repeat nothing: each gets a port of its own.
+    bool drop_repeat(const ListenerConfig& listener, const std::vector<ListenerConfig>& earlier,
+                     const std::string& option) {
+        if (listener.url.transport != Transport::Unix && listener.url.port == 0) return false;
+        if (!problems_.empty() || std::ranges::count(earlier, listener) == 0) return false;
+        warnings_.push_back(
+            fmt::format("{}: listeners: {} repeats an earlier listener and is ignored",
+                        places_[option], shown(listener.url.text())));
+        std::erase_if(places_, [&](const auto& place) { return place.first.starts_with(option); });
+        return true;
     }
 
     // Calls `take(key, value, option)` for each key of a mapping that is in `known`.

@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include "broker/config/held_options.h"
 #include "broker/config/option_list.h"
 #include "broker/config/yaml_loader.h"
 #include "tests/unit/catch.h"
@@ -70,6 +71,36 @@ TEST_CASE("variables and ~ are expanded in a path", "[config]") {
     CHECK(scene.load("listeners: unix://~/s")->listeners[0].url.path == "/users/q/s");
     CHECK(scene.load("tracing: {target: 'unix:${DIR}/s'}")->tracing.target == "unix:/srv/s");
     CHECK_FALSE(scene.load("listeners: unix://${DIR}/" + std::string(103, 's')).ok());
+}
+
+TEST_CASE("a node's own file can be applied, and expands nothing for the client", "[config]") {
+    PathScene scene;
+    scene.write("etc/acl");
+    const std::string own =
+        "node: {data_dir: '${DIR}/data'}\nlisteners: unix://~/s\nauth: {acl: acl}\n";
+    Config running = *scene.load(own);
+    REQUIRE(running.auth.acl == "etc/acl");
+    HeldOptions held(running);
+    const auto changes = held.carry_out({.document = own + "log: {level: debug}"}, running);
+    REQUIRE(changes.ok());
+    REQUIRE(changes->size() == 1);
+    CHECK(changes->front().option == "log.level");
+    CHECK_FALSE(held.carry_out({.document = "node: {data_dir: '${X:-/srv}/data'}"}, running).ok());
+    CHECK_FALSE(held.carry_out({.document = "auth: {ban_file: acl}"}, running).ok());
+}
+
+TEST_CASE("a listener that repeats an earlier one is dropped with a warning", "[config]") {
+    PathScene scene;
+    const auto loaded =
+        scene.load("listeners:\n- mqtt://127.0.0.1:1883\n- url: tcp://127.0.0.1\n- unix:///s\n");
+    REQUIRE(loaded.ok());
+    CHECK(loaded->listeners.size() == 2);
+    REQUIRE(scene.warnings.size() == 1);
+    CHECK(scene.warnings[0].starts_with("etc/q.yaml:3: listeners: tcp://127.0.0.1:1883 repeats"));
+    CHECK(scene.load("listeners: [tcp://127.0.0.1:0, tcp://127.0.0.1:0]")->listeners.size() == 2);
+    CHECK(scene.load("listeners: [tcp://127.0.0.1, {url: tcp://127.0.0.1, max_connections: 5}]")
+              .error()
+              .message.ends_with("is already used by another listener"));
 }
 
 TEST_CASE("every text option is expanded, unless it is known to be no path", "[config]") {

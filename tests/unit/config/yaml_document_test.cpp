@@ -48,6 +48,7 @@ TEST_CASE("what YAML would drop or misread is refused with its line and cause", 
              {"```yaml\na: 1\n```\n", "f:1: invalid YAML: remove the Markdown fence"},
              {"a:\n\xC2\xA0\xC2\xA0z: 1\n", "f:2: the text has a no-break space"},
              {"a: z\xC2\xA0\n", "f:1: the text has a no-break space"},
+             {"a:\xC2\xA0\n  z: 1\n", "f:1: invalid YAML: the line has a no-break space"},
              {"a: \xE2\x80\x9Cz\xE2\x80\x9D\n", "f:1: the text has typographic quotes"},
              {"a: {<<: 1}\n", "f:1: <<: expected a mapping"},
              {"a: &x [*x]\n", "f:1: an alias is inside its own anchor"}}) {
