@@ -140,7 +140,7 @@ std::vector<MemoryBound> memory_bounds(const Config& config) {
     const cluster::ClusterOptions cluster = cluster_options(config, loop_count(config));
     const uint64_t threads = loops + cluster.host.workers;
     const EventLoopOptions loop = event_loop_options(config);
-    const uint64_t passwords = config.auth.passwords() ? password_workers(config) : 0;
+    const uint64_t passwords = checks_passwords(config) ? password_workers(config) : 0;
     // Two stores of RocksDB, for log and state, with up to three write buffers each.
     return {{"6 x storage.write_buffer", 6 * config.storage.write_buffer.value},
             {"storage.block_cache", config.storage.block_cache.value},
