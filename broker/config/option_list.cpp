@@ -333,10 +333,11 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "waiting, CONNECT is refused with 0x89 (Server busy)."),
     OPTION(auth.jwt.keys, 0, 0, Live,
            "Keys that verify the JSON Web Tokens (JWT) that clients send as their password: a file "
-           "with a JWKS (RSA, EC and oct keys for the HS, RS, PS and ES algorithms) or PEM public "
-           "keys, or the `https://` URL of a JWKS, which is fetched every minute. A token must "
-           "have an `exp` claim, at which the client is disconnected with 0xA0 (Maximum connect "
-           "time). SIGHUP reloads the keys and disconnects clients whose key was removed."),
+           "with a JWKS (RSA, EC, OKP and oct keys for the HS, RS, PS, ES and EdDSA algorithms) or "
+           "PEM public keys, or the `https://` URL of a JWKS, which is fetched every minute, on "
+           "reload, and when a token names an unknown key. A token must have an `exp` claim, at "
+           "which the client is disconnected with 0xA0 (Maximum connect time). SIGHUP reloads the "
+           "keys and disconnects clients whose key was removed."),
     OPTION(auth.jwt.ca, 0, 0, Live,
            "CA file (PEM) used to verify the server of a JWKS URL. Empty: the system's CAs."),
     OPTION(auth.jwt.issuer, 0, 0, Live,
@@ -348,7 +349,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(auth.jwt.client_id_claim, 0, 0, Live,
            "Claim that must match the client ID. Empty: a token is valid for any client ID."),
     OPTION(auth.jwt.groups_claim, 0, 0, Live,
-           "Claim that lists the user's groups. Tokens may omit it."),
+           "Claim with the user's groups: a list or one string. Tokens may omit it. In every "
+           "`*_claim` option, dots lead into nested objects: `realm_access.roles`."),
     OPTION(auth.jwt.access_claim, 0, 0, Live,
            "Claim with the topic filters that a client may use: `{\"publish\": [...], "
            "\"subscribe\": [...]}`. It is checked as if appended to the ACL rules; without rules, "

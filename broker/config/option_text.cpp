@@ -142,12 +142,14 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
      "`auth.certificate_name`."},
     {"`socket_mode`", "octal", "`0700`", "Permissions of the socket file of a `unix` listener."},
     {"`proxy_protocol`", "true or false", "false",
-     "Require a PROXY protocol header (version 1 or 2) on every connection."},
+     "Require a PROXY protocol header (version 1 or 2) on every connection. An IPv4-mapped "
+     "address (`::ffff:192.0.2.1`) in it counts as IPv4."},
     {"`max_connections`", "count", "100000",
      "Maximum connections on this listener. Further ones are closed."},
     {"`origins`", "list of strings", "the same host",
      "Browser origins allowed on `ws` and `wss`, such as `https://example.org`, or `*` for all. "
-     "Other origins get HTTP 403; clients that send no origin are accepted. Required behind a "
+     "Other origins get HTTP 403; clients that send no origin are accepted, as are libraries "
+     "such as Paho, which send the broker's own address and no `User-Agent`. Required behind a "
      "proxy."},
 }};
 
