@@ -32,11 +32,36 @@ OWNED = re.compile(r"node\.(name|data_dir)$|listeners|cluster\.(listen|advertise
                    r"bootstrap_expect|allow_plaintext)$|admin\.|metrics\.listen$|log\.file$|"
                    r"metrics\.grpc_health$|"
                    r"auth\.(allow_anonymous|password_file|acl|ban_file|jwt\..*)$|storage\.sync$")
-DURATION = "0|[0-9]+(ms|s|m|h|d)"
-PATTERNS = {
-    "duration": DURATION, "duration or `never`": DURATION + "|never",
-    "rate or `off`": "[0-9]+/(s|min|h)|off",
-    "byte rate or `off`": "[0-9]+(B|KiB|MiB|GiB)?/s|off",
+# Templates read these themselves and know one spelling of each.
+READ_BY_CHART = {
+    "node.drain_timeout": {"type": "string", "pattern": "^(0|[0-9]+(ms|s|m|h|d))$"},
+    "mqtt.retain": {"type": "boolean"},
+    "mqtt.shared": {"type": "boolean"},
+}
+
+
+def any_case(pattern):
+    """`pattern` with its lowercase letters in either case; JSON Schema has no flag for that."""
+    return re.sub("[a-z]", lambda letter: f"[{letter[0]}{letter[0].upper()}]", pattern)
+
+
+# The spellings of broker/config/units.cpp. M is no unit of time, and Mb/s are bits.
+NUMBER = r"([0-9]+\.?[0-9]*|\.[0-9]+)"
+TIME_WORDS = "ms|s|h|d|w|y|(msec|sec|second|min|minute|hr|hour|day|week|year)s?"
+TIME_UNIT = f"(m|{any_case(TIME_WORDS)})"
+TIME = f"({NUMBER} *{TIME_UNIT} *)+"
+PER_PERIOD = f" */ *({TIME_UNIT}|{TIME})"
+PREFIXED = f"{NUMBER} *{any_case('(k|m|g|t)i?')}"
+NO_LIMIT = any_case("off|none|unlimited|false|no|n|0")
+# Kind: the pattern of its text, and the schema of what YAML reads as a number or a boolean.
+SPELLINGS = {
+    "true or false": (any_case("true|yes|y|on|1|false|no|n|off|0"), {"enum": [True, False, 0, 1]}),
+    "size": (f"([0-9]+ *|{PREFIXED})[bB]?", {"type": "integer", "minimum": 0}),
+    "duration": (f"{NUMBER}|{TIME}", {"type": "number", "minimum": 0}),
+    "duration or `never`": (f"{NUMBER}|{TIME}|{any_case('never')}",
+                            {"type": "number", "minimum": 0}),
+    "rate or `off`": (f"[0-9]+{PER_PERIOD}|{NO_LIMIT}", {"enum": [False, 0]}),
+    "byte rate or `off`": (f"([0-9]+ *|{PREFIXED})B?{PER_PERIOD}|{NO_LIMIT}", {"enum": [False, 0]}),
 }
 
 
@@ -54,8 +79,6 @@ def schema_of(kind, bounds, meaning):
     common = {"description": meaning}
     if kind == "text":
         return {"type": "string", **common}
-    if kind == "true or false":
-        return {"type": "boolean", **common}
     if kind == "count":
         ends = [int(each) for each in re.findall(r"\d+", bounds)]
         limits = dict(zip(("minimum", "maximum"), ends))
@@ -63,16 +86,16 @@ def schema_of(kind, bounds, meaning):
             return {"type": ["integer", "string"], "pattern": "^0x[0-9a-fA-F]{1,16}$", **limits,
                     **common}
         return {"type": "integer", **limits, **common}
-    if kind == "size":
-        return {"type": ["string", "integer"], "minimum": 0,
-                "pattern": "^[0-9]+(B|KiB|MiB|GiB)?$", **common}
     if kind == "list of topic filters":
         return {"type": "array", "items": {"type": "string", "minLength": 1},
                 "maxItems": int(bounds.split()[-1]), **common}
-    if kind in PATTERNS:
-        return {"type": "string", "pattern": f"^({PATTERNS[kind]})$", **common}
+    if kind in SPELLINGS:
+        pattern, other = SPELLINGS[kind]
+        return {"anyOf": [{"type": "string", "pattern": f"^({pattern})$"}, other], **common}
     if re.fullmatch(r"`\w+`(, `\w+`)*", kind):
-        return {"type": "string", "enum": re.findall(r"`(\w+)`", kind), **common}
+        names = ["warn(ing)?" if name == "warn" else name for name in re.findall(r"`(\w+)`", kind)]
+        pattern = any_case("|".join(names)).replace("_", "[_-]")
+        return {"type": "string", "pattern": f"^({pattern})$", **common}
     return None
 
 
@@ -80,6 +103,8 @@ def config_schema():
     sections = {}
     for path, kind, bounds, _, meaning in options():
         made = None if OWNED.match(path) else schema_of(kind, bounds, meaning)
+        if path in READ_BY_CHART:
+            made = {**READ_BY_CHART[path], "description": meaning}
         if made and path.count(".") == 1:
             section, name = path.split(".")
             sections.setdefault(section, {})[name] = made
