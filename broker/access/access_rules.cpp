@@ -26,7 +26,7 @@ bool fits(const AccessRule& rule, const Principal& who, const OwnNames& names) {
     if (!among(rule.listeners, who.listener)) return false;
     if (rule.plain_names && !names.plain()) return false;
     if (!rule.groups.empty() && std::ranges::none_of(who.groups, [&](const std::string& group) {
-            return among(rule.groups, group);
+            return among(rule.groups, group) || (!rule.allow && group == kUnknownGroups);
         })) {
         return false;
     }

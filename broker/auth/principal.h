@@ -25,6 +25,10 @@ struct TokenAccess {
 
 enum class AuthMethod : uint8_t { Certificate, ClusterUsers, PasswordFile, Jwt, Scram, Hook };
 
+// Among a client's groups: it has further ones that are not known. Every rule that denies a group
+// applies to it. Not printable, so it is no name of a token or a password file.
+inline constexpr std::string_view kUnknownGroups = "\x01";
+
 // What an authentication method established. An anonymous client has none.
 struct Proof {
     std::string username;                       // never empty

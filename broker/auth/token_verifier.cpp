@@ -142,10 +142,7 @@ bool groups_withheld(const json& claims, const std::string& name) {
 const char* read_groups(const json& claims, const std::string& name,
                         std::vector<std::string>& groups) {
     if (name.empty()) return nullptr;
-    if (groups_withheld(claims, name)) {
-        return "the issuer left the groups out of the JWT (group overage); send fewer groups, or "
-               "change auth.jwt.groups_claim";
-    }
+    if (groups_withheld(claims, name)) groups.emplace_back(kUnknownGroups);
     const json* const found = find_claim(claims, name);
     if (found == nullptr) return nullptr;
     if (found->is_object()) return kBadIdentity;

@@ -57,6 +57,8 @@ class ProviderCases(IdentityCases):
         cls.provider.pages["/moved"] = (301, "/keys")
         (cls.folder / "acl.yaml").write_text(
             "rules:\n  - {deny: publish, group: guests, topic: 'secret/#'}\n"
+            "  - {allow: publish, group: staff, topic: 'staff/#'}\n"
+            "  - {deny: publish, topic: 'staff/#'}\n"
             "  - {allow: all, topic: '#'}\n")
         cls.nodes = cls.start({"auth.jwt.keys": cls.provider.url + "/moved",
                                "auth.jwt.ca": certificates.authority[0],
@@ -71,6 +73,14 @@ class ProviderCases(IdentityCases):
             self.assertEqual(client.connack.code, 0)
             answer = client.publish("secret/a", b"x", qos=1).code
             self.assertEqual(answer if answer >= 0x80 else 0, code)
+
+    def test_withheld_groups_are_accepted_and_every_group_denial_applies(self):
+        token = self.key.token(_claim_names={"realm_access": "src1"})
+        client = self.connect(self.nodes[-1], "x", token)
+        self.assertEqual(client.connack.code, 0)
+        self.assertEqual(client.publish("secret/a", b"x", qos=1).code, 0x87)
+        self.assertEqual(client.publish("staff/a", b"x", qos=1).code, 0x87)
+        self.assertLess(client.publish("open/a", b"x", qos=1).code, 0x80)
 
     def test_a_will_is_stored_with_200_groups(self):
         roles = [str(uuid.UUID(int=number)) for number in range(200)]

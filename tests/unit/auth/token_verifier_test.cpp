@@ -92,7 +92,7 @@ TEST_CASE("Groups are a list of up to 1024, a single text, or null", "[auth][jwt
 
 TEST_CASE("A token whose groups were left out is not one without groups", "[auth][jwt]") {
     for (const char* marker : {R"("_claim_names":{"groups":"src1"})", R"("hasgroups":true)"}) {
-        CHECK(groups_by("groups", marker).find("group overage") != std::string::npos);
+        CHECK(groups_by("groups", marker) == std::string(kUnknownGroups) + "|");
         CHECK(groups_by("", marker).empty());
         CHECK(groups_by("roles", std::string(marker) + R"(,"roles":["r"])") == "r|");
     }
