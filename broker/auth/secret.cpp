@@ -3,8 +3,6 @@
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
-#include "proto/base/text_file.h"
-
 namespace quorate::broker {
 
 SecretText::~SecretText() {
@@ -20,10 +18,6 @@ std::string random_bytes(std::size_t count) {
     ASSERT(RAND_bytes(reinterpret_cast<unsigned char*>(bytes.data()), static_cast<int>(count)) == 1,
            "the system gives no random numbers");
     return bytes;
-}
-
-Result<std::string> read_secret_file(const std::string& file, std::size_t bytes_max) {
-    return read_file_bytes(file, bytes_max);
 }
 
 }  // namespace quorate::broker

@@ -38,8 +38,4 @@ class SecretText {
 // For salts and nonces.
 [[nodiscard]] std::string random_bytes(std::size_t count);
 
-// The bytes of a file. Errors: Io when it cannot be read, InvalidArgument when it is longer than
-// `bytes_max`; they name the file and nothing of what it holds.
-[[nodiscard]] Result<std::string> read_secret_file(const std::string& file, std::size_t bytes_max);
-
 }  // namespace quorate::broker

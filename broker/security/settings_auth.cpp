@@ -6,9 +6,9 @@
 
 #include "broker/auth/jwks_download.h"
 #include "broker/auth/key_url.h"
-#include "broker/auth/secret.h"
 #include "broker/content/content_text.h"
 #include "proto/base/environment.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 namespace {
@@ -130,7 +130,7 @@ std::string read_jwt_ca(const JwtConfig& jwt, std::vector<ConfigProblem>& proble
 }
 
 Result<BanList> read_bans(const std::string& file) {
-    const Result<std::string> text = read_secret_file(file, kBanBytesMax);
+    const Result<std::string> text = read_file_bytes(file, kBanBytesMax);
     if (!text) return text.error();
     return BanList::parse(*text, file);
 }
@@ -165,7 +165,7 @@ Result<std::shared_ptr<const ContentRules>> read_content_rules(const Config& con
     const std::string& file = config.mqtt.content_rules;
     if (file.empty()) return std::shared_ptr<const ContentRules>();
     const auto read = [](const std::string& name) {
-        return read_secret_file(name, kContentBytesMax);
+        return read_file_bytes(name, kContentBytesMax);
     };
     const Result<std::string> text = read(file);
     if (!text) return text.error();
@@ -182,7 +182,7 @@ cluster::QueueLimits default_queue_limits(const Config& config) {
 Result<std::shared_ptr<const QueueRules>> read_queue_rules(const Config& config) {
     const std::string& file = config.mqtt.queue_rules;
     if (file.empty()) return std::shared_ptr<const QueueRules>();
-    const Result<std::string> text = read_secret_file(file, kContentBytesMax);
+    const Result<std::string> text = read_file_bytes(file, kContentBytesMax);
     if (!text) return text.error();
     Result<QueueRules> rules = QueueRules::parse(*text, file, default_queue_limits(config));
     if (!rules) return rules.error();

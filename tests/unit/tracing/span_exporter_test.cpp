@@ -8,7 +8,7 @@
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/otlp.grpc.pb.h>
 
-#include "broker/auth/secret.h"
+#include "proto/base/text_file.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/net/certificates.h"
 
@@ -155,7 +155,7 @@ TEST_CASE("While nobody answers, a bounded number of spans waits") {
 TEST_CASE("With an authority the receiver has to show a certificate, and may ask for one") {
     const test::Certificates certificates;
     const auto text = [&](const char* name) {
-        return read_secret_file(certificates.file(name), 1 << 20).value();
+        return read_file_bytes(certificates.file(name), 1 << 20).value();
     };
     grpc::SslServerCredentialsOptions tls(
         GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
