@@ -14,3 +14,7 @@ quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp
              DEPS quorate_whole_sim fmt::fmt)
 quorate_test(service_test SOURCES service/bystander.cpp service/service_test.cpp
              DEPS quorate_whole_sim fmt::fmt)
+quorate_test(adoption_test
+             SOURCES service/adoption_test.cpp service/bystander.cpp service/claimant.cpp
+                     "${PROJECT_SOURCE_DIR}/tests/unit/auth/signing_key.cpp"
+             DEPS quorate_whole_sim quorate_auth quorate_backup fmt::fmt OpenSSL::Crypto)

@@ -45,7 +45,7 @@ std::unique_ptr<Logger> open_logger() {
 
 }  // namespace
 
-Bystander::Bystander(uint64_t seed)
+Bystander::Bystander(uint64_t seed, const Prepare& prepare)
     : stage_(plan_of(seed), to_standard_error()),
       logger_(open_logger()),
       links_(stage_),
@@ -58,6 +58,7 @@ Bystander::Bystander(uint64_t seed)
                         [this](uint32_t other) { return sites_[other]->process(); },
                         [this, node](uint32_t loop) { lines_.drain(node, loop); },
                         [this, node] { lines_.node_gone(node); }}));
+        if (prepare) prepare(stage_.plan, node, sites_[node]->disk());
         stage_.after(1 + node, [this, node] { sites_[node]->start(); });
     }
     watch();

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <set>
 #include <vector>
@@ -24,8 +25,10 @@ class Bystander {
   public:
     static constexpr uint32_t kNobody = UINT32_MAX;
 
-    // Three nodes that have run long enough to be where they belong.
-    explicit Bystander(uint64_t seed);
+    // Three nodes that have run long enough to be where they belong. `prepare` writes to each
+    // disk before its node first starts.
+    using Prepare = std::function<void(const Plan& plan, uint32_t node, NodeDisk& disk)>;
+    explicit Bystander(uint64_t seed, const Prepare& prepare = {});
     ~Bystander();
 
     void pass(Micros time);
