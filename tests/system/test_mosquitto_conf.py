@@ -3,6 +3,7 @@
 import os
 import pathlib
 import pwd
+import shutil
 import signal
 import stat
 import subprocess
@@ -43,6 +44,7 @@ class Running(unittest.TestCase):
         self.assert_as_expected(ours)
         self.assertTrue((self.home / "quorate-data").is_dir())
         self.broker.kill()
+        shutil.rmtree(self.home / "quorate-data")  # an unacknowledged message would come again
         converted = quorate(self.home, "-c", self.path, "--convert-config")
         self.assertEqual(converted.returncode, 0, converted.stderr)
         self.path.write_text(converted.stdout)  # the content decides, not the name
