@@ -1,6 +1,5 @@
 #include "broker/config/held_options.h"
 
-#include "broker/config/paths.h"
 #include "broker/config/yaml_loader.h"
 
 namespace quorate::broker {
@@ -24,6 +23,7 @@ bool can_be_set(const OptionRow& row) {
 Result<std::vector<OptionChange>> HeldOptions::carry_out(const OptionOrder& order,
                                                          Config& running) {
     Config base = running;
+    base.resolved_paths = loaded_.resolved_paths;
     std::vector<std::string> unset = order.unset;
     if (order.replace) unset.insert(unset.end(), held_.begin(), held_.end());
     for (const std::string& path : unset) {
@@ -34,7 +34,6 @@ Result<std::vector<OptionChange>> HeldOptions::carry_out(const OptionOrder& orde
     ConfigPlaces named;
     auto fresh = changed_config(std::move(base), order.document, order.set, named);
     if (!fresh.ok()) return fresh.error();
-    reuse_paths(*fresh, loaded_.resolved_paths);
     for (const std::string& path : unset)
         named.emplace(path, "");
 

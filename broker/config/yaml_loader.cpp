@@ -570,6 +570,7 @@ Result<Config> changed_config(Config config, std::string_view yaml,
     read_text(yaml, "", "document", true, loading);
     for (const std::string& each : sets)
         read_set(each, loading);
+    reuse_paths(loading.config, loading.config.resolved_paths);
     places = loading.places;
     return finish(std::move(loading));
 }
