@@ -171,8 +171,8 @@ class SubscriptionDesk {
     // request `id`.
     [[nodiscard]] bool named_since(uint64_t id, const Request& request,
                                    const SubscribeEntry& entry) const;
-    // Unless an UNSUBSCRIBE has come before the answer.
     void tell_sys_desk(Client& client, const Request& request);
+    // Unless an UNSUBSCRIBE has come before the answer.
     void replay_retained(Client& client, const Request& request);
     // Of a memory session.
     [[nodiscard]] bool subscribed(const Client& client, const std::string& filter);

@@ -10,10 +10,6 @@ class RealBridge(ThreeNodes, Bridges.RealBridge):
     pass
 
 
-class Migration(ThreeNodes, Bridges.Migration):
-    pass
-
-
 class Backlog(ThreeNodes, Bridges.Backlog):
     pass
 

@@ -10,10 +10,6 @@ class RealBridge(OneNode, Bridges.RealBridge):
     pass
 
 
-class Migration(OneNode, Bridges.Migration):
-    pass
-
-
 class Backlog(OneNode, Bridges.Backlog):
     pass
 

@@ -66,8 +66,8 @@ class Bridges:
             self.addCleanup(other.stop)
             return other
 
-        def client_of(self, other: Mosquitto, client_id: str) -> Client:
-            client: Client = other.client()
+        def client_of(self, other: Mosquitto, client_id: str, version: int = 5) -> Client:
+            client: Client = other.client(version)
             self.addCleanup(client.close)
             client.connect(client_id)
             return client
@@ -76,9 +76,13 @@ class Bridges:
             """Has a mosquitto save them; returns the options with which another one loads them."""
             store = f"persistence true\npersistence_location {folder}/\n"
             other = self.mosquitto(folder, store)
-            device = self.client_of(other, "device")
-            for topic, payload in messages.items():
-                device.publish(topic, payload, qos=1, retain=True)
+            # Version 3 has no Receive Maximum, so no message waits for an acknowledgement.
+            device = self.client_of(other, "device", 4)
+            device.send(b"".join(
+                wire.publish(topic, payload, qos=1, retain=True, packet_id=n + 1, version=4)
+                for n, (topic, payload) in enumerate(messages.items())))
+            for _ in messages:
+                self.assertEqual(device.receive(DEADLINE).kind, wire.PUBACK)
             other.process.terminate()
             other.process.wait()
             return store
@@ -94,11 +98,13 @@ class Bridges:
 
     @needs_mosquitto
     class RealBridge(Case):
-        def test_a_bridge_with_default_settings_works_in_every_protocol_version(self) -> None:
+        def test_default_settings_in_every_protocol_version_and_the_recipe(self) -> None:
             self.start(SMALL)
             for version in ("mqttv31", "mqttv311", "mqttv50"):
                 with self.subTest(version=version):
                     self.check_bridge(version)
+            with self.subTest("recipe"):
+                self.check_recipe()
             self.assertEqual(sum(node.metric("quorate_connects_total") for node in self.nodes),
                              sum(node.metric("quorate_connects_total", result="accepted")
                                  for node in self.nodes))
@@ -133,10 +139,8 @@ class Bridges:
             self.assertEqual(watcher.message().payload, b"0")
             self.assertEqual(self.retained(here, state_topic(name)), {state_topic(name): b"0"})
 
-    @needs_mosquitto
-    class Migration(Case):
-        def test_the_recipe_brings_every_retained_message_and_the_live_ones(self) -> None:
-            self.start(SMALL)
+        def check_recipe(self) -> None:
+            """It brings every retained message, and the live ones."""
             folder = self.folder()
             stored = {f"state/{n}": b"%d" % n for n in range(RETAINED)}
             store = self.store_retained(folder, stored)

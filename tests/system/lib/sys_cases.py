@@ -55,9 +55,12 @@ class SysTopics:
     class Values(Devices.Case):
         @needs_mosquitto
         def test_a_new_subscriber_gets_the_topics_of_mosquitto_in_its_formats(self) -> None:
+            model = self.watch_mosquitto()  # its interval passes while the nodes start
             # Nothing is published after the first interval.
             self.start({**SMALL, "mqtt.sys_interval": "1h"})
-            expected = self.values_of_mosquitto()
+            # It appears with the first client; all other topics exist from the start.
+            model.await_condition(lambda: "clients/maximum" in model.values)
+            expected = {name: shape(value) for name, value in model.values.items()}
             self.assertGreater(len(expected), 45)
             wait_until(lambda: sum(node.metric("quorate_retained_messages")
                                    for node in self.nodes) >= STORED, "the first interval")
@@ -71,7 +74,7 @@ class SysTopics:
                 self.assertEqual({name: found.get(name) for name in expected}, expected)
                 reader.silence(0.1)
 
-        def values_of_mosquitto(self) -> dict[str, str]:
+        def watch_mosquitto(self) -> Watcher:
             with tempfile.TemporaryDirectory() as folder:
                 other = Mosquitto(folder, "sys_interval 1\n")
                 self.addCleanup(other.stop)
@@ -79,9 +82,7 @@ class SysTopics:
             self.addCleanup(watcher.client.close)
             watcher.client.connect("watcher")
             watcher.client.subscribe(PREFIX + "#")
-            # It appears with the first client; all other topics exist from the start.
-            watcher.await_condition(lambda: "clients/maximum" in watcher.values)
-            return {name: shape(value) for name, value in watcher.values.items()}
+            return watcher
 
         def test_values_are_those_of_all_nodes(self) -> None:
             self.start({**EVERY_SECOND, "mqtt.max_queued_messages": 2})
