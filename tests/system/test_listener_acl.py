@@ -37,7 +37,7 @@ class OneNode(ListenerAclCases, unittest.TestCase):
         self.addCleanup(write_files, broker, FILES)
         write_files(broker, {"ws.acl": "topic deny a/*\n", "unix.yaml": "rules: [{allow: x}]\n"})
         result = command_line("--config", broker.path, "--check-config", cwd=broker.home)
-        told = result.stdout + result.stderr
+        told = result.stdout
         self.assertNotEqual(result.returncode, 0, told)
         self.assertRegex(told, r"listeners\[1\]\.auth\.acl: .*ws\.acl:1: ")
         self.assertRegex(told, r"listeners\[2\]\.auth\.acl: invalid ACL file: .*unix\.yaml:1: ")
