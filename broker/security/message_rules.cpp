@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "broker/content/content_rules.h"
+
 namespace quorate::broker {
 namespace {
 

@@ -46,7 +46,7 @@ const char* wide_encoding(std::string_view bytes) {
 }
 
 Result<std::string> to_utf8(std::string_view bytes, const char* encoding, std::string_view file) {
-    const iconv_t converter = ::iconv_open("UTF-8", encoding);
+    iconv_t converter = ::iconv_open("UTF-8", encoding);
     if (reinterpret_cast<intptr_t>(converter) == -1)
         return error_after({}, file, "this system cannot convert UTF-16; save the file as UTF-8");
     std::string out(bytes.size() * 2, '\0');

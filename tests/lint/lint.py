@@ -17,8 +17,8 @@ sys.path.insert(0, os.path.join(TESTS, "style"))
 from tree import list_files  # noqa: E402
 
 EXEMPT = "tests/lint/exempt.txt"
-LANGUAGES = {".h": "c++", ".cpp": "c++", ".py": "python", ".sh": "shell", ".js": "javascript",
-             ".mjs": "javascript", ".cjs": "javascript"}
+LANGUAGES = {".h": "c++", ".cpp": "c++", ".py": "python", ".sh": "shell", ".bash": "shell",
+             ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript"}
 
 
 def language_of(path):
