@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
 # WebSocket on 127.0.0.1:8083. Prints commands to try once the broker is ready. The first build
-# takes about 10 CPU minutes.
+# takes about 12 CPU minutes.
 #
 #   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
 #   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
@@ -21,7 +21,7 @@ metrics_port=${QUICKSTART_METRICS_PORT:-9641}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-data}
 build_dir=${QUICKSTART_BUILD_DIR:-build}
 ready_seconds=60
-build_cpu_minutes=10
+build_cpu_minutes=12
 detach=false
 nodes=1
 
@@ -66,7 +66,8 @@ if [ ! -f "$build_dir/CMakeCache.txt" ]; then
     cmake -S . -B "$build_dir" -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF >&2
 fi
 say "building"
-cmake --build "$build_dir" --parallel "$jobs" --target quorate quoratectl >&2
+# In depend mode, ccache does not preprocess each source a second time.
+CCACHE_DEPEND=1 cmake --build "$build_dir" --parallel "$jobs" --target quorate quoratectl >&2
 
 if [ "$nodes" -gt 1 ]; then
     export QUICKSTART_DATA_DIR=${QUICKSTART_DATA_DIR:-$PWD/quorate-cluster}

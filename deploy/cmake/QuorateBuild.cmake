@@ -2,6 +2,8 @@
 # functions that declare a library and a test. A library is one folder; it lists its sources by name.
 
 option(QUORATE_TESTS "Build the tests" ON)
+# A new compiler's warning is for developers to fix, and must not stop a user's build.
+option(QUORATE_WERROR "Treat warnings as errors" ${QUORATE_TESTS})
 option(QUORATE_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_JEMALLOC "Link jemalloc into the server" ON)
 option(QUORATE_UNITY "Compile the sources of a target in batches, which is about twice as fast" ON)
@@ -25,8 +27,7 @@ add_library(quorate_flags INTERFACE)
 target_include_directories(quorate_flags INTERFACE "${PROJECT_SOURCE_DIR}")
 target_compile_options(quorate_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion -Wsign-conversion
                                                -fno-omit-frame-pointer)
-# A new compiler's warning is for developers to fix, and must not stop a user's build.
-if(QUORATE_TESTS)
+if(QUORATE_WERROR)
     target_compile_options(quorate_flags INTERFACE -Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
