@@ -29,16 +29,18 @@ class Running(unittest.TestCase):
         self.home = pathlib.Path(self.broker.home)
         self.path = self.home / "mosquitto.conf"
 
-    def assert_as_expected(self, site):
+    def assert_as_expected(self, site, queues=True):
         self.assertEqual(site.admitted(), conf.ADMITTED)
-        self.assertEqual(conf.delivered(site, site, site), conf.DELIVERED)
+        self.assertEqual(conf.delivered(site, site, site, queues),
+                         {who: what for who, what in conf.DELIVERED.items()
+                          if queues or who != "queued"})
         self.assertEqual(stat.S_IMODE((site.home / "mqtt.sock").stat().st_mode), 0o770)
 
     def test_clients_see_the_same_of_mosquitto_the_file_and_its_conversion(self):
         files = conf.AccessFiles(conf.scratch(self))
         theirs = conf.Site(conf.scratch(self), files)
         conf.run_mosquitto(self, theirs.path, theirs.ports["tls"])
-        self.assert_as_expected(theirs)
+        self.assert_as_expected(theirs, conf.mosquitto_queues())
         ours = conf.Site(self.home, files)
         self.broker.start()
         self.assert_as_expected(ours)

@@ -159,12 +159,15 @@ class TlsFiles(unittest.TestCase):
         reader.connect("r")
         reader.subscribe("of/#", qos=1)
 
+        # mosquitto_pub 2.0.11 chooses TLS 1.3; 2.0.21 cannot use a PSK with it.
+        versions = {"1.2": ["--tls-version", "tlsv1.2"], "highest": []}
+
         def publish(topic, version, key=KEY):
             return subprocess.run(
                 [MOSQUITTO_PUB, "-p", str(broker.ports["tls"]), "--psk-identity", "pump-7", "--psk",
-                 key, "--tls-version", version, "-q", "1", "-t", topic, "-m", version],
+                 key, *versions[version], "-q", "1", "-t", topic, "-m", version],
                 capture_output=True, timeout=60, check=False).returncode
-        for version in ("tlsv1.2", "tlsv1.3"):
+        for version in versions:
             publish("of/pump-8", version)
             self.assertEqual(publish("of/pump-7", version), 0)
             message = reader.message()

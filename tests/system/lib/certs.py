@@ -14,7 +14,8 @@ def run(*arguments):
 def make_authority(folder, name="ca"):
     key, cert = os.path.join(folder, f"{name}.key"), os.path.join(folder, f"{name}.crt")
     run("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-        "-days", "2", "-subj", f"/CN=test {name}", "-keyout", key, "-out", cert)
+        "-days", "2", "-subj", f"/CN=test {name}", "-keyout", key, "-out", cert,
+        "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # Python 3.13 requires it
     return cert, key
 
 

@@ -129,7 +129,7 @@ class Site:
         return found
 
 
-def delivered(first, second, third):
+def delivered(first, second, third, queues=True):
     """What subscribers of `second` and `third` get from a publisher of `first`."""
     with second.client("open") as away:
         away.connect("away", clean=False)
@@ -151,6 +151,8 @@ def delivered(first, second, third):
         publisher.publish("own/pump", b"own/pump", qos=1)
         found = {name: sorted({each.topic for each in client.until(last.encode())})
                  for name, (client, last) in readers.items()}
+        if not queues:
+            return found
         with third.client("open") as back:
             back.connect("away", clean=False)
             found["queued"] = [each.payload for each in back.messages(3)]
@@ -158,6 +160,12 @@ def delivered(first, second, third):
             publisher.publish("queue", b"end", qos=1)
             found["queued"] += [each.payload for each in back.until(b"end")]
     return found
+
+
+def mosquitto_queues():
+    """With this configuration, mosquitto 2.0.21 delivers nothing to a session that was offline."""
+    usage = subprocess.run([MOSQUITTO, "-h"], capture_output=True, text=True, check=False).stdout
+    return "version 2.0.11" in usage
 
 
 def run_mosquitto(case, path, port):
