@@ -21,10 +21,13 @@ enum class Feature : uint32_t {
     FlowControl = 4,     // pacing, eviction, limits per session, a window that counts messages
     PublishOrder = 4,    // receipts for QoS 0, and wills that a new connection waits for
     RenameNode = 5,      // a command of `meta`
+    LargeMessages = 6,   // items and Raft entries above 4 MiB cross links in fragments
+    TermWitness = 6,     // a sender's Raft term confirms the owner's leadership, on links
+    FewerCommands = 6,   // shared groups and QoS 2 need fewer commands of shards
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 5;  // of this build
+inline constexpr uint32_t kFeatureLevel = 6;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);
