@@ -17,9 +17,7 @@ Wires::Wires(uint32_t nodes, const WireFaults& faults, Random random)
       faults_(faults),
       random_(random),
       wires_(std::size_t{nodes} * nodes),
-      cut_(nodes) {
-    ASSERT(nodes <= 64, "a set of nodes is one word");
-}
+      cut_(wires_.size()) {}
 
 uint32_t Wires::send(uint32_t from, uint32_t to, Micros now, Arrival (&arrivals)[kCopiesMax]) {
     if (!connected(from, to) || (faults_.loss != 0 && random_.chance(faults_.loss, 1000))) {
@@ -60,6 +58,7 @@ void Wires::cut_both(uint32_t one, uint32_t other) {
 }
 
 void Wires::cut_around(uint64_t set) {
+    ASSERT(nodes_ <= 64, "a set of nodes is one word");
     for (uint32_t one = 0; one < nodes_; ++one) {
         for (uint32_t other = one + 1; other < nodes_; ++other) {
             if ((set >> one & 1) != (set >> other & 1)) cut_both(one, other);
@@ -68,7 +67,7 @@ void Wires::cut_around(uint64_t set) {
 }
 
 void Wires::heal() {
-    std::fill(cut_.begin(), cut_.end(), 0);
+    std::fill(cut_.begin(), cut_.end(), false);
 }
 
 void Wires::break_wire(uint32_t from, uint32_t to) {

@@ -33,7 +33,6 @@ class Wires {
         uint32_t number = 0;  // on its wire
     };
 
-    // Requires: nodes <= 64.
     Wires(uint32_t nodes, const WireFaults& faults, Random random);
 
     // A packet leaves: how many of its copies are under way, and when they arrive.
@@ -42,13 +41,14 @@ class Wires {
     // Whether a copy that is due arrives: false when its wire was cut or broke meanwhile.
     [[nodiscard]] bool arrives(uint32_t from, uint32_t to, uint32_t number);
 
-    void cut(uint32_t from, uint32_t to) { cut_[from] |= uint64_t{1} << to; }
+    void cut(uint32_t from, uint32_t to) { cut_[from * nodes_ + to] = true; }
     void cut_both(uint32_t one, uint32_t other);
-    // Between every two nodes of which one is in the set and the other is not.
+    // Between every two nodes of which one is in the set and the other is not. Requires: nodes
+    // <= 64.
     void cut_around(uint64_t set);
     void heal();
     [[nodiscard]] bool connected(uint32_t from, uint32_t to) const {
-        return (cut_[from] >> to & 1) == 0;
+        return !cut_[from * nodes_ + to];
     }
     // Part of what is under way from one to the other is lost.
     void break_wire(uint32_t from, uint32_t to);
@@ -72,7 +72,7 @@ class Wires {
     WireFaults faults_;
     Random random_;
     std::vector<Wire> wires_;
-    std::vector<uint64_t> cut_;
+    std::vector<bool> cut_;  // as wires_
     uint64_t lost_ = 0;
 };
 

@@ -10,10 +10,13 @@ quorate_library(quorate_whole_sim
             node/worker_thread.cpp plan.cpp runs/campaign.cpp simulation.cpp stage.cpp
     DEPS quorate_server quorate_runtime quorate_sim_kernel
     PRIVATE_DEPS quorate_sim_commit fmt::fmt)
+quorate_library(quorate_scale_sim SOURCES scale/fleet.cpp scale/survey.cpp
+                DEPS quorate_whole_sim PRIVATE_DEPS fmt::fmt)
+quorate_executable(quorate-sim-scale SOURCES scale/main.cpp DEPS quorate_scale_sim fmt::fmt)
 quorate_test(whole_simulation_test SOURCES whole_simulation_test.cpp
              DEPS quorate_whole_sim fmt::fmt)
-quorate_test(service_test SOURCES service/bystander.cpp service/service_test.cpp
-             DEPS quorate_whole_sim fmt::fmt)
+quorate_test(service_test SOURCES service/bystander.cpp service/service_test.cpp scale/scale_test.cpp
+             DEPS quorate_scale_sim fmt::fmt)
 quorate_test(adoption_test
              SOURCES service/adoption_test.cpp service/bystander.cpp service/claimant.cpp
                      "${PROJECT_SOURCE_DIR}/tests/unit/auth/signing_key.cpp"

@@ -7,6 +7,8 @@
 namespace quorate::sim::whole {
 namespace {
 
+constexpr uint32_t kDrawnNodesMax = 7;
+
 void draw_sizes(Plan& plan, Random& random) {
     plan.nodes = one_of(random, {3U, 3U, 3U, 5U});
     plan.workers = one_of(random, {1U, 2U});
@@ -48,7 +50,7 @@ void draw_faults(Plan& plan, Random& random) {
 // Each by a generator of its own, so that a seed keeps the rest of its plan.
 void draw_features(Plan& plan) {
     Random nodes = named_random(plan.seed, "nodes");
-    if (nodes.chance(1, 4)) plan.nodes = one_of(nodes, {4U, 6U, kNodesMax});
+    if (nodes.chance(1, 4)) plan.nodes = one_of(nodes, {4U, 6U, kDrawnNodesMax});
     Random takeovers = named_random(plan.seed, "takeovers");
     plan.takeovers = one_of(takeovers, {0U, 1U, 3U});
     plan.expiry = named_random(plan.seed, "expiry").chance(1, 4);
@@ -72,7 +74,7 @@ void draw_changes(Plan& plan) {
         const Change change =
             one_of(random, {Change::Join, Change::Drain, Change::Decommission, Change::Replace});
         if (change == Change::Join || change == Change::Replace) {
-            if (plan.nodes == kNodesMax) continue;
+            if (plan.nodes == kDrawnNodesMax) continue;
             ++plan.nodes;
             ++plan.newcomers;
             if (change == Change::Join) ++members;

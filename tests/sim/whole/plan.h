@@ -13,7 +13,7 @@ namespace quorate::sim::whole {
 
 inline constexpr Micros kSecond_us = 1'000'000;
 inline constexpr Micros kTick_us = 100'000;
-inline constexpr uint32_t kNodesMax = 7;
+inline constexpr uint32_t kNodesMax = 128;
 
 // What a server would do wrong, made by what surrounds it: each must be noticed by a checker.
 enum class Mistake : uint8_t {

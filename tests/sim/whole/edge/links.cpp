@@ -25,10 +25,11 @@ WireFaults faults_of(const Plan& plan) {
 Links::Links(Stage& stage)
     : stage_(stage),
       random_(stage.random("links")),
-      wires_(kNodesMax, faults_of(stage.plan), stage.random("wires")),
-      streams_(std::size_t{kNodesMax} * kNodesMax),
+      wires_(stage.plan.nodes, faults_of(stage.plan), stage.random("wires")),
+      streams_(std::size_t{stage.plan.nodes} * stage.plan.nodes),
       contacts_(streams_.size()),
-      ends_(kNodesMax) {
+      ends_(stage.plan.nodes),
+      traffic_(stage.plan.nodes) {
     look_at_cuts();
 }
 
@@ -125,6 +126,7 @@ void Links::flush(uint32_t from, uint32_t to) {
     on.flushing = false;
     if (!on.up || on.queue.empty()) return;
     const uint64_t number = on.next_flight++;
+    traffic_.count_batch(from, to, on.items);
     on.under_way.push_back({number, std::exchange(on.queue, {}), std::exchange(on.items, 0)});
     launch(from, to, number);
 }
@@ -155,7 +157,8 @@ void Links::deliver(uint32_t from, uint32_t to, Flight flight) {
                  });
 }
 
-void Links::send(uint32_t from, uint32_t to, Work arrives) {
+void Links::send(uint32_t from, uint32_t to, Purpose purpose, Work arrives) {
+    traffic_.count_item(from, to, purpose, stage_.steps());
     Wires::Arrival arrivals[Wires::kCopiesMax];
     if (wires_.send(from, to, stage_.now(), arrivals) == 0) return;
     stage_.after(arrivals[0].time - stage_.now(), to,
@@ -240,14 +243,14 @@ void Links::heal() {
 void Links::note_contact(uint32_t at, uint32_t of, bool closed) {
     if (ends_[of] == nullptr || ends_[of]->incarnation() == Incarnation()) return;
     if (!connected(at, of) || stage_.asleep(at) || stage_.asleep(of)) return;
-    contacts_[at * kNodesMax + of] = {ends_[of]->incarnation(), closed, stage_.now()};
+    contacts_[at * stage_.plan.nodes + of] = {ends_[of]->incarnation(), closed, stage_.now()};
 }
 
 std::optional<link::LinkContact> Links::contact(uint32_t at, uint32_t of, Incarnation start) const {
-    const Contact& known = contacts_[at * kNodesMax + of];
+    const Contact& known = contacts_[at * stage_.plan.nodes + of];
     if (known.start != start) return std::nullopt;
     Micros heard = known.at;
-    for (const uint32_t way : {at * kNodesMax + of, of * kNodesMax + at}) {
+    for (const uint32_t way : {at * stage_.plan.nodes + of, of * stage_.plan.nodes + at}) {
         if (streams_[way].dead_since != 0) heard = std::min(heard, streams_[way].dead_since);
     }
     const auto ago = std::chrono::microseconds(stage_.now() - heard);

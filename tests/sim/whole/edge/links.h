@@ -19,6 +19,7 @@
 
 #include "cluster/link/link.h"
 #include "tests/sim/kernel/wires.h"
+#include "tests/sim/whole/edge/link_traffic.h"
 #include "tests/sim/whole/stage.h"
 
 namespace quorate::sim::whole {
@@ -48,7 +49,8 @@ class Links {
 
     [[nodiscard]] link::Offer offer(uint32_t from, uint32_t to, std::string_view item);
     // By the class of consensus: may be lost, and is in order otherwise.
-    void send(uint32_t from, uint32_t to, Work arrives);
+    void send(uint32_t from, uint32_t to, Purpose purpose, Work arrives);
+    [[nodiscard]] const LinkTraffic& traffic() const { return traffic_; }
 
     // As LinkHost::contact.
     [[nodiscard]] std::optional<link::LinkContact> contact(uint32_t at, uint32_t of,
@@ -100,7 +102,7 @@ class Links {
     };
 
     [[nodiscard]] Stream& stream(uint32_t from, uint32_t to) {
-        return streams_[from * kNodesMax + to];
+        return streams_[from * stage_.plan.nodes + to];
     }
     void dial(uint32_t from, uint32_t to);
     void attempt(uint32_t from, uint32_t to);
@@ -121,6 +123,7 @@ class Links {
     std::vector<Stream> streams_;
     std::vector<Contact> contacts_;  // as streams_
     std::vector<LinkEnds*> ends_;
+    LinkTraffic traffic_;
 };
 
 }  // namespace quorate::sim::whole

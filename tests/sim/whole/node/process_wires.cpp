@@ -16,12 +16,23 @@ uint32_t index_of(NodeId node) {
     return node.value() - 1;
 }
 
+Purpose purpose_of(GroupId group) {
+    return cluster::shard_of_group(group) ? Purpose::Shards : Purpose::Tables;
+}
+
+Purpose purpose_of(const cluster::Beats& beats) {
+    for (const cluster::GroupBeat& beat : beats.of_groups) {
+        if (purpose_of(beat.group) == Purpose::Tables) return Purpose::Tables;
+    }
+    return Purpose::Shards;
+}
+
 }  // namespace
 
 void Process::send(GroupId group, raft::Message message) {
     const uint32_t to = index_of(cluster::node_of(message.to));
     world_.links.send(
-        world_.node, to,
+        world_.node, to, purpose_of(group),
         [this_of = world_.process_of, to, group, start = incarnation_, held = std::move(message)] {
             if (!this_of(to)->refuses(start)) this_of(to)->raft_arrived(group, held);
         });
@@ -35,7 +46,7 @@ void Process::raft_arrived(GroupId group_id, const raft::Message& message) {
 
 void Process::send_beats(NodeId to, const cluster::Beats& beats) {
     world_.links.send(
-        world_.node, index_of(to),
+        world_.node, index_of(to), purpose_of(beats),
         [process_of = world_.process_of, to, from = self(), start = incarnation_, held = beats] {
             Process* there = process_of(index_of(to));
             if (!there->refuses(start)) there->beats_arrived(from, held);
@@ -54,7 +65,7 @@ void Process::beats_arrived(NodeId from, const cluster::Beats& beats) {
 }
 
 void Process::send_lease(NodeId to, std::string item) {
-    world_.links.send(world_.node, index_of(to),
+    world_.links.send(world_.node, index_of(to), Purpose::Leases,
                       [process_of = world_.process_of, to, from = self(), held = std::move(item)] {
                           process_of(index_of(to))->lease_arrived(from, held);
                       });
@@ -72,9 +83,10 @@ void Process::to_meta(const std::string& command) {
     if (meta == nullptr || meta->leader().value() == 0) return;
     const uint32_t to = index_of(cluster::node_of(meta->leader()));
     if (to == world_.node) return propose_to_meta(command);
-    world_.links.send(world_.node, to, [process_of = world_.process_of, to, command] {
-        process_of(to)->propose_to_meta(command);
-    });
+    world_.links.send(world_.node, to, Purpose::Tables,
+                      [process_of = world_.process_of, to, command] {
+                          process_of(to)->propose_to_meta(command);
+                      });
 }
 
 void Process::propose_to_meta(const std::string& command) {

@@ -1,0 +1,142 @@
+#include "tests/sim/whole/scale/fleet.h"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "cluster/group/group_ids.h"
+#include "proto/base/assert.h"
+
+namespace quorate::sim::whole {
+namespace {
+
+constexpr Micros kPatience_us = 30 * kSecond_us;
+constexpr Micros kLookEvery_us = 50'000;
+
+// A local network and fast disks; one loop and one worker a node.
+Plan fleet_plan(uint32_t nodes, uint32_t shards) {
+    ASSERT(nodes <= kNodesMax, "the stage has room for every node");
+    Plan plan;
+    plan.nodes = nodes;
+    plan.shards = shards;
+    plan.delay_spread_us = 100;
+    plan.sync_spread_us = 400;
+    plan.lazy_us = 50;
+    plan.flush_every_us = 10 * kSecond_us;
+    return plan;
+}
+
+std::unique_ptr<Logger> error_logger() {
+    LogOptions options;
+    options.level = LogLevel::Error;
+    options.to_stderr = true;
+    auto logger = Logger::open(options);
+    ASSERT(logger.ok(), "standard error is there");
+    return std::move(logger).value();
+}
+
+}  // namespace
+
+double LinkRates::messages() const {
+    return std::accumulate(sent.begin(), sent.end(), 0.0);
+}
+
+double LinkRates::mean_handled() const {
+    return 2 * messages() / static_cast<double>(handled.size());
+}
+
+double LinkRates::most_handled() const {
+    return std::ranges::max(handled);
+}
+
+LinkRates LinkRates::per_operation(const LinkRates& idle, double rate) const {
+    LinkRates out = *this;
+    for (std::size_t purpose = 0; purpose < kPurposes; ++purpose)
+        out.sent[purpose] = (sent[purpose] - idle.sent[purpose]) / rate;
+    out.items = (items - idle.items) / rate;
+    for (std::size_t node = 0; node < handled.size(); ++node)
+        out.handled[node] = (handled[node] - idle.handled[node]) / rate;
+    return out;
+}
+
+Fleet::Fleet(uint32_t nodes, uint32_t shards)
+    : stage_(fleet_plan(nodes, shards), nullptr),
+      logger_(error_logger()),
+      links_(stage_),
+      lines_(stage_, [this](uint32_t node) {
+          return sites_[node]->serves() ? sites_[node]->process()->loops() : nullptr;
+      }) {
+    for (uint32_t node = 0; node < nodes; ++node) {
+        sites_.push_back(std::make_unique<Site>(
+            Site::World{stage_, links_, *logger_, node,
+                        [this](uint32_t other) { return sites_[other]->process(); },
+                        [this, node](uint32_t loop) { lines_.drain(node, loop); },
+                        [this, node] { lines_.node_gone(node); }}));
+        // Spread over a tick: the timers of real nodes are not in step.
+        stage_.after(1 + node * kTick_us / nodes, [this, node] { sites_[node]->start(); });
+    }
+    pass(kTick_us);
+}
+
+Fleet::~Fleet() = default;
+
+void Fleet::pass(Micros time) {
+    bool over = false;
+    stage_.after(time, [&over] { over = true; });
+    while (!over)
+        stage_.step();
+}
+
+Micros Fleet::pass_until(const char* what, const std::function<bool()>& reached) {
+    const Micros began = stage_.now();
+    while (!stage_.broken() && !reached()) {
+        if (stage_.now() - began > kPatience_us) stage_.violate(fmt::format("timed out: {}", what));
+        pass(kLookEvery_us);
+    }
+    return stage_.now() - began;
+}
+
+LinkRates Fleet::measure(const Work& work) {
+    const std::vector<LinkTraffic::OfNode> before = links_.traffic().nodes();
+    const Micros began = stage_.now();
+    work();
+    const double seconds = static_cast<double>(stage_.now() - began) / kSecond_us;
+    const auto rate = [seconds](uint64_t count) { return static_cast<double>(count) / seconds; };
+    LinkRates out;
+    for (std::size_t node = 0; node < before.size(); ++node) {
+        const LinkTraffic::OfNode& after = links_.traffic().nodes()[node];
+        double handled = rate(after.received - before[node].received);
+        for (std::size_t purpose = 0; purpose < kPurposes; ++purpose) {
+            const double sent = rate(after.sent[purpose] - before[node].sent[purpose]);
+            out.sent[purpose] += sent;
+            handled += sent;
+        }
+        out.items += rate(after.items - before[node].items);
+        out.handled.push_back(handled);
+    }
+    return out;
+}
+
+bool Fleet::serves() const {
+    std::vector<bool> led(stage_.plan.shards);
+    for (const auto& site : sites_) {
+        Process* process = site->process();
+        if (process == nullptr) continue;
+        if (!site->serves() || !process->leases_valid()) return false;
+        for (uint32_t shard = 0; shard < led.size(); ++shard) {
+            if (process->leads(cluster::group_of(ShardId(shard)))) led[shard] = true;
+        }
+    }
+    return std::find(led.begin(), led.end(), false) == led.end();
+}
+
+void Fleet::kill_leader_of(GroupId group) {
+    for (const auto& site : sites_) {
+        if (site->serves() && site->process()->leads(group)) return site->remove();
+    }
+    stage_.violate("the group has no leader to kill");
+}
+
+}  // namespace quorate::sim::whole

@@ -1,0 +1,61 @@
+// A simulated cluster of any size without faults, and the link traffic of a span of its time.
+//
+// *Thread*: one. *Owner*: a survey. *Errors*: what does not happen in time is the stage's
+// violation.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "proto/base/log.h"
+#include "tests/sim/whole/clients/lines.h"
+#include "tests/sim/whole/edge/links.h"
+#include "tests/sim/whole/faults.h"
+#include "tests/sim/whole/node/site.h"
+#include "tests/sim/whole/stage.h"
+
+namespace quorate::sim::whole {
+
+// Link traffic per second, or per operation.
+struct LinkRates {
+    std::array<double, kPurposes> sent{};  // messages of the whole cluster
+    double items = 0;                      // of the whole cluster
+    std::vector<double> handled;           // messages that each node sent and received
+
+    [[nodiscard]] double messages() const;
+    [[nodiscard]] double mean_handled() const;
+    [[nodiscard]] double most_handled() const;
+    // What exceeds `idle`, divided by the operations of a second.
+    [[nodiscard]] LinkRates per_operation(const LinkRates& idle, double rate) const;
+};
+
+class Fleet {
+  public:
+    Fleet(uint32_t nodes, uint32_t shards);
+    ~Fleet();
+
+    void pass(Micros time);
+    // Returns how long it took.
+    Micros pass_until(const char* what, const std::function<bool()>& reached);
+    // Per second of the time that `work` lets pass.
+    [[nodiscard]] LinkRates measure(const Work& work);
+
+    // Whether every running node holds both leases and every shard has a leader.
+    [[nodiscard]] bool serves() const;
+    void kill_leader_of(GroupId group);
+
+    [[nodiscard]] Stage& stage() { return stage_; }
+    [[nodiscard]] Lines& lines() { return lines_; }
+
+  private:
+    Stage stage_;
+    std::unique_ptr<Logger> logger_;
+    Links links_;
+    Sites sites_;
+    Lines lines_;
+};
+
+}  // namespace quorate::sim::whole

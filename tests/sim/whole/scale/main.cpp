@@ -1,0 +1,83 @@
+// quorate-sim-scale [NODES...]: prints the link traffic of simulated clusters of these sizes.
+#include <charconv>
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <string_view>
+#include <vector>
+
+#include <sys/resource.h>
+
+#include <fmt/format.h>
+
+#include "tests/sim/whole/scale/survey.h"
+
+namespace {
+
+using namespace quorate::sim::whole;
+
+// The simulator has no pings. A node pings each of its streams and answers the pings of its peers.
+double pings_and_pongs_sent(uint32_t nodes) {
+    const std::chrono::duration<double> interval = quorate::link::LinkOptions().ping_interval;
+    return 2.0 * quorate::link::kTrafficClasses * (nodes - 1) / interval.count();
+}
+
+void print_row(std::string_view name, const LinkRates& rates, double divisor) {
+    fmt::print("{:<30}{:>9.2f}{:>9.2f}", name, rates.messages() / divisor, rates.items / divisor);
+    for (const double sent : rates.sent)
+        fmt::print("{:>10.2f}", sent / divisor);
+    fmt::print("{:>11.3f}{:>11.3f}\n", rates.mean_handled(), rates.most_handled());
+}
+
+void print_survey(const SurveySize& size, const Survey& found) {
+    const auto seconds = [](uint64_t micros) { return static_cast<double>(micros) / kSecond_us; };
+    fmt::print("{} nodes, {} shards, {} publishes a second: start {:.2f} s, failover {:.2f} s\n",
+               size.nodes, size.shards, 2 * size.clients, seconds(found.start_us),
+               seconds(found.failover_us));
+    fmt::print("{:<30}{:^18}{:^40}{:>22}\n", "", "sent", "messages sent for", "sent and received");
+    fmt::print("{:<30}{:>9}{:>9}{:>10}{:>10}{:>10}{:>10}{:>11}{:>11}\n", "", "messages", "items",
+               "publishes", "shards", "tables", "leases", "mean node", "busiest");
+    print_row("idle, per node and second", found.idle, size.nodes);
+    const double pings = pings_and_pongs_sent(size.nodes);
+    fmt::print("{:<30}{:>9.2f}{:>60.3f}{:>11.3f}\n", "and pings (calculated)", pings, 2 * pings,
+               2 * pings);
+    for (const Survey::Load& load : found.loads)
+        print_row(load.name, load.each, 1);
+    fmt::print("\n");
+    (void)std::fflush(stdout);
+}
+
+// Every client takes a socket pair.
+void raise_file_limit() {
+    rlimit limit{};
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    std::vector<uint32_t> sizes;
+    for (const std::string_view word : std::vector<std::string_view>(argv + 1, argv + argc)) {
+        uint32_t nodes = 0;
+        const char* end = word.data() + word.size();
+        if (std::from_chars(word.data(), end, nodes).ptr != end || nodes < 3 || nodes > kNodesMax) {
+            fmt::print(stderr, "Usage: quorate-sim-scale [NODES...], each from 3 to {}\n",
+                       kNodesMax);
+            return 2;
+        }
+        sizes.push_back(nodes);
+    }
+    if (sizes.empty()) sizes = {3, 9, 30, 100};
+    raise_file_limit();
+    for (const uint32_t nodes : sizes) {
+        const SurveySize size{.nodes = nodes, .shards = shards_for(nodes)};
+        const Survey found = survey(size);
+        print_survey(size, found);
+        if (found.failure.empty()) continue;
+        fmt::print(stderr, "{} nodes: {}\n", nodes, found.failure);
+        return 1;
+    }
+    return 0;
+}
