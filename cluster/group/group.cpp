@@ -45,11 +45,25 @@ Status Group::propose(std::string_view command, Growth growth) {
         sealed_.push_back(std::exchange(pending_, CommandBatch()));
     }
     pending_.add(command);
+    deferred_until_.reset();
     in_flight_bytes_ += command.size();
     ++in_flight_commands_;
     if (counters_ != nullptr) ++counters_->proposals_pending;
     touch();
     return {};
+}
+
+Status Group::propose_deferred(std::string_view command, std::chrono::nanoseconds max_delay) {
+    const bool urgent = has_pending();
+    const std::chrono::nanoseconds until = context_.clock.now() + max_delay;
+    const std::chrono::nanoseconds earliest = std::min(until, deferred_until_.value_or(until));
+    if (Status proposed = propose(command); !proposed.ok()) return proposed;
+    if (!urgent && sealed_.empty()) deferred_until_ = earliest;
+    return {};
+}
+
+void Group::end_deferral() {
+    if (std::exchange(deferred_until_, std::nullopt)) touch();
 }
 
 Term Group::term() const {
@@ -145,7 +159,7 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
     update_role();
     // What was gathered before a hand-over began goes on if that fails.
     if (leading_ && !hold && !raft_->transferring()) {
-        seal_pending();
+        if (!deferred_until_) seal_pending();
         if (check_due()) settle_check();
     }
     tell_state();
@@ -343,6 +357,7 @@ void Group::update_role() {
 
 void Group::drop_proposals() {
     pending_ = CommandBatch();
+    deferred_until_.reset();
     sealed_.clear();
     in_flight_.clear();
     if (counters_ != nullptr) {

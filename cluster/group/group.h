@@ -147,6 +147,10 @@ class Group {
     // *Errors*: NotLeader; LimitExceeded (in flight, or disk full); Unavailable (not Sound);
     // InvalidArgument (no link takes so much). Above the in-flight limit a command passes alone.
     [[nodiscard]] Status propose(std::string_view command, Growth growth = Growth::Grows);
+    // The same for a command that nobody waits for. It starts no entry for up to `max_delay`, and
+    // leaves earlier in the entry of the next command of `propose`, ahead of that command.
+    [[nodiscard]] Status propose_deferred(std::string_view command,
+                                          std::chrono::nanoseconds max_delay);
 
     [[nodiscard]] GroupId id() const { return options_.id; }
     // Who this copy is, also when it is not Sound; 0 when no record tells.
@@ -295,7 +299,11 @@ class Group {
     // Seals the gathered commands (unless `hold`) and takes Ready: fills `batch`, sends, keeps what
     // waits for the disk. True when `batch` now holds a write of this group.
     bool collect(storage::LogBatch& batch, bool hold);
-    [[nodiscard]] bool has_pending() const { return !pending_.empty() || !sealed_.empty(); }
+    // Deferred commands do not count.
+    [[nodiscard]] bool has_pending() const {
+        return !deferred_until_ && (!pending_.empty() || !sealed_.empty());
+    }
+    void end_deferral();
     // The oldest write of this group is durable.
     void persisted();
     [[nodiscard]] bool has_committed() const { return !committed_.empty(); }
@@ -390,7 +398,8 @@ class Group {
     std::optional<std::pair<raft::ReadId, std::chrono::nanoseconds>> timed_read_;  // and since when
 
     CommandBatch pending_;
-    std::deque<CommandBatch> sealed_;  // full ones of this turn
+    std::deque<CommandBatch> sealed_;                         // full ones of this turn
+    std::optional<std::chrono::nanoseconds> deferred_until_;  // while all of pending_ may wait
     std::deque<InFlight> in_flight_;
     std::size_t in_flight_bytes_ = 0;
     std::size_t in_flight_commands_ = 0;

@@ -11,6 +11,8 @@ namespace {
 
 // After so long a round asks all voters: what it costs a shard when a follower falls silent.
 constexpr std::chrono::milliseconds kNarrowRound{10};
+// So long before their time is up, deferred commands join the log request of any other group.
+constexpr std::chrono::milliseconds kDeferredJoin{20};
 
 }  // namespace
 
@@ -102,6 +104,7 @@ bool GroupRunner::turn() {
     counters_.commits.clear();
     run_ticks();
     widen_rounds();
+    end_deferrals();
     if (heartbeats_ && heartbeats_->take_speak()) {
         for (auto& [id, group] : groups_) {
             if (group->leading()) group->wake();
@@ -137,6 +140,17 @@ void GroupRunner::widen_rounds() {
     }
 }
 
+// Those of all groups at once, so that they share one sync and one message per node.
+void GroupRunner::end_deferrals() {
+    if (!deferred_until_) return;
+    const std::chrono::nanoseconds left = *deferred_until_ - context_.clock.now();
+    if (left > kDeferredJoin) return;
+    if (left.count() > 0 && std::ranges::none_of(touched_, &Group::has_pending)) return;
+    deferred_until_.reset();
+    for (auto& [id, group] : groups_)
+        group->end_deferral();
+}
+
 void GroupRunner::write_log() {
     // What other leaders send is written as it comes, so on a slow disk there is always some under
     // way: what is led here must not wait for that.
@@ -146,6 +160,8 @@ void GroupRunner::write_log() {
     bool proposes = false;
     for (Group* group : turn_) {
         const bool pending = group->has_pending();
+        if (const auto until = group->deferred_until_)
+            deferred_until_ = std::min(*until, deferred_until_.value_or(*until));
         const raft::ReadId round = group->narrow_round();
         if (group->collect(request.batch, hold)) writers.push_back(group);
         if (const raft::ReadId begun = group->narrow_round(); begun > round)
@@ -222,8 +238,10 @@ bool GroupRunner::any_needs_ticks() const {
 }
 
 std::optional<std::chrono::nanoseconds> GroupRunner::next_tick() const {
-    if (!any_needs_ticks()) return std::nullopt;
-    return narrow_rounds_.empty() ? next_tick_ : std::min(next_tick_, narrow_rounds_.front().until);
+    if (!any_needs_ticks()) return deferred_until_;
+    const std::chrono::nanoseconds next =
+        std::min(next_tick_, deferred_until_.value_or(next_tick_));
+    return narrow_rounds_.empty() ? next : std::min(next, narrow_rounds_.front().until);
 }
 
 }  // namespace quorate::cluster

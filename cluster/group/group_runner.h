@@ -101,6 +101,7 @@ class GroupRunner {
   private:
     void run_ticks();
     void widen_rounds();
+    void end_deferrals();
     void write_log();
     [[nodiscard]] bool any_needs_ticks() const;
     void apply();
@@ -137,6 +138,7 @@ class GroupRunner {
     std::map<GroupId, Removal> removals_;    // until nothing is left of them
     std::vector<GroupId> to_remove_;         // with the next write
     std::deque<NarrowRound> narrow_rounds_;  // of the last milliseconds, the oldest first
+    std::optional<std::chrono::nanoseconds> deferred_until_;  // the earliest of all groups
     storage::StateBatch state_batch_;
     TurnFigures figures_;
     GroupCounters counters_;
