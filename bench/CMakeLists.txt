@@ -20,6 +20,7 @@ quorate_library(quorate_bench_load
         load/report.cpp
         load/retained.cpp
         load/sessions.cpp
+        load/visits.cpp
     PRIVATE_DEPS fmt::fmt CLI11::CLI11 nlohmann_json::nlohmann_json Threads::Threads)
 
 quorate_executable(quorate-bench SOURCES load/main.cpp DEPS quorate_bench_load fmt::fmt)

@@ -105,8 +105,8 @@ std::vector<DialPlan> Exchange::plan_publishers() const {
         made.role = Role::publisher;
         made.index = i;
         made.endpoint = &options_.publisher_host(number);
-        made.fields.clean = !options_.persistent;
-        made.fields.session_expiry_s = options_.persistent ? 3600 : 0;
+        made.fields.clean = !options_.persistent || options_.clean_publishers;
+        made.fields.session_expiry_s = made.fields.clean ? 0 : 3600;
     }
     return plans;
 }
@@ -137,7 +137,9 @@ Failure Exchange::setup() {
     }
     if (options_.persistent) {
         durable_ = subscribers;
-        durable_.insert(durable_.end(), publishers.begin(), publishers.end());
+        if (!options_.clean_publishers) {
+            durable_.insert(durable_.end(), publishers.begin(), publishers.end());
+        }
     }
     return std::nullopt;
 }

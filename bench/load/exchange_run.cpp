@@ -1,6 +1,7 @@
 #include "bench/load/exchange_run.h"
 
 #include <barrier>
+#include <cstdio>
 #include <memory>
 #include <thread>
 #include <vector>
@@ -74,17 +75,24 @@ class Runner {
             if (other.failure) return;
         }
         exchange.start();
+        if (number == 0) mark("warming up\n");
         exchange.run_for(options_.warmup);
+        if (number == 0) mark("measuring\n");
         exchange.begin_measuring();
         if (number == 0) sample(-1);
         exchange.run_for(options_.measured);
         exchange.end_measuring();
         if (number == 0) {
             sample(1);
+            mark("measured\n");
             if (!probe_.empty()) result_.broker_rss_after = probe_.rss_bytes();
         }
         exchange.drain();
         exchange.finish();
+    }
+
+    void mark(const char* line) const {
+        if (options_.marks) std::fputs(line, stderr);
     }
 
     void sample(int sign) {

@@ -11,6 +11,7 @@
 #include "bench/load/exchange_run.h"
 #include "bench/load/retained.h"
 #include "bench/load/sessions.h"
+#include "bench/load/visits.h"
 
 namespace quorate::bench {
 namespace {
@@ -35,6 +36,9 @@ Result run(const Options& options, const ProcessProbe& probe) {
             return run_retained(options, probe);
         case Mode::sessions:
             return run_sessions(options, probe);
+        case Mode::visits:
+        case Mode::offline:
+            return run_visits(options, probe);
     }
     return {};
 }

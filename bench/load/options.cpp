@@ -18,9 +18,9 @@ constexpr std::uint64_t kGatherOutstandingMin = 64;
 constexpr std::uint32_t kGatherMicros = 50;
 
 const std::map<std::string, Mode> kModes = {
-    {"pairs", Mode::pairs},       {"fanin", Mode::fanin}, {"fanout", Mode::fanout},
-    {"shared", Mode::shared},     {"conns", Mode::conns}, {"retained", Mode::retained},
-    {"sessions", Mode::sessions},
+    {"pairs", Mode::pairs},       {"fanin", Mode::fanin},   {"fanout", Mode::fanout},
+    {"shared", Mode::shared},     {"conns", Mode::conns},   {"retained", Mode::retained},
+    {"sessions", Mode::sessions}, {"visits", Mode::visits}, {"offline", Mode::offline},
 };
 
 // As typed; what is absent gets the default of the mode.
@@ -35,7 +35,7 @@ struct Typed {
     std::optional<std::uint32_t> window;
     std::optional<std::uint32_t> end_to_end;
     std::optional<std::uint32_t> gather;
-    double seconds = 3;
+    std::optional<double> seconds;
     double warmup = 1;
     double hold = 2;
     double timeout = 10;
@@ -75,6 +75,10 @@ ModeDefaults defaults_of(Mode mode) {
             return {1, 1, 1000, 1, 100, 20, 0};
         case Mode::sessions:
             return {1, 0, 100, 1, 100, 20, 0};
+        case Mode::visits:
+            return {1, 0, 10'000, 1, 10, 10, 0};
+        case Mode::offline:
+            return {0, 0, 10'000, 1, 250, 250, 0};
     }
     return {};
 }
@@ -82,8 +86,8 @@ ModeDefaults defaults_of(Mode mode) {
 void declare_load(CLI::App& app, Typed& typed, Options& options) {
     app.add_option("mode", typed.mode, "Workload to run")
         ->required()
-        ->check(
-            CLI::IsMember({"pairs", "fanin", "fanout", "shared", "conns", "retained", "sessions"}));
+        ->check(CLI::IsMember({"pairs", "fanin", "fanout", "shared", "conns", "retained",
+                               "sessions", "visits", "offline"}));
     app.add_option("--host", typed.hosts,
                    "Broker addresses, HOST:PORT[,HOST:PORT...] (default 127.0.0.1:1883)")
         ->delimiter(',');
@@ -95,13 +99,15 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
         ->check(CLI::Range(static_cast<std::uint32_t>(kPayloadBytesMin), kPayloadBytesMax));
     app.add_option("--clients", typed.clients,
                    "Number of pairs, publishers (fanin), subscribers (fanout), connections "
-                   "(conns), topics (retained) or sessions")
+                   "(conns), topics (retained), sessions or devices (visits, offline)")
         ->check(CLI::Range(1U, 10'000'000U));
     app.add_option("--pubs", typed.publishers, "Number of publishers")
         ->check(CLI::Range(1U, 1'000'000U));
     app.add_option("--subs", typed.subscribers, "Number of subscribers")
         ->check(CLI::Range(1U, 1'000'000U));
-    app.add_option("--window", typed.window, "Maximum unacknowledged messages per publisher")
+    app.add_option("--window", typed.window,
+                   "Maximum unacknowledged messages per publisher, or devices connected at a time "
+                   "(visits, offline)")
         ->check(CLI::Range(1U, kWindowMax));
     app.add_option("--e2e", typed.end_to_end,
                    "Maximum messages per publisher that have not reached every subscriber; 0 means "
@@ -124,13 +130,18 @@ void declare_load(CLI::App& app, Typed& typed, Options& options) {
                    "Kind of the extra subscriptions (default exact)")
         ->check(CLI::IsMember({"exact", "wildcard"}));
     app.add_flag("--persistent", options.persistent, "Use persistent sessions");
+    app.add_flag("--clean-publishers", options.clean_publishers,
+                 "With --persistent, give only the subscribers persistent sessions");
     app.add_flag("--subscribe", options.subscribe,
                  "Add one subscription per connection, in conns mode");
     app.add_option("--topic-prefix", options.topic_prefix, "Prefix of every topic (default bench)");
 }
 
 void declare_rest(CLI::App& app, Typed& typed, Options& options) {
-    app.add_option("--seconds", typed.seconds, "Measurement time in seconds (default 3)")
+    app.add_option(
+           "--seconds", typed.seconds,
+           "Measurement time in seconds (default 3); in visits and offline mode a time limit "
+           "(default none)")
         ->check(CLI::Range(0.1, 86400.0));
     app.add_option("--warmup", typed.warmup, "Warm-up time in seconds (default 1)")
         ->check(CLI::Range(0.0, 3600.0));
@@ -158,6 +169,9 @@ void declare_rest(CLI::App& app, Typed& typed, Options& options) {
         "--verify", options.verify,
         "Exit with 1 on lost, duplicated, reordered or corrupted messages, or a disconnect");
     app.add_flag("--allow-loss", options.allow_loss, "Do not fail --verify on lost QoS 0 messages");
+    app.add_flag("--marks", options.marks,
+                 "Print 'warming up', 'measuring' and 'measured' to stderr as a run that publishes "
+                 "continuously reaches them");
     app.add_flag("--json", options.json, "Print one JSON object instead of a table");
 }
 
@@ -193,6 +207,8 @@ Failure fill_in(const Typed& typed, Options& options) {
         return "sessions mode requires --qos 1 or 2: brokers may drop QoS 0 messages for offline "
                "clients";
     }
+    if (options.mode == Mode::visits && options.qos == 2)
+        return "visits mode requires --qos 0 or 1";
     options.window =
         typed.window.value_or(options.qos == 0 ? defaults.window_qos0 : defaults.window);
     // A given --window without --e2e keeps the proportion that the mode's defaults have.
@@ -206,7 +222,9 @@ Failure fill_in(const Typed& typed, Options& options) {
     if (options.rate_per_s > 0) options.gather = Nanos(0);
     if (options.messages == 0) options.messages = 10;
     options.filter_kind = typed.filter_kind == "exact" ? FilterKind::exact : FilterKind::wildcard;
-    options.measured = from_seconds(typed.seconds);
+    const bool counted = options.mode == Mode::visits || options.mode == Mode::offline;
+    options.measured =
+        counted && !typed.seconds ? Nanos::max() : from_seconds(typed.seconds.value_or(3));
     options.warmup = from_seconds(typed.warmup);
     options.hold = from_seconds(typed.hold);
     options.timeout = from_seconds(typed.timeout);

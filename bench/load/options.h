@@ -15,7 +15,17 @@
 
 namespace quorate::bench {
 
-enum class Mode : std::uint8_t { pairs, fanin, fanout, shared, conns, retained, sessions };
+enum class Mode : std::uint8_t {
+    pairs,
+    fanin,
+    fanout,
+    shared,
+    conns,
+    retained,
+    sessions,
+    visits,
+    offline
+};
 enum class FilterKind : std::uint8_t { exact, wildcard };
 
 [[nodiscard]] std::string_view mode_name(Mode mode);
@@ -48,6 +58,8 @@ struct Options {
     FilterKind filter_kind = FilterKind::exact;
     std::uint16_t keep_alive_s = 60;
     bool persistent = false;
+    bool clean_publishers = false;  // with `persistent`, only the subscribers are durable
+    bool marks = false;
     bool subscribe = false;
     bool verify = false;
     bool allow_loss = false;

@@ -64,6 +64,8 @@ Json to_json(const Options& options, const Result& result) {
                  {"cores", rounded(per(result.broker_cpu_us / 1e6, result.measured_s))},
                  {"rss_bytes_before", result.broker_rss_before},
                  {"rss_bytes", result.broker_rss_after}};
+        for (const double value : result.broker_cpu_us_by_slice)
+            json["broker"]["cpu_us_by_slice"].push_back(rounded(value));
     }
     json["bench"] = Json{{"cpu_us_per_delivered", rounded(per(result.own_cpu_us, delivered))},
                          {"stalls", result.stalls},
@@ -96,7 +98,7 @@ void print_text(const Options& options, const Result& result) {
     const auto delivered = static_cast<double>(result.delivered);
     fmt::print("{} QoS {}, {} B payload, measured for {:.2f} s\n", mode_name(options.mode),
                options.qos, options.payload_bytes, result.measured_s);
-    if (options.mode != Mode::conns) {
+    if (options.mode != Mode::conns && options.mode != Mode::offline) {
         fmt::print("{:<22} {:.0f}/s ({} total)\n", "delivered", per(delivered, result.measured_s),
                    result.delivered);
         fmt::print("{:<22} {:.0f}/s\n", "acknowledged",

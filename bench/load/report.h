@@ -44,6 +44,7 @@ struct Result {
     Histogram ack;
     // With --pid.
     double broker_cpu_us = 0;
+    std::vector<double> broker_cpu_us_by_slice;  // per device, for each hundredth of the devices
     std::uint64_t broker_rss_before = 0;
     std::uint64_t broker_rss_after = 0;
     double own_cpu_us = 0;
