@@ -33,6 +33,7 @@
 #include "storage/data_directory.h"
 #include "storage/files/compaction_reserve.h"
 #include "storage/files/durable_file.h"
+#include "storage/files/wal_prefill.h"
 #include "storage/keys.h"
 #include "storage/memtable/append_hints.h"
 #include "storage/records.h"
@@ -216,6 +217,7 @@ class RocksEngine::Impl {
         }
         if (Status synced = sync_directory(options_.data_dir); !synced) return synced;
         files_ = options_.file_system ? options_.file_system : rocksdb::FileSystem::Default();
+        if (!options_.log_sync_interval) files_ = with_wal_prefill(files_);
         reserve_.emplace(files_, options_.state_memtable_bytes + options_.log_memtable_bytes);
         env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
         // The thread pools belong to the process. Each database runs one flush and one compaction

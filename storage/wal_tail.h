@@ -4,6 +4,8 @@
 // unreadable and has nothing behind it is a write that never completed: nobody was promised
 // anything, it may go. What is unreadable and has a readable later write behind it was durable
 // once: that is damage, and must never be cut away in silence (RocksDB's default would).
+// The zeros that files/wal_prefill.h writes ahead are unreadable bytes like any others, and the
+// size of the file decides nothing: any sectors of a torn write may have reached the disk.
 //
 // Entries hold what clients publish, perhaps bytes that look like a write. So each write begins
 // with a secret of this data directory (WriteBatch::PutLogData, which RocksDB skips), and what has

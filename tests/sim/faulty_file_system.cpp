@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <utility>
@@ -124,6 +125,35 @@ class FaultyFileSystem::WritableFile final : public rocksdb::FSWritableFile {
     const NodePtr node_;
 };
 
+// The one use of writes in place: zeros ahead of the appends of another handle.
+class FaultyFileSystem::ZeroWriter final : public rocksdb::FSRandomRWFile {
+  public:
+    ZeroWriter(FaultyFileSystem& files, NodePtr node) : files_(files), node_(std::move(node)) {}
+
+    IOStatus Write(uint64_t offset, const Slice& data, const IOOptions& /*options*/,
+                   IODebugContext* /*debug*/) override {
+        const std::lock_guard lock(files_.mutex_);
+        return files_.pad(*node_, offset, data);
+    }
+    IOStatus Read(uint64_t /*offset*/, size_t /*count*/, const IOOptions& /*options*/,
+                  Slice* /*result*/, char* /*scratch*/, IODebugContext* /*debug*/) const override {
+        return IOStatus::NotSupported("reading a file that is written in place");
+    }
+    IOStatus Flush(const IOOptions& /*options*/, IODebugContext* /*debug*/) override {
+        return IOStatus::OK();
+    }
+    IOStatus Sync(const IOOptions& /*options*/, IODebugContext* /*debug*/) override {
+        return IOStatus::NotSupported("syncing a file that is written in place");
+    }
+    IOStatus Close(const IOOptions& /*options*/, IODebugContext* /*debug*/) override {
+        return IOStatus::OK();
+    }
+
+  private:
+    FaultyFileSystem& files_;
+    const NodePtr node_;
+};
+
 class FaultyFileSystem::Directory final : public rocksdb::FSDirectory {
   public:
     Directory(FaultyFileSystem& files, std::string path, uint64_t epoch)
@@ -225,9 +255,34 @@ IOStatus FaultyFileSystem::append(Node& node, const Slice& data) {
     return IOStatus::OK();
 }
 
+// No step of its own: a power loss at the sync that follows keeps any number of the zeros.
+IOStatus FaultyFileSystem::pad(Node& node, std::size_t offset, const Slice& zeros) {
+    if (node.epoch != epoch_ || (crash_step_ != 0 && steps_ >= crash_step_)) return gone();
+    // It would destroy data, and the caller ignores errors.
+    if (offset < node.data.size() ||
+        zeros.ToStringView().find_first_not_of('\0') != std::string_view::npos) {
+        std::abort();
+    }
+    if (space_left_) {
+        if (*space_left_ < zeros.size()) return IOStatus::NoSpace("the disk is full");
+        *space_left_ -= zeros.size();
+    }
+    node.padded = std::max(node.padded, offset + zeros.size());
+    return IOStatus::OK();
+}
+
 IOStatus FaultyFileSystem::write_through(Node& node) {
-    if (node.real_path.empty() || node.on_disk >= node.synced) return IOStatus::OK();
-    std::ofstream out(node.real_path, std::ios::binary | std::ios::app);
+    if (node.real_path.empty()) return IOStatus::OK();
+    if (node.padded_synced > std::max(node.padded_on_disk, node.on_disk)) {
+        std::error_code failure;
+        std::filesystem::resize_file(node.real_path, node.padded_synced, failure);
+        if (failure) return IOStatus::IOError("the real disk failed");
+        node.padded_on_disk = node.padded_synced;
+    }
+    if (node.on_disk >= node.synced) return IOStatus::OK();
+    const bool in_place = node.padded_on_disk > node.on_disk;
+    std::ofstream out(node.real_path, std::ios::binary | (in_place ? std::ios::in : std::ios::app));
+    if (in_place) out.seekp(static_cast<std::streamoff>(node.on_disk));
     out.write(node.data.data() + node.on_disk,
               static_cast<std::streamsize>(node.synced - node.on_disk));
     out.flush();
@@ -241,21 +296,24 @@ IOStatus FaultyFileSystem::sync(Node& node) {
     if (IOStatus alive = step(); !alive.ok()) return alive;
     if (fail_sync_in_ > 0 && --fail_sync_in_ == 0) {
         node.data.resize(node.synced);
+        node.padded = node.padded_synced;
         return IOStatus::IOError("the sync failed");
     }
     node.synced = node.data.size();
+    node.padded_synced = node.padded;
     return write_through(node);
 }
 
 IOStatus FaultyFileSystem::truncate(Node& node, std::size_t size) {
     if (node.epoch != epoch_) return gone();
-    if (size >= node.data.size()) return IOStatus::OK();
+    if (size >= node.size()) return IOStatus::OK();
     if (IOStatus alive = step(); !alive.ok()) return alive;
-    node.data.resize(size);
-    node.synced = std::min(node.synced, size);
-    if (node.on_disk > size) {
+    node.data.resize(std::min(node.data.size(), size));
+    if (std::max(node.on_disk, node.padded_on_disk) > size)
         std::filesystem::resize_file(node.real_path, size);
-        node.on_disk = size;
+    for (std::size_t* end :
+         {&node.synced, &node.on_disk, &node.padded, &node.padded_synced, &node.padded_on_disk}) {
+        *end = std::min(*end, size);
     }
     return IOStatus::OK();
 }
@@ -286,6 +344,7 @@ void FaultyFileSystem::apply_names(const std::string& directory, std::size_t cou
         std::ofstream(change.path, std::ios::binary | std::ios::trunc).flush();
         node.real_path = change.path;
         node.on_disk = 0;
+        node.padded_on_disk = 0;
         write_through(node).PermitUncheckedError();
     }
     changes.erase(changes.begin(), changes.begin() + static_cast<std::ptrdiff_t>(count));
@@ -304,6 +363,8 @@ void FaultyFileSystem::settle(const std::string& directory) {
 
 // What happens to unsynced data: all lost, all kept, a part kept, or holes.
 void FaultyFileSystem::tear(Node& node, Random& random) {
+    if (node.padded > node.padded_synced)
+        node.padded_synced += random.below(node.padded - node.padded_synced + 1);
     const std::size_t unsynced = node.data.size() - node.synced;
     if (unsynced == 0) return;
     std::size_t end = node.data.size();
@@ -361,7 +422,7 @@ IOStatus FaultyFileSystem::NewSequentialFile(const std::string& raw, const FileO
     const std::lock_guard lock(mutex_);
     if (is_removed(path)) return IOStatus::PathNotFound(path);
     if (const NodePtr node = find_node(path)) {
-        *file = std::make_unique<MemorySequentialFile>(node->data);
+        *file = std::make_unique<MemorySequentialFile>(node->content());
         return IOStatus::OK();
     }
     return target()->NewSequentialFile(path, options, file, debug);
@@ -374,7 +435,7 @@ IOStatus FaultyFileSystem::NewRandomAccessFile(const std::string& raw, const Fil
     const std::lock_guard lock(mutex_);
     if (is_removed(path)) return IOStatus::PathNotFound(path);
     if (const NodePtr node = find_node(path)) {
-        *file = std::make_unique<MemoryRandomFile>(node->data);
+        *file = std::make_unique<MemoryRandomFile>(node->content());
         return IOStatus::OK();
     }
     return target()->NewRandomAccessFile(path, options, file, debug);
@@ -409,6 +470,16 @@ IOStatus FaultyFileSystem::ReopenWritableFile(const std::string& raw, const File
     return NewWritableFile(path, options, file, debug);
 }
 
+IOStatus FaultyFileSystem::NewRandomRWFile(const std::string& raw, const FileOptions& /*options*/,
+                                           std::unique_ptr<rocksdb::FSRandomRWFile>* file,
+                                           IODebugContext* /*debug*/) {
+    const std::lock_guard lock(mutex_);
+    const NodePtr node = find_node(clean(raw));
+    if (!node) return IOStatus::NotSupported("writing in place to a file of another process");
+    *file = std::make_unique<ZeroWriter>(*this, node);
+    return IOStatus::OK();
+}
+
 // What RocksDB has no use for with our options must not reach the real disk unseen.
 IOStatus FaultyFileSystem::ReuseWritableFile(const std::string& /*path*/,
                                              const std::string& /*old_path*/,
@@ -416,12 +487,6 @@ IOStatus FaultyFileSystem::ReuseWritableFile(const std::string& /*path*/,
                                              std::unique_ptr<rocksdb::FSWritableFile>* /*file*/,
                                              IODebugContext* /*debug*/) {
     return IOStatus::NotSupported("reuse of a file");
-}
-IOStatus FaultyFileSystem::NewRandomRWFile(const std::string& /*path*/,
-                                           const FileOptions& /*options*/,
-                                           std::unique_ptr<rocksdb::FSRandomRWFile>* /*file*/,
-                                           IODebugContext* /*debug*/) {
-    return IOStatus::NotSupported("a file that is written in place");
 }
 IOStatus FaultyFileSystem::LinkFile(const std::string& /*from*/, const std::string& /*to*/,
                                     const IOOptions& /*options*/, IODebugContext* /*debug*/) {
@@ -507,7 +572,7 @@ IOStatus FaultyFileSystem::GetFileSize(const std::string& raw, const IOOptions& 
     const std::lock_guard lock(mutex_);
     if (is_removed(path)) return IOStatus::PathNotFound(path);
     if (const NodePtr node = find_node(path)) {
-        *size = node->data.size();
+        *size = node->size();
         return IOStatus::OK();
     }
     return target()->GetFileSize(path, options, size, debug);

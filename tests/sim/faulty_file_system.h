@@ -9,6 +9,7 @@
 // *Thread*: any. *Owner*: shared by the engine and the test. *Errors*: as told to inject them.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -107,6 +108,7 @@ class FaultyFileSystem final : public rocksdb::FileSystemWrapper {
 
   private:
     class WritableFile;
+    class ZeroWriter;
     class Directory;
 
     // A file that this process wrote to. `data` is all of it; the first `synced` bytes survive.
@@ -116,6 +118,15 @@ class FaultyFileSystem final : public rocksdb::FileSystemWrapper {
         std::size_t on_disk = 0;  // bytes in the real file, once it has one
         std::string real_path;    // empty: its name was never made durable
         uint64_t epoch = 0;       // of the last power loss when it was opened
+        // Zeros follow `data` up to these sizes, and appends overwrite them.
+        std::size_t padded = 0;
+        std::size_t padded_synced = 0;
+        std::size_t padded_on_disk = 0;
+
+        [[nodiscard]] std::size_t size() const { return std::max(data.size(), padded); }
+        [[nodiscard]] std::string content() const {
+            return data + std::string(size() - data.size(), '\0');
+        }
     };
     using NodePtr = std::shared_ptr<Node>;
 
@@ -136,6 +147,7 @@ class FaultyFileSystem final : public rocksdb::FileSystemWrapper {
     void tear(Node& node, Random& random);
 
     rocksdb::IOStatus append(Node& node, const rocksdb::Slice& data);
+    rocksdb::IOStatus pad(Node& node, std::size_t offset, const rocksdb::Slice& zeros);
     rocksdb::IOStatus sync(Node& node);
     rocksdb::IOStatus sync_directory(const std::string& path);
     rocksdb::IOStatus truncate(Node& node, std::size_t size);

@@ -55,7 +55,8 @@ def damaged(scene, spoil):
     scene.begin()
     for pattern in FILES:
         path = stop_with_file(scene, node, pattern)
-        size = os.path.getsize(path)
+        with open(path, "rb") as file:
+            size = len(file.read().rstrip(b"\0"))  # a WAL has zeros ahead of its end
         at = scene.rng.randrange(size // 10, size * 9 // 10)
         with open(path, "r+b") as file:
             spoil(file.fileno(), at)

@@ -45,8 +45,10 @@ std::string content(const std::string& path) {
 // One group's log, entry by entry, each a write of its own.
 class Writer {
   public:
-    explicit Writer(const std::string& dir) : dir_(dir) {
+    // `ends` are sizes of the file, so they are right only without zeros ahead.
+    explicit Writer(const std::string& dir, bool zeros_ahead = false) : dir_(dir) {
         StorageOptions options;
+        options.log_sync_interval = !zeros_ahead;
         options.data_dir = dir;
         engine_ = RocksEngine::open(options).value();
         REQUIRE(engine_->log().load(GroupId(16)).ok());
@@ -144,6 +146,40 @@ TEST_CASE("zeros behind the log are a torn end") {
     const WalTail tail = inspect_wal(written.bytes + std::string(5000, '\0'), written.secret);
     CHECK(tail.end == WalEnd::Torn);
     CHECK(tail.whole_bytes == written.bytes.size());
+}
+
+TEST_CASE("a write over zeros is torn whichever of its sectors are missing, and damaged later") {
+    constexpr std::size_t kSector = 512;
+    constexpr std::size_t kSectors = 5;
+    const quorate::test::TempDir dir;
+    Writer log(dir.path(), true);
+    const auto logged = [&log](const std::string& data) {
+        log.write(data);
+        return log.end_log().bytes;
+    };
+    // The write under test crosses the end of the first block.
+    logged("first");
+    const std::string before = logged(std::string(31'500, 'x'));
+    const std::string after = logged(std::string(1'800, 'y'));
+    const std::string later = logged("later");
+    const std::string secret = log.end_log().secret;
+    REQUIRE(later.size() == before.size());
+    const std::size_t begin = inspect_wal(before, secret).whole_bytes;
+    const std::size_t end = inspect_wal(after, secret).whole_bytes;
+    REQUIRE((begin < 32'768 && end > 32'768));
+    for (unsigned lost = 1; lost < 1U << kSectors; ++lost) {
+        std::string torn = after;
+        for (std::size_t i = 0; i < kSectors; ++i) {
+            const std::size_t at = (begin / kSector + i) * kSector;
+            if ((lost >> i & 1U) != 0) torn.replace(at, kSector, before, at, kSector);
+        }
+        if (torn == after) continue;
+        INFO("sectors " << lost);
+        const WalTail tail = inspect_wal(torn, secret);
+        CHECK(tail.end == WalEnd::Torn);
+        CHECK(tail.whole_bytes == begin);
+        CHECK(inspect_wal(torn.substr(0, end) + later.substr(end), secret).end == WalEnd::Damaged);
+    }
 }
 
 TEST_CASE("a torn end of bytes that all seem to head long records is judged in linear time") {
