@@ -147,6 +147,9 @@ void GroupHost::Impl::make_house() {
     Housekeeper::Options house;
     house.flush_log_bytes = options_.flush_log_bytes;
     house.flush_age = options_.flush_age;
+    // A mark syncs the log and replaces a file, which would undo what rare syncs save.
+    constexpr int kSyncsPerMark = 10;
+    house.mark_every = kSyncsPerMark * options_.sync_interval;
     if (options_.metrics != nullptr) house.metrics = &options_.metrics->make_shard();
     house.log = options_.log;
     house.disk_short = [this] { return disk_state() == storage::DiskState::Full; };

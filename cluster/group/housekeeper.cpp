@@ -47,6 +47,7 @@ void Housekeeper::start() {
             kept.told = kept.group->health() != GroupHealth::Sound;
     }
     compacted_ = clock_.now();
+    marked_ = compacted_;
     thread_ = std::thread([this] { run(); });
 }
 
@@ -228,7 +229,10 @@ void Housekeeper::look() {
         dirty_since_ = {};
         if (const Status done = flush(); !done) options_.failed(done.error());
     }
-    write_mark();
+    if (options_.mark_every <= kRound || now - marked_ >= options_.mark_every) {
+        marked_ = now;
+        write_mark();
+    }
     give_space_back(now);
 }
 

@@ -37,8 +37,9 @@ class Housekeeper {
     struct Options {
         uint64_t flush_log_bytes = 0;
         std::chrono::milliseconds flush_age{};
-        MetricsShard* metrics = nullptr;  // its own; null: none
-        const Log* log = nullptr;         // null: silent
+        std::chrono::milliseconds mark_every{};  // but at most once a second
+        MetricsShard* metrics = nullptr;         // its own; null: none
+        const Log* log = nullptr;                // null: silent
         // Growth is refused, and a compaction has room yet; empty: never.
         std::function<bool()> disk_short;
         std::function<void(const Error&)> failed;
@@ -95,6 +96,7 @@ class Housekeeper {
     uint64_t reported_corrupt_ = 0;
     std::chrono::nanoseconds dirty_since_{};
     std::chrono::nanoseconds compacted_{};  // or started
+    std::chrono::nanoseconds marked_{};     // or started
 
     std::mutex flush_mutex_;  // one flush at a time
     std::mutex mutex_;

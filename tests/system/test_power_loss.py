@@ -100,9 +100,8 @@ class TheDiskForgets(unittest.TestCase):
         return len(received)
 
     def test_what_was_acknowledged_before_the_sync_is_lost_from_the_end(self):
-        # The durable mark syncs once a second, so a single run may be lucky.
-        runs = [self.received_after_power_loss("interval:60s") for _ in range(3)]
-        self.assertLess(min(runs), self.MESSAGES, "nothing was lost: the disk forgets nothing")
+        self.assertLess(self.received_after_power_loss("interval:60s"), self.MESSAGES,
+                        "nothing was lost: the disk forgets nothing")
 
     def test_what_was_acknowledged_after_the_sync_is_not(self):
         self.assertEqual(self.received_after_power_loss("always"), self.MESSAGES)
