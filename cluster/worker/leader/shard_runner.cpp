@@ -644,8 +644,12 @@ void ShardRunner::schedule() {
     if (!deadline) return;
     const uint64_t now = group_->time().value();
     // What time it is only entries tell after a restart: in between some come for that alone.
+    // All shards of a node stamp at the same moments, so that they share a sync.
+    const auto clock_ms =
+        static_cast<uint64_t>(worker_->clock().now() / std::chrono::milliseconds(1));
+    const uint64_t stamp_in_ms = kStampEvery_ms - clock_ms % kStampEvery_ms;
     const uint64_t wait_ms =
-        deadline->value() > now ? std::min(deadline->value() - now, kStampEvery_ms) : 0;
+        deadline->value() > now ? std::min(deadline->value() - now, stamp_in_ms) : 0;
     const auto timer = worker_->call_later(std::chrono::milliseconds(wait_ms) + kTimerSlack,
                                            [this] { on_timer(); });
     if (!timer.ok()) {
