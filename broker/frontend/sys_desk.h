@@ -1,4 +1,4 @@
-// This loop's subscribers of the statistics below `$SYS/broker/`. The statistics are gathered only
+// This loop's subscribers of the statistics below `$SYS/`. The statistics are gathered only
 // while somebody subscribes and are not stored, so a new subscriber gets the current values from
 // here, flagged as retained. Later values are ordinary publishes.
 //

@@ -12,11 +12,12 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::string_view kBrokerPrefix = "$SYS/broker/";
+constexpr std::string_view kNodeTopicsPrefix = "$SYS/brokers/";
 
 // A topic whose value is the sum of one or two series over all nodes.
 struct SumTopic {
     std::string_view name;
-    bool stored;  // see stored_when_standalone()
+    bool stored;  // see stored_when_standalone(); each node has these too
     std::string_view series;
     std::string_view plus{};
     std::string_view at_least{};  // a peak is sampled, so the present value may be above it
@@ -85,6 +86,17 @@ double NodeSamples::get(std::string_view series) const {
     return found == values_.end() ? 0 : found->second;
 }
 
+std::string_view NodeSamples::label(std::string_view metric, std::string_view key) const {
+    const std::string begin = fmt::format("{}{{", metric);
+    const auto found = values_.lower_bound(begin);
+    if (found == values_.end() || !found->first.starts_with(begin)) return {};
+    const std::string opening = fmt::format("{}=\"", key);
+    const std::size_t at = found->first.find(opening);
+    if (at == std::string::npos) return {};
+    const std::string_view rest = std::string_view(found->first).substr(at + opening.size());
+    return rest.substr(0, rest.find('"'));
+}
+
 SysValues broker_topics(std::span<const NodeSamples> nodes, std::string_view version,
                         std::chrono::nanoseconds wall) {
     SysValues out;
@@ -106,6 +118,32 @@ SysValues broker_topics(std::span<const NodeSamples> nodes, std::string_view ver
     return out;
 }
 
+SysValues node_topics(std::string_view name, const NodeSamples& node,
+                      std::chrono::nanoseconds wall) {
+    SysValues out;
+    const auto add = [&](std::string_view topic, std::string payload) {
+        out.push_back({fmt::format("{}{}/{}", kNodeTopicsPrefix, name, topic), std::move(payload)});
+    };
+    const auto number = [&](std::string_view topic, double value) {
+        add(topic, fmt::format("{:.0f}", value));
+    };
+    add("version", fmt::format("quorate version {}", node.label("quorate_build_info", "version")));
+    add("uptime", fmt::format("{:.0f} seconds", longest_uptime({&node, 1}, wall)));
+    for (const SumTopic& topic : kSumTopics) {
+        if (topic.stored) number(topic.name, sum_over({&node, 1}, topic));
+    }
+    add("time", std::to_string(wall / std::chrono::seconds(1)));
+    number("cluster/nodes/running", node.get(R"(quorate_cluster_members{state="running"})"));
+    number("cluster/nodes/unreachable",
+           node.get(R"(quorate_cluster_members{state="unreachable"})"));
+    number("cluster/groups/leaderless", node.get("quorate_raft_leaderless_groups"));
+    return out;
+}
+
+SysValue stale_topic(std::string_view name, bool stale) {
+    return {fmt::format("{}{}/stale", kNodeTopicsPrefix, name), stale ? "1" : "0"};
+}
+
 bool stored_when_standalone(std::string_view topic) {
     if (!topic.starts_with(kBrokerPrefix)) return false;
     const std::string_view name = topic.substr(kBrokerPrefix.size());
@@ -117,9 +155,19 @@ bool stored_when_standalone(std::string_view topic) {
 
 bool matches_broker_topic(std::string_view filter) {
     if (!filter.starts_with("$SYS/")) return false;
+    const auto matches = [filter](const SysValue& value) {
+        return mqtt::filter_matches(filter, value.topic);
+    };
     static const SysValues all = broker_topics({}, {}, {});
-    return std::ranges::any_of(
-        all, [filter](const SysValue& value) { return mqtt::filter_matches(filter, value.topic); });
+    if (std::ranges::any_of(all, matches)) return true;
+    // The filter's third level names the node, unless any name will do.
+    const std::size_t second_end = filter.find('/', std::string_view("$SYS/").size());
+    if (second_end == std::string_view::npos) return false;
+    std::string_view name = filter.substr(second_end + 1);
+    name = name.substr(0, name.find('/'));
+    if (name == "+" || name == "#") name = "any";
+    return matches(stale_topic(name, false)) ||
+           std::ranges::any_of(node_topics(name, {}, {}), matches);
 }
 
 }  // namespace quorate::broker

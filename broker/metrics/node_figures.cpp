@@ -89,6 +89,12 @@ void write_cluster(Families& out, const ClusterSummary& summary) {
               "1 if this node has no lease from the meta group, so its view of the cluster may be "
               "outdated.");
     out.add({}, summary.stale ? 1 : 0);
+    const auto running = std::ranges::count_if(
+        summary.nodes, [](const auto& each) { return each.running != Incarnation(); });
+    out.begin("quorate_cluster_members", "Members of the cluster, as this node sees them.");
+    out.add({{"state", "running"}}, static_cast<double>(running));
+    out.add({{"state", "unreachable"}},
+            static_cast<double>(cluster::unreachable_nodes(summary).size()));
 }
 
 void write_peers(Families& out, const Peers& peers) {

@@ -1,5 +1,5 @@
-// The `$SYS` topics: what the broker says of itself to people who subscribe to `$SYS/#`; a node of
-// a cluster below its own name. The rest of `$SYS/broker/` is not stored: see broker_topics.h.
+// A node's topics below `$SYS/brokers/NAME/` in a cluster without Feature::UnstoredSysTopics, whose
+// older nodes can give their subscribers only what is stored. Otherwise see SysPublisher.
 //
 // They are retained, so a new subscriber sees them at once; a value is published when it has
 // changed. Names follow the custom of other brokers where one exists. The topics of a dead node
@@ -23,7 +23,7 @@ class SysTopics {
   public:
     using Publish = std::function<void(std::string_view topic, std::string_view payload)>;
 
-    // `prefix`: "$SYS/broker", or that of this node.
+    // `prefix`: that of this node.
     SysTopics(const Metrics& metrics, const cluster::Cluster& cluster, std::string version,
               std::string prefix)
         : metrics_(metrics),

@@ -37,8 +37,11 @@ void MetricsCollector::supervise() {
         node_.own_metrics.set<Metric::QueueDepth>(StageLabel::Pool, passwords->waiting());
     sample_peaks();
     const bool sys_enabled = node_.config.mqtt.sys_interval != kNever && node_.config.mqtt.retain;
-    if (sys_enabled) publish_sys_topics();
     sys_publisher_->supervise(sys_enabled);
+    if (!sys_enabled) return;
+    publish_sys_topics();
+    if (sys_publisher_->has_values_to_clear() && parts_.health.readiness().ready)
+        sys_publisher_->clear_stored_values();
 }
 
 void MetricsCollector::sample_peaks() {
@@ -146,13 +149,13 @@ void MetricsCollector::publish_sys_topics() {
     sys_published_ = now;
     text_.refresh();  // what the shards count reaches the metrics only then
     loads_.sample(node_.metrics, now - node_.started);
+    if (!sys_publisher_->node_topics_stored()) return;
     // What went to owners that were not there is published again, whether or not it has changed.
     const bool ready = parts_.health.readiness().ready;
     const bool again = !std::exchange(was_ready_, ready) && ready;
-    if (node_.deployment.has_peers && ready && clearings_left_ > 0) {
-        --clearings_left_;
-        sys_publisher_->clear_stored_values();
-    }
+    // Until then the feature level is not known.
+    ever_ready_ = ever_ready_ || ready;
+    if (!ever_ready_) return;
     const auto uptime =
         std::chrono::duration_cast<std::chrono::seconds>(now - node_.started).count();
     FrontEnd& front_end = *parts_.loops.front_ends().front();

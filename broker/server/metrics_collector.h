@@ -58,11 +58,10 @@ class MetricsCollector {
     uint64_t memory_peak_ = 0;
 
     std::optional<SysPublisher> sys_publisher_;
-    // Intervals in which to look for stored values. Several, since leaders move after a start.
-    int clearings_left_ = 3;
     std::optional<SysTopics> sys_topics_;
     std::chrono::nanoseconds sys_published_{0};
     bool was_ready_ = false;  // when the $SYS topics were last published
+    bool ever_ready_ = false;
 };
 
 }  // namespace quorate::broker

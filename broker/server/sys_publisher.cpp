@@ -1,6 +1,8 @@
 #include "broker/server/sys_publisher.h"
 
+#include <algorithm>
 #include <csignal>
+#include <iterator>
 #include <map>
 #include <mutex>
 #include <utility>
@@ -8,6 +10,7 @@
 #include <quorate/v1/inspect.pb.h>
 #include <unistd.h>
 
+#include "cluster/meta/features.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
@@ -30,6 +33,7 @@ void SysPublisher::want_values() {
 }
 
 void SysPublisher::supervise(bool enabled) {
+    if (enabled) follow_feature_level();
     if (round_ != nullptr) {
         if (!round_->complete()) return;
         finish_round(*std::exchange(round_, nullptr));
@@ -65,21 +69,21 @@ void SysPublisher::begin_round(bool periodic) {
 
 void SysPublisher::finish_round(const Round& round) {
     std::vector<NodeSamples> nodes;
+    std::map<NodeId, const NodeSamples*> answers;
+    nodes.reserve(round.answers.size());  // `answers` points into it
     NodeId publisher;
     for (const auto& [node, bytes] : round.answers) {
         v1::MetricListReply reply;
         if (!reply.ParseFromString(bytes)) continue;
         NodeSamples& samples = nodes.emplace_back();
+        answers.emplace(node, &samples);
         for (const v1::Sample& sample : reply.samples())
             samples.add(sample.metric(), sample.value());
         if (publisher == NodeId() && samples.get("quorate_sys_subscribers") > 0) publisher = node;
     }
     if (nodes.empty()) return;  // loops that wait ask again
     SysValues values = broker_topics(nodes, node_.build.version, node_.clock.wall());
-    if (!node_.deployment.has_peers) {
-        std::erase_if(values,
-                      [](const SysValue& each) { return stored_when_standalone(each.topic); });
-    }
+    if (unstored_) add_node_topics(answers, values);
     auto shared = std::make_shared<const SysValues>(std::move(values));
     wanted_.store(false);
     give_to_loops(shared);
@@ -87,14 +91,58 @@ void SysPublisher::finish_round(const Round& round) {
         publish(std::move(shared), false);
 }
 
-void SysPublisher::clear_stored_values() {
-    SysValues stale;
-    for (SysValue& value : broker_topics({}, {}, {})) {
-        if (!stored_when_standalone(value.topic)) continue;
-        const auto owner = cluster_.look().topic(value.topic).owner;
-        if (owner && owner->retained_bytes) stale.push_back({std::move(value.topic), {}});
+void SysPublisher::follow_feature_level() {
+    if (!node_topics_stored()) return;
+    const auto summary = cluster_.summary();
+    unstored_ = summary.ok() &&
+                cluster::allows(summary->feature_level, cluster::Feature::UnstoredSysTopics);
+    if (!unstored_) return;
+    clearings_left_ = kClearings;
+    next_clearing_ = {};
+    interval_began_ = node_.clock.now() - node_.config.mqtt.sys_interval;  // subscribers may wait
+}
+
+// A node that does not answer keeps the values that were last heard here, marked as stale.
+void SysPublisher::add_node_topics(const std::map<NodeId, const NodeSamples*>& answers,
+                                   SysValues& values) {
+    const auto summary = cluster_.summary();
+    if (!summary.ok()) return;
+    std::map<std::string, bool> stale;  // by name, which a node shares with the one it replaces
+    for (const cluster::NodeSummary& member : summary->nodes) {
+        stale.emplace(member.name, true);
+        const auto answer = answers.find(member.node);
+        if (answer == answers.end()) continue;
+        stale[member.name] = answer->second->get("quorate_cluster_view_stale") > 0;
+        last_heard_[member.name] = node_topics(member.name, *answer->second, node_.clock.wall());
     }
-    if (!stale.empty()) publish(std::make_shared<const SysValues>(std::move(stale)), true);
+    std::erase_if(last_heard_, [&stale](const auto& each) { return !stale.contains(each.first); });
+    for (const auto& [name, is_stale] : stale) {
+        const SysValues& heard = last_heard_[name];
+        values.insert(values.end(), heard.begin(), heard.end());
+        values.push_back(stale_topic(name, is_stale));
+    }
+}
+
+void SysPublisher::clear_stored_values() {
+    constexpr std::chrono::milliseconds kClearEvery{10'000};
+    const auto now = node_.clock.now();
+    if (now < next_clearing_) return;
+    next_clearing_ = now + std::min(kClearEvery, node_.config.mqtt.sys_interval);
+    --clearings_left_;
+    SysValues stored = broker_topics({}, {}, {});
+    std::erase_if(stored, [](const SysValue& each) { return !stored_when_standalone(each.topic); });
+    if (const auto summary = cluster_.summary(); summary.ok() && unstored_) {
+        for (const cluster::NodeSummary& member : summary->nodes) {
+            std::ranges::move(node_topics(member.name, {}, {}), std::back_inserter(stored));
+            stored.push_back(stale_topic(member.name, false));
+        }
+    }
+    SysValues empty;
+    for (SysValue& value : stored) {
+        const auto owner = cluster_.look().topic(value.topic).owner;
+        if (owner && owner->retained_bytes) empty.push_back({std::move(value.topic), {}});
+    }
+    if (!empty.empty()) publish(std::make_shared<const SysValues>(std::move(empty)), true);
 }
 
 void SysPublisher::give_to_loops(const std::shared_ptr<const SysValues>& values) {

@@ -1,4 +1,4 @@
-// Gathers the metrics of all nodes for the statistics below `$SYS/broker/`, while a client of this
+// Gathers the metrics of all nodes for the statistics below `$SYS/`, while a client of this
 // node subscribes to them. New subscribers get the values from their loop's SysDesk. Every
 // mqtt.sys_interval, the lowest node that has a subscriber publishes them for the whole cluster, at
 // QoS 0 and not retained. So nothing is written to disk, and no node's failure needs an election.
@@ -9,7 +9,9 @@
 
 #include <atomic>
 #include <chrono>
+#include <map>
 #include <memory>
+#include <string>
 
 #include "broker/metrics/broker_topics.h"
 #include "broker/server/loop_group.h"
@@ -26,13 +28,23 @@ class SysPublisher {
     void want_values();
     // About once a second, and soon after SIGUSR1. `enabled`: the options allow `$SYS` topics.
     void supervise(bool enabled);
-    // A cluster that was restored from the backup of a standalone node has that node's last values
-    // as retained messages. Clears those of the shards that are led here.
+    // Whether the topics of each node are left to SysTopics, as older nodes need it.
+    [[nodiscard]] bool node_topics_stored() const {
+        return node_.deployment.has_peers && !unstored_;
+    }
+    // Data of feature level 5 or lower has the last values as retained messages. Clears those of
+    // the shards that are led here, if that is due. Requires: the node is ready.
     void clear_stored_values();
+    [[nodiscard]] bool has_values_to_clear() const { return clearings_left_ > 0; }
 
   private:
     struct Round;
 
+    // Several, since leaders move after a start.
+    static constexpr int kClearings = 3;
+
+    void follow_feature_level();
+    void add_node_topics(const std::map<NodeId, const NodeSamples*>& answers, SysValues& values);
     void begin_round(bool periodic);
     void finish_round(const Round& round);
     void give_to_loops(const std::shared_ptr<const SysValues>& values);
@@ -44,6 +56,10 @@ class SysPublisher {
     std::atomic<bool> wanted_{false};
     std::shared_ptr<Round> round_;  // under way; shared with the replies
     std::chrono::nanoseconds interval_began_{0};
+    bool unstored_ = false;                        // the cluster has Feature::UnstoredSysTopics
+    std::map<std::string, SysValues> last_heard_;  // by name, of the nodes that `meta` lists
+    int clearings_left_ = kClearings;
+    std::chrono::nanoseconds next_clearing_{0};
 };
 
 }  // namespace quorate::broker

@@ -14,16 +14,17 @@ namespace quorate::cluster {
 
 // The value is the level that brings it.
 enum class Feature : uint32_t {
-    PurgeQueue = 2,      // a command of shards
-    ReplaceUser = 2,     // a command of `meta`
-    Series = 3,          // in runs of QoS 0, on links
-    LastingRefusal = 3,  // of a retained write, in the state of shards
-    FlowControl = 4,     // pacing, eviction, limits per session, a window that counts messages
-    PublishOrder = 4,    // receipts for QoS 0, and wills that a new connection waits for
-    RenameNode = 5,      // a command of `meta`
-    LargeMessages = 6,   // items and Raft entries above 4 MiB cross links in fragments
-    TermWitness = 6,     // a sender's Raft term confirms the owner's leadership, on links
-    FewerCommands = 6,   // shared groups and QoS 2 need fewer commands of shards
+    PurgeQueue = 2,         // a command of shards
+    ReplaceUser = 2,        // a command of `meta`
+    Series = 3,             // in runs of QoS 0, on links
+    LastingRefusal = 3,     // of a retained write, in the state of shards
+    FlowControl = 4,        // pacing, eviction, limits per session, a window that counts messages
+    PublishOrder = 4,       // receipts for QoS 0, and wills that a new connection waits for
+    RenameNode = 5,         // a command of `meta`
+    LargeMessages = 6,      // items and Raft entries above 4 MiB cross links in fragments
+    TermWitness = 6,        // a sender's Raft term confirms the owner's leadership, on links
+    FewerCommands = 6,      // shared groups and QoS 2 need fewer commands of shards
+    UnstoredSysTopics = 6,  // every node serves `$SYS/brokers/` from metrics, so none stores it
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

@@ -14,7 +14,7 @@ from lib.wait import DEADLINE, NotInTime, wait_until
 PREFIX = "$SYS/broker/"
 EVERY_SECOND = {**SMALL, "mqtt.sys_interval": "1s"}
 TOPICS = 55
-STORED = 18  # of them, on a standalone node
+STORED = 18  # of them, on a standalone node of feature level 5
 
 
 def shape(payload: str) -> str:
@@ -62,8 +62,6 @@ class SysTopics:
             model.await_condition(lambda: "clients/maximum" in model.values)
             expected = {name: shape(value) for name, value in model.values.items()}
             self.assertGreater(len(expected), 45)
-            wait_until(lambda: sum(node.metric("quorate_retained_messages")
-                                   for node in self.nodes) >= STORED, "the first interval")
             for reader in (self.client("memory", 4, at=-1), self.durable("durable")):
                 reader.subscribe(PREFIX + "#", qos=1)
                 packets = reader.messages(TOPICS)
