@@ -24,7 +24,12 @@ void DirectoryTable::apply(const DirectoryOp& op) {
             entry.loops &= ~(uint64_t{1} << op.loop.value());
             break;
         case DirectoryOp::Kind::SetRoutes:
-            if (op.shards.empty() && op.groups.empty() && op.nodes.empty()) {
+            entry.single = op.shards.size() == 1 && op.groups.empty() && op.nodes.empty();
+            if (entry.single) {
+                entry.shard = op.shards.front().shard;
+                entry.best_qos = op.shards.front().best_qos;
+            }
+            if (entry.single || (op.shards.empty() && op.groups.empty() && op.nodes.empty())) {
                 entry.replicated.reset();
             } else {
                 entry.replicated =
@@ -35,17 +40,21 @@ void DirectoryTable::apply(const DirectoryOp& op) {
     if (entry.empty()) tree_.erase(op.filter);
 }
 
+void DirectoryTable::add(const ShardRoute& route, Destinations& out) {
+    const auto same = std::ranges::find(out.shards, route.shard, &ShardRoute::shard);
+    if (same == out.shards.end()) {
+        out.shards.push_back(route);
+    } else {
+        same->best_qos = std::max(same->best_qos, route.best_qos);
+    }
+}
+
 void DirectoryTable::add(const Entry& entry, Destinations& out) {
     out.loops |= entry.loops;
+    if (entry.single) add(ShardRoute{entry.shard, entry.best_qos}, out);
     if (entry.replicated == nullptr) return;
-    for (const ShardRoute& route : entry.replicated->shards) {
-        const auto same = std::ranges::find(out.shards, route.shard, &ShardRoute::shard);
-        if (same == out.shards.end()) {
-            out.shards.push_back(route);
-        } else {
-            same->best_qos = std::max(same->best_qos, route.best_qos);
-        }
-    }
+    for (const ShardRoute& route : entry.replicated->shards)
+        add(route, out);
     for (const GroupRoute& route : entry.replicated->groups) {
         if (std::ranges::find(out.groups, route) == out.groups.end()) out.groups.push_back(route);
     }

@@ -86,12 +86,16 @@ class DirectoryTable {
         std::vector<GroupRoute> groups;
         std::vector<Incarnation> nodes;
     };
-    // Most filters have one kind of destination: the rarer one is a pointer away.
+    // Most filters lead to loops or to a single shard: anything else is a pointer away.
     struct Entry {
         uint64_t loops = 0;
         std::unique_ptr<Replicated> replicated;
-        [[nodiscard]] bool empty() const { return loops == 0 && replicated == nullptr; }
+        ShardId shard;
+        mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
+        bool single = false;  // `shard` is the only replicated route
+        [[nodiscard]] bool empty() const { return loops == 0 && !single && replicated == nullptr; }
     };
+    static void add(const ShardRoute& route, Destinations& out);
     static void add(const Entry& entry, Destinations& out);
 
     mqtt::FilterTree<Entry> tree_;

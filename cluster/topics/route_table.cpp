@@ -1,38 +1,68 @@
 #include "cluster/topics/route_table.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "cluster/mutants.h"
 
 namespace quorate::cluster {
 
+std::optional<RouteSerial> RouteTable::Routes::serial_of(const Destination& destination) const {
+    if (single_ && destination == Destination::to_shard(shard_)) return serial_;
+    const auto* at = std::ranges::lower_bound(entries_, destination, {}, &RouteEntry::destination);
+    if (at == entries_.end() || at->destination != destination) return std::nullopt;
+    return at->serial;
+}
+
+void RouteTable::Routes::set(RouteEntry entry) {
+    if (single_ && entry.destination != Destination::to_shard(shard_))
+        entries_.push_back({Destination::to_shard(shard_), best_qos_, serial_});
+    single_ = entries_.empty() && entry.destination.kind == DestinationKind::Shard;
+    if (single_) {
+        shard_ = entry.destination.shard;
+        best_qos_ = entry.best_qos;
+        serial_ = entry.serial;
+        return;
+    }
+    auto* at = std::ranges::lower_bound(entries_, entry.destination, {}, &RouteEntry::destination);
+    if (at != entries_.end() && at->destination == entry.destination) {
+        *at = std::move(entry);
+    } else {
+        entries_.insert(at, std::move(entry));
+    }
+}
+
+void RouteTable::Routes::erase(const Destination& destination) {
+    if (std::exchange(single_, false)) return;
+    entries_.erase(std::ranges::lower_bound(entries_, destination, {}, &RouteEntry::destination));
+    if (entries_.size() != 1) return;
+    RouteEntry left = std::move(entries_[0]);
+    entries_.clear();
+    set(std::move(left));
+}
+
 bool RouteTable::change(const RouteChange& change) {
     Routes* routes = tree_.find(change.filter);
     if (routes == nullptr && change.remove) return false;
     if (routes == nullptr) routes = &tree_.get_or_insert(change.filter);
-    auto& entries = routes->entries;
-    auto at = std::ranges::lower_bound(entries, change.destination, {}, &RouteEntry::destination);
-    const bool found = at != entries.end() && at->destination == change.destination;
-    const bool older = found && change.serial <= at->serial;
+    const std::optional<RouteSerial> serial = routes->serial_of(change.destination);
+    const bool found = serial.has_value();
+    const bool older = serial && change.serial <= *serial;
     if (older && !mutated(RuleMutant::OlderRouteApplied)) return false;
     const bool node = change.destination.kind == DestinationKind::Node;
     if (change.remove) {
         if (!found) return false;
-        entries.erase(at);
+        routes->erase(change.destination);
         --size_;
         if (node) by_node_[change.destination.node].erase(std::string(change.filter));
         if (node && by_node_[change.destination.node].empty()) {
             by_node_.erase(change.destination.node);
         }
-        if (entries.empty()) tree_.erase(change.filter);
+        if (routes->empty()) tree_.erase(change.filter);
         return true;
     }
-    if (found) {
-        at->best_qos = change.best_qos;
-        at->serial = change.serial;
-        return true;
-    }
-    entries.insert(at, RouteEntry{change.destination, change.best_qos, change.serial});
+    routes->set({change.destination, change.best_qos, change.serial});
+    if (found) return true;
     if (node) by_node_[change.destination.node].emplace(change.filter);
     ++size_;
     return true;
@@ -70,14 +100,26 @@ void RouteTable::for_each(
         [&filters](std::string_view filter, const Routes&) { filters.emplace_back(filter); });
     std::ranges::sort(filters);
     for (const std::string& filter : filters) {
-        for (const RouteEntry& entry : tree_.find(filter)->entries)
-            visit(filter, entry);
+        tree_.find(filter)->for_each([&](const RouteEntry& entry) { visit(filter, entry); });
     }
 }
 
+void RouteTable::for_each_filter(
+    const std::function<void(std::string_view filter, const std::vector<RouteEntry>&)>& visit)
+    const {
+    std::vector<RouteEntry> entries;
+    tree_.for_each([&](std::string_view filter, const Routes& routes) {
+        entries.clear();
+        routes.for_each([&entries](const RouteEntry& entry) { entries.push_back(entry); });
+        visit(filter, entries);
+    });
+}
+
 std::vector<RouteEntry> RouteTable::routes_of(std::string_view filter) const {
-    const Routes* routes = tree_.find(filter);
-    return routes == nullptr ? std::vector<RouteEntry>{} : routes->entries;
+    std::vector<RouteEntry> entries;
+    if (const Routes* routes = tree_.find(filter))
+        routes->for_each([&entries](const RouteEntry& entry) { entries.push_back(entry); });
+    return entries;
 }
 
 }  // namespace quorate::cluster

@@ -9,12 +9,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "cluster/topics/destination.h"
+#include "proto/base/compact_vector.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/filter_tree.h"
 #include "proto/mqtt/types.h"
@@ -57,13 +59,39 @@ class RouteTable {
     // In order of filter and destination.
     void for_each(
         const std::function<void(std::string_view filter, const RouteEntry&)>& visit) const;
+    // Each filter with its routes, without the cost of sorting: the order of the filters depends on
+    // the table's history.
+    void for_each_filter(const std::function<void(std::string_view filter,
+                                                  const std::vector<RouteEntry>&)>& visit) const;
     // The routes of one filter; empty when there are none.
     [[nodiscard]] std::vector<RouteEntry> routes_of(std::string_view filter) const;
 
   private:
-    struct Routes {
-        std::vector<RouteEntry> entries;  // by destination
+    // Of one filter. Most have a single route, to a shard, which takes no allocation.
+    class Routes {
+      public:
+        // In order of destination.
+        template <typename Visit>
+        void for_each(Visit&& visit) const {
+            if (single_) visit(RouteEntry{Destination::to_shard(shard_), best_qos_, serial_});
+            for (const RouteEntry& entry : entries_)
+                visit(entry);
+        }
+        [[nodiscard]] bool empty() const { return !single_ && entries_.empty(); }
+        [[nodiscard]] std::optional<RouteSerial> serial_of(const Destination& destination) const;
+        // Adds or replaces.
+        void set(RouteEntry entry);
+        // Requires: serial_of(destination).
+        void erase(const Destination& destination);
+
+      private:
+        CompactVector<RouteEntry> entries_;  // by destination
+        RouteSerial serial_;
+        ShardId shard_;
+        mqtt::QoS best_qos_ = mqtt::QoS::AtMostOnce;
+        bool single_ = false;  // the three above are the only route, and entries_ is empty
     };
+
     mqtt::FilterTree<Routes> tree_;
     std::map<Incarnation, std::set<std::string, std::less<>>> by_node_;
     uint64_t size_ = 0;
@@ -71,10 +99,7 @@ class RouteTable {
 
 template <typename Visit>
 void RouteTable::match(std::string_view topic, Visit&& visit) const {
-    tree_.match(topic, [&visit](const Routes& routes) {
-        for (const RouteEntry& entry : routes.entries)
-            visit(entry);
-    });
+    tree_.match(topic, [&visit](const Routes& routes) { routes.for_each(visit); });
 }
 
 }  // namespace quorate::cluster

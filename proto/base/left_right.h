@@ -117,6 +117,7 @@ class LeftRight {
         for (const Op& op : shown_ops_)
             old.apply(op);
         shown_ops_.clear();
+        if (shown_ops_.capacity() > kKeptOps) shown_ops_.shrink_to_fit();
         return true;
     }
 
@@ -126,6 +127,9 @@ class LeftRight {
     }
 
   private:
+    // The room for a larger batch, such as a whole table at the start, is given back.
+    static constexpr std::size_t kKeptOps = 4096;
+
     std::array<Table, 2> copies_{};
     std::atomic<uint64_t> version_{2};  // the copy in use is copies_[version & 1]; never 0
     std::atomic<uint64_t> awaited_{0};  // the version whose grace period runs; 0: none

@@ -160,20 +160,10 @@ DirectoryOp GroupRunnerBase::directory_op(std::string_view filter,
 
 std::vector<DirectoryOp> GroupRunnerBase::all_directory_ops(const RouteTable& routes) {
     std::vector<DirectoryOp> ops;
-    std::vector<RouteEntry> of_filter;
-    std::string filter;
-    const auto finish = [&] {
-        if (!of_filter.empty()) ops.push_back(directory_op(filter, of_filter));
-        of_filter.clear();
-    };
-    routes.for_each([&](std::string_view next, const RouteEntry& route) {
-        if (next != filter) {
-            finish();
-            filter = next;
-        }
-        of_filter.push_back(route);
+    ops.reserve(routes.size());
+    routes.for_each_filter([&ops](std::string_view filter, const std::vector<RouteEntry>& entries) {
+        ops.push_back(directory_op(filter, entries));
     });
-    finish();
     return ops;
 }
 
