@@ -7,12 +7,28 @@
 
 namespace quorate::cluster {
 
+const SessionQueue::Active SessionQueue::kIdle{};
+
+SessionQueue::Active& SessionQueue::activate() {
+    if (!active_) {
+        active_ = std::make_unique<Active>();
+        active_->drop_hint = first_;
+    }
+    return *active_;
+}
+
+void SessionQueue::release_if_idle() {
+    if (!active_ || attached() || !active_->ring.empty() || active_->side) return;
+    if (active_->holes.empty() && active_->freed_bytes == 0) active_.reset();
+}
+
 MessageNumber SessionQueue::sent_mark() const {
     return attached() ? std::max(mark_, window_end()) : mark_;
 }
 
 MessageNumber SessionQueue::window_end() const {
-    return counts_messages_ ? window_end_ : MessageNumber(first_.value() + receive_maximum_ - 1);
+    return counts_messages_ ? active().window_end
+                            : MessageNumber(first_.value() + active().receive_maximum - 1);
 }
 
 void SessionQueue::count_messages() {
@@ -22,33 +38,34 @@ void SessionQueue::count_messages() {
 
 void SessionQueue::attach(uint16_t receive_maximum) {
     ASSERT(receive_maximum > 0, "a Receive Maximum of 0");
-    receive_maximum_ = receive_maximum;
-    drop_hint_ = first_unacked();
+    activate().receive_maximum = receive_maximum;
+    active_->drop_hint = first_unacked();
     if (!counts_messages_) return;
-    in_window_ = 0;
-    window_end_ = MessageNumber();
+    active_->in_window = 0;
+    active_->window_end = MessageNumber();
     advance();
 }
 
 // Moves the window's end to the Receive Maximum-th open entry, or to the last entry.
 void SessionQueue::extend_window() {
-    if (side_) {
-        auto at = side_->entries.upper_bound(window_end_);
-        for (; at != side_->entries.end() && in_window_ < receive_maximum_; ++at) {
-            window_end_ = at->first;
-            ++in_window_;
+    if (active_->side) {
+        auto at = active_->side->entries.upper_bound(active_->window_end);
+        for (; at != active_->side->entries.end() && active_->in_window < active_->receive_maximum;
+             ++at) {
+            active_->window_end = at->first;
+            ++active_->in_window;
         }
     }
     const MessageNumber end = next();
-    while (in_window_ < receive_maximum_) {
-        const MessageNumber number = std::max(window_end_.next(), first_);
+    while (active_->in_window < active_->receive_maximum) {
+        const MessageNumber number = std::max(active_->window_end.next(), first_);
         if (number >= end) {
-            window_end_ = MessageNumber(end.value() - 1);
+            active_->window_end = MessageNumber(end.value() - 1);
             return;
         }
-        window_end_ = number;
-        if (ring_[index_of(number)].state == QueuedState::Settled) continue;
-        ++in_window_;
+        active_->window_end = number;
+        if (active_->ring[index_of(number)].state == QueuedState::Settled) continue;
+        ++active_->in_window;
         if (number > identified_) give_packet_id(number);
     }
 }
@@ -56,27 +73,29 @@ void SessionQueue::extend_window() {
 // Fewer than Receive Maximum open entries are older, so an identifier is free.
 void SessionQueue::give_packet_id(MessageNumber number) {
     const auto position = [this](MessageNumber of) {
-        return side_ ? side_->ids.position(of) : of.value();
+        return active_->side ? active_->side->ids.position(of) : of.value();
     };
     while (true) {
         while (position(number) - position(first_) >= PacketIds::kCount)
             move_first_aside();
-        if (!side_ || !side_->ids.collides(number) || mutated(RuleMutant::PacketIdReused)) break;
-        side_->ids.skip(number);
+        if (!active_->side || !active_->side->ids.collides(number) ||
+            mutated(RuleMutant::PacketIdReused))
+            break;
+        active_->side->ids.skip(number);
     }
     identified_ = number;
 }
 
 void SessionQueue::move_first_aside() {
-    if (!side_) side_ = std::make_unique<SideTable>();
-    side_->ids.pin(first_);
-    side_->entries.emplace(first_, std::exchange(ring_[0], {}));
+    if (!active_->side) active_->side = std::make_unique<SideTable>();
+    active_->side->ids.pin(first_);
+    active_->side->entries.emplace(first_, std::exchange(active_->ring[0], {}));
     pop_settled();
 }
 
 void SessionQueue::pop_settled() {
-    while (!ring_.empty() && ring_[0].state == QueuedState::Settled) {
-        ring_.pop_front();
+    while (!active_->ring.empty() && active_->ring[0].state == QueuedState::Settled) {
+        active_->ring.pop_front();
         ++first_;
     }
 }
@@ -85,10 +104,10 @@ void SessionQueue::count(const QueuedMessage& message, bool enters) {
     const auto change = [enters](auto& counter, uint32_t by) {
         counter = enters ? counter + by : counter - by;
     };
-    change(messages_, 1);
-    change(bytes_, message.bytes);
-    change(shared_, message.share != 0 ? 1 : 0);
-    change(expiring_, message.expires_at.value() != 0 ? 1 : 0);
+    change(active_->messages, 1);
+    change(active_->bytes, message.bytes);
+    change(active_->shared, message.share != 0 ? 1 : 0);
+    change(active_->expiring, message.expires_at.value() != 0 ? 1 : 0);
 }
 
 void SessionQueue::detach(MessageNumber highest_written) {
@@ -96,8 +115,9 @@ void SessionQueue::detach(MessageNumber highest_written) {
     const MessageNumber last(next().value() - 1);
     mark_ = std::max(mark_, std::min(highest_written, last));
     if (counts_messages_) mark_ = std::min(mark_, identified_);
-    receive_maximum_ = 0;
-    drop_hint_ = first_unacked();
+    activate().receive_maximum = 0;
+    active_->drop_hint = first_unacked();
+    release_if_idle();
 }
 
 void SessionQueue::detach_unknown() {
@@ -106,21 +126,22 @@ void SessionQueue::detach_unknown() {
 
 MessageNumber SessionQueue::push(QueuedMessage message) {
     const MessageNumber number = next();
+    activate();
     count(message, true);
     message.state = QueuedState::Open;
-    ring_.push_back(std::move(message));
-    if (counts_messages_ && in_window_ < receive_maximum_) advance();
+    active_->ring.push_back(std::move(message));
+    if (counts_messages_ && active_->in_window < active_->receive_maximum) advance();
     return number;
 }
 
 const QueuedMessage* SessionQueue::find(MessageNumber number) const {
     if (number < first_) {
-        if (!side_) return nullptr;
-        const auto found = side_->entries.find(number);
-        return found == side_->entries.end() ? nullptr : &found->second;
+        if (!active().side) return nullptr;
+        const auto found = active().side->entries.find(number);
+        return found == active().side->entries.end() ? nullptr : &found->second;
     }
     if (number >= next()) return nullptr;
-    const QueuedMessage& message = ring_[index_of(number)];
+    const QueuedMessage& message = active().ring[index_of(number)];
     return message.state == QueuedState::Settled ? nullptr : &message;
 }
 
@@ -135,8 +156,8 @@ bool SessionQueue::pubrec(MessageNumber number) {
         return false;
     }
     message->state = QueuedState::PubrecKnown;
-    ++pubrec_known_;
-    last_pubrec_ = std::max(last_pubrec_, number);
+    ++active_->pubrec_known;
+    active_->last_pubrec = std::max(active_->last_pubrec, number);
     return true;
 }
 
@@ -146,27 +167,28 @@ QueuedMessage SessionQueue::settle(MessageNumber number) {
     QueuedMessage out = std::move(*message);
     *message = QueuedMessage{};
     count(out, false);
-    if (counts_messages_ && attached() && number <= window_end_) --in_window_;
-    if (out.state == QueuedState::PubrecKnown) --pubrec_known_;
+    if (counts_messages_ && attached() && number <= active_->window_end) --active_->in_window;
+    if (out.state == QueuedState::PubrecKnown) --active_->pubrec_known;
     if (number < first_) {
-        side_->entries.erase(number);
-        side_->ids.unpin(number);
-        side_->settled.push_back(number);
+        active_->side->entries.erase(number);
+        active_->side->ids.unpin(number);
+        active_->side->settled.push_back(number);
     } else if (number == first_) {
-        freed_bytes_ += out.bytes;
+        active_->freed_bytes += out.bytes;
     } else {
-        holes_.emplace_back(number, out.bytes);
+        active_->holes.emplace_back(number, out.bytes);
     }
     return out;
 }
 
 void SessionQueue::advance() {
+    if (!active_) return;
     pop_settled();
     if (!counts_messages_) return;
     if (attached()) extend_window();
-    while (span() - messages_ > kHolesMax && first_ <= identified_)
+    while (span() - active_->messages > kHolesMax && first_ <= identified_)
         move_first_aside();
-    if (side_) side_->ids.forget_below(first_);
+    if (active_->side) active_->side->ids.forget_below(first_);
 }
 
 bool SessionQueue::droppable(MessageNumber number, const QueuedMessage& message) const {
@@ -177,20 +199,22 @@ bool SessionQueue::droppable(MessageNumber number, const QueuedMessage& message)
 
 std::optional<MessageNumber> SessionQueue::oldest_droppable() {
     std::optional<MessageNumber> found;
+    if (!active_) return found;
     const bool above = attached() && !mutated(RuleMutant::DropBelowMark);
-    const MessageNumber from = above ? std::max(drop_hint_, sent_mark().next()) : drop_hint_;
+    const MessageNumber from =
+        above ? std::max(active_->drop_hint, sent_mark().next()) : active_->drop_hint;
     for_each(from, [&](MessageNumber number, const QueuedMessage& message) {
         if (!droppable(number, message)) return true;
         found = number;
         return false;
     });
-    drop_hint_ = found.value_or(next());
+    active_->drop_hint = found.value_or(next());
     return found;
 }
 
 std::vector<MessageNumber> SessionQueue::expired(ClusterTime now, std::size_t max) const {
     std::vector<MessageNumber> out;
-    if (expiring_ == 0) return out;
+    if (active().expiring == 0) return out;
     for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& message) {
         const bool due = message.expires_at.value() != 0 && message.expires_at <= now;
         if (due && droppable(number, message)) out.push_back(number);
@@ -201,7 +225,7 @@ std::vector<MessageNumber> SessionQueue::expired(ClusterTime now, std::size_t ma
 
 ClusterTime SessionQueue::next_expiry() const {
     ClusterTime earliest;
-    if (expiring_ == 0) return earliest;
+    if (active().expiring == 0) return earliest;
     for_each(MessageNumber(), [&earliest](MessageNumber, const QueuedMessage& message) {
         const ClusterTime at = message.expires_at;
         if (at.value() != 0 && (earliest.value() == 0 || at < earliest)) earliest = at;
@@ -212,26 +236,29 @@ ClusterTime SessionQueue::next_expiry() const {
 
 std::vector<MessageNumber> SessionQueue::take_holes() {
     std::vector<MessageNumber> out;
-    if (side_) out.swap(side_->settled);
-    for (const auto& [number, bytes] : holes_) {
+    if (!active_) return out;
+    if (active_->side) out.swap(active_->side->settled);
+    for (const auto& [number, bytes] : active_->holes) {
         if (number < first_) {
-            freed_bytes_ += bytes;
+            active_->freed_bytes += bytes;
         } else {
             out.push_back(number);
         }
     }
-    holes_.clear();
-    if (holes_.capacity() > kHolesMax) holes_.shrink_to_fit();
+    active_->holes.clear();
+    if (active_->holes.capacity() > kHolesMax) active_->holes.shrink_to_fit();
+    release_if_idle();
     return out;
 }
 
 std::optional<std::pair<MessageNumber, MessageNumber>> SessionQueue::take_freed(bool now) {
     if (freed_to_ == first_) return std::nullopt;
     const uint64_t count = first_.value() - freed_to_.value();
-    if (!now && count < kFreeMessages && freed_bytes_ < kFreeBytes) return std::nullopt;
+    if (!now && count < kFreeMessages && active().freed_bytes < kFreeBytes) return std::nullopt;
     const auto range = std::make_pair(freed_to_, first_);
     freed_to_ = first_;
-    freed_bytes_ = 0;
+    if (active_) active_->freed_bytes = 0;
+    release_if_idle();
     return range;
 }
 
@@ -243,7 +270,7 @@ void SessionQueue::write(RecordWriter& out) const {
     std::vector<std::pair<MessageNumber, uint32_t>> runs;
     // They stand inside the window, so this is not a walk through the queue.
     for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& message) {
-        if (pubrec_known_ == 0 || number > last_pubrec_) return false;
+        if (active().pubrec_known == 0 || number > active().last_pubrec) return false;
         if (message.state != QueuedState::PubrecKnown) return true;
         const bool follows =
             !runs.empty() && runs.back().first.value() + runs.back().second == number.value();
@@ -268,7 +295,7 @@ bool SessionQueue::read(RecordReader& in) {
     for (uint32_t i = 0; i < runs && !in.failed(); ++i) {
         const auto number = in.id<MessageNumber>();
         const uint32_t length = in.u32();
-        pubrec_runs_.emplace_back(number, length);
+        activate().pubrec_runs.emplace_back(number, length);
         const bool inside = number < next && length <= next.value() - number.value() &&
                             length > 0 && length <= PacketIds::kCount;
         if (!inside) return false;
@@ -277,15 +304,14 @@ bool SessionQueue::read(RecordReader& in) {
                       freed_to_.value() > 0 && freed_to_ <= first_ &&
                       next.value() - first_.value() <= kSpanMax;
     if (!sane) return false;
-    drop_hint_ = first_;
     for (MessageNumber number = first_; number < next; ++number)
-        ring_.push_back(QueuedMessage{});
+        activate().ring.push_back(QueuedMessage{});
     return true;
 }
 
 void SessionQueue::write_window(RecordWriter& out) const {
     out.id(identified_);
-    if (side_) return side_->ids.write(out);
+    if (active().side) return active().side->ids.write(out);
     PacketIds().write(out);
 }
 
@@ -295,13 +321,13 @@ bool SessionQueue::read_window(RecordReader& in) {
     PacketIds ids;
     if (!ids.read(in) || identified_ >= next() || mark_ > identified_) return false;
     if (ids.pinned().empty() && ids.position(next()) == next().value()) return true;
-    side_ = std::make_unique<SideTable>();
-    side_->ids = std::move(ids);
-    for (const auto& [number, id] : side_->ids.pinned()) {
+    activate().side = std::make_unique<SideTable>();
+    active_->side->ids = std::move(ids);
+    for (const auto& [number, id] : active_->side->ids.pinned()) {
         if (number >= first_ || number > identified_) return false;
-        side_->entries.emplace(number, QueuedMessage{});
+        active_->side->entries.emplace(number, QueuedMessage{});
     }
-    drop_hint_ = first_unacked();
+    active_->drop_hint = first_unacked();
     return true;
 }
 
@@ -309,10 +335,11 @@ bool SessionQueue::restore(MessageNumber number, QueuedMessage message) {
     if (number >= next()) return false;
     // Below first_unacked: settled, and its range is not yet removed.
     if (!expects(number)) {
-        freed_bytes_ += message.bytes;
+        activate().freed_bytes += message.bytes;
         return true;
     }
-    QueuedMessage& slot = number < first_ ? side_->entries.at(number) : ring_[index_of(number)];
+    QueuedMessage& slot =
+        number < first_ ? active_->side->entries.at(number) : active_->ring[index_of(number)];
     if (slot.state != QueuedState::Settled) return false;
     count(message, true);
     message.state = QueuedState::Open;
@@ -321,17 +348,18 @@ bool SessionQueue::restore(MessageNumber number, QueuedMessage message) {
 }
 
 bool SessionQueue::finish_restore() {
+    if (!active_) return true;
     const auto missing = [](const auto& entry) {
         return entry.second.state == QueuedState::Settled;
     };
-    if (side_ && std::ranges::any_of(side_->entries, missing)) return false;
-    if (mutated(RuleMutant::PubrecNotLoaded)) pubrec_runs_.clear();
-    for (const auto& [number, length] : pubrec_runs_) {
+    if (active_->side && std::ranges::any_of(active_->side->entries, missing)) return false;
+    if (mutated(RuleMutant::PubrecNotLoaded)) active_->pubrec_runs.clear();
+    for (const auto& [number, length] : active_->pubrec_runs) {
         if (number < first_unacked()) return false;
         for (uint32_t i = 0; i < length; ++i)
             (void)pubrec(MessageNumber(number.value() + i));
     }
-    pubrec_runs_.clear();
+    active_->pubrec_runs.clear();
     advance();
     return true;
 }

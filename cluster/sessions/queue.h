@@ -56,13 +56,13 @@ class SessionQueue {
   public:
     // The number of its first message.
     explicit SessionQueue(MessageNumber first = MessageNumber(1))
-        : first_(first), freed_to_(first), drop_hint_(first) {}
+        : first_(first), freed_to_(first) {}
 
     [[nodiscard]] MessageNumber first_unacked() const {
-        return has_stragglers() ? side_->entries.begin()->first : first_;
+        return has_stragglers() ? active().side->entries.begin()->first : first_;
     }
     [[nodiscard]] MessageNumber next() const {
-        return MessageNumber(first_.value() + ring_.size());
+        return MessageNumber(first_.value() + active().ring.size());
     }
     // Up to here an earlier connection may have received messages (DUP).
     [[nodiscard]] MessageNumber mark() const { return mark_; }
@@ -72,20 +72,20 @@ class SessionQueue {
     [[nodiscard]] MessageNumber window_end() const;
     // Requires: an open entry, at most sent_mark().
     [[nodiscard]] PacketId packet_id(MessageNumber number) const {
-        return side_ ? side_->ids.of(number) : packet_id_of(number);
+        return active().side ? active().side->ids.of(number) : packet_id_of(number);
     }
     [[nodiscard]] bool counts_messages() const { return counts_messages_; }
     // Numbers from first_unacked to next, settled ones included. It is what memory depends on, so
     // no more is pushed at kSpanMax: the holder drops the newest instead.
     [[nodiscard]] uint64_t span() const {
-        return ring_.size() + (side_ ? side_->entries.size() : 0);
+        return active().ring.size() + (active().side ? active().side->entries.size() : 0);
     }
     static constexpr uint64_t kSpanMax = 1ULL << 24U;
-    [[nodiscard]] uint64_t messages() const { return messages_; }
-    [[nodiscard]] uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] uint64_t messages() const { return active().messages; }
+    [[nodiscard]] uint64_t bytes() const { return active().bytes; }
     // Open entries that came by shared subscriptions.
-    [[nodiscard]] uint32_t shared() const { return shared_; }
-    [[nodiscard]] bool attached() const { return receive_maximum_ != 0; }
+    [[nodiscard]] uint32_t shared() const { return active().shared; }
+    [[nodiscard]] bool attached() const { return active().receive_maximum != 0; }
 
     // Attachment.
     // Requires: receive_maximum > 0.
@@ -139,7 +139,7 @@ class SessionQueue {
     [[nodiscard]] bool read_window(RecordReader& in);
     // During load: whether an entry that is found in the store under this number is open.
     [[nodiscard]] bool expects(MessageNumber number) const {
-        return number >= first_ || (side_ && side_->entries.contains(number));
+        return number >= first_ || (active().side && active().side->entries.contains(number));
     }
     // During load: puts back an entry found in the store. False: number out of place.
     [[nodiscard]] bool restore(MessageNumber number, QueuedMessage message);
@@ -161,7 +161,33 @@ class SessionQueue {
         std::vector<MessageNumber> settled;  // stragglers whose records are still to be removed
     };
 
-    [[nodiscard]] bool has_stragglers() const { return side_ && !side_->entries.empty(); }
+    // What an idle queue does without: one that has no connection and nothing in the store.
+    struct Active {
+        uint64_t freed_bytes = 0;      // of keys that are there between freed_to_ and first_
+        MessageNumber drop_hint;       // nothing droppable below, for the current attachment
+        uint16_t receive_maximum = 0;  // 0: nobody is connected
+        uint16_t in_window = 0;        // open entries up to window_end
+        uint32_t shared = 0;
+        uint32_t expiring = 0;     // open entries with an expiry
+        MessageNumber window_end;  // while it counts messages and is attached
+        std::unique_ptr<SideTable> side;
+        uint64_t messages = 0;
+        uint64_t bytes = 0;
+        uint64_t pubrec_known = 0;
+        MessageNumber last_pubrec;  // no entry above is in that state
+        Ring<QueuedMessage> ring;   // from first_ on; settled entries in between are holes
+        std::vector<std::pair<MessageNumber, uint32_t>> holes;        // and the bytes of each
+        std::vector<std::pair<MessageNumber, uint32_t>> pubrec_runs;  // until finish_restore()
+    };
+    static const Active kIdle;
+
+    [[nodiscard]] const Active& active() const { return active_ ? *active_ : kIdle; }
+    Active& activate();
+    void release_if_idle();
+
+    [[nodiscard]] bool has_stragglers() const {
+        return active().side && !active().side->entries.empty();
+    }
     void count(const QueuedMessage& message, bool enters);
     void pop_settled();
     // Requires: the ring's first entry is open and has a packet id.
@@ -175,36 +201,23 @@ class SessionQueue {
 
     MessageNumber first_;
     MessageNumber mark_;
-    MessageNumber freed_to_;        // keys below are gone from the store
-    uint64_t freed_bytes_ = 0;      // of keys that are there between it and first_
-    MessageNumber drop_hint_;       // nothing droppable below, for the current attachment
-    uint16_t receive_maximum_ = 0;  // 0: nobody is connected
+    MessageNumber freed_to_;          // keys below are gone from the store
+    MessageNumber identified_;        // open entries up to here have packet ids
+    std::unique_ptr<Active> active_;  // null while the queue is idle
     bool counts_messages_ = false;
-    uint16_t in_window_ = 0;  // open entries up to window_end_
-    uint32_t shared_ = 0;
-    uint32_t expiring_ = 0;     // open entries with an expiry
-    MessageNumber window_end_;  // while it counts messages and is attached
-    MessageNumber identified_;  // open entries up to here have packet ids
-    std::unique_ptr<SideTable> side_;
-    uint64_t messages_ = 0;
-    uint64_t bytes_ = 0;
-    uint64_t pubrec_known_ = 0;
-    MessageNumber last_pubrec_;  // no entry above is in that state
-    Ring<QueuedMessage> ring_;   // from first_ on; settled entries in between are holes
-    std::vector<std::pair<MessageNumber, uint32_t>> holes_;        // and the bytes of each
-    std::vector<std::pair<MessageNumber, uint32_t>> pubrec_runs_;  // read, until finish_restore()
 };
 
 template <typename Visit>
 void SessionQueue::for_each(MessageNumber from, Visit&& visit) const {
-    if (side_ && from < first_) {
-        for (auto at = side_->entries.lower_bound(from); at != side_->entries.end(); ++at) {
+    if (active().side && from < first_) {
+        for (auto at = active().side->entries.lower_bound(from); at != active().side->entries.end();
+             ++at) {
             if (!visit(at->first, at->second)) return;
         }
     }
     const uint64_t begin = from > first_ ? from.value() - first_.value() : 0;
-    for (uint64_t i = begin; i < ring_.size(); ++i) {
-        const QueuedMessage& message = ring_[i];
+    for (uint64_t i = begin; i < active().ring.size(); ++i) {
+        const QueuedMessage& message = active().ring[i];
         if (message.state == QueuedState::Settled) continue;
         if (!visit(MessageNumber(first_.value() + i), message)) return;
     }

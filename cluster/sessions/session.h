@@ -11,13 +11,15 @@
 // bound one (expiry 0 when made) is an attachment record and a will; the rest lives on the loop.
 // Which of the two it is never changes.
 //
+// Session (112 bytes) and DurableState (160) fill their size classes: what only some sessions have
+// belongs behind a pointer.
+//
 // Thread: the shard's worker. Owner: SessionTable.
 // Spec: MQTT 5 §3.1.2.4 (Clean Start), §3.1.2.5 (Will), §3.1.2.11.2 (Session Expiry Interval),
 // §4.1; rules.
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,8 +31,12 @@
 #include "cluster/sessions/queue.h"
 #include "cluster/sessions/queue_limits.h"
 #include "cluster/topics/replay.h"
+#include "proto/base/compact_string.h"
+#include "proto/base/compact_vector.h"
+#include "proto/base/heap_optional.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
+#include "proto/base/sorted_blocks.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::cluster {
@@ -83,9 +89,9 @@ struct Subscription {
 
 // Flow control of a durable session (G11). Without Feature::FlowControl it stays as it is made.
 struct SessionFlow {
-    std::optional<QueueLimits> limits;  // by a rule; none: the shard's
-    uint64_t dropped = 0;               // by limits and budgets, since the session began
-    uint64_t confirmed = 0;     // of those, the ones that a client is known to have heard of
+    HeapOptional<QueueLimits> limits;  // by a rule; none: the shard's
+    uint64_t dropped = 0;              // by limits and budgets, since the session began
+    uint64_t confirmed = 0;            // of those, the ones that a client is known to have heard of
     uint64_t reported = 0;      // and the ones in the last CONNACK, which may not have arrived
     ClusterTime offline_since;  // 0: attached, or not known
     uint32_t cap = 0;      // a `reject` queue above a node's budget takes no more messages; 0: none
@@ -95,33 +101,35 @@ struct SessionFlow {
     void confirm_report() { confirmed += std::exchange(reported, 0); }
 };
 
+template <typename Value>
+using FilterMap = SortedMap<CompactString, Value, std::string_view>;
+
 // What only a durable session has.
 struct DurableState {
     explicit DurableState(MessageNumber first = MessageNumber(1)) : queue(first) {}
 
-    SessionQueue queue;
-    SessionFlow flow;
-    uint64_t counted_span = 0;  // see SessionTable::queue_slots()
-    uint64_t acknowledged = 0;  // on this connection. Memory only: apply() decides nothing by it
-    std::map<std::string, Subscription, std::less<>> subscriptions;  // by whole filter
-    std::map<std::string, PendingReplay, std::less<>> replays;       // of some of these
-    std::vector<uint16_t> received;  // QoS 2 packet ids until PUBREL, ascending
-    std::map<uint16_t, std::string>
-        shares;  // share number -> whole filter, while entries may name it
+    [[no_unique_address]] SessionQueue queue;  // the next two fit into its padding
     uint16_t next_share = 1;
+    uint32_t counted_span = 0;  // see SessionTable::queue_slots()
+    SessionFlow flow;
+    uint64_t acknowledged = 0;  // on this connection. Memory only: apply() decides nothing by it
+    FilterMap<Subscription> subscriptions;    // by whole filter
+    FilterMap<PendingReplay> replays;         // of some of these
+    CompactVector<uint16_t> received;         // QoS 2 packet ids until PUBREL, ascending
+    SortedMap<uint16_t, std::string> shares;  // number -> whole filter, while entries may name it
 };
 
 struct Session {
     SessionId id;
-    std::string client_id;
-    std::string identity;
+    CompactString client_id;
+    CompactString identity;
     uint64_t publisher = 0;  // mqtt::publisher_of, for No Local
     mqtt::ProtocolVersion version = mqtt::ProtocolVersion::V5;
     bool end_on_detach = false;  // an administrator ended it while it was connected
     uint8_t dirty = 0;           // bits of SessionTable
     uint32_t expiry_s = 0;
     Epoch epoch;
-    std::optional<Attachment> attachment;
+    HeapOptional<Attachment> attachment;
     ClusterTime expires_at;   // while away; 0: never
     ClusterTime will_due_at;  // 0: no will waits for its delay
     ClusterTime takeover_at;  // 0: nobody waits

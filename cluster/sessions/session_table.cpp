@@ -28,7 +28,7 @@ StateKey entry_key(SessionId id, MessageNumber number) {
 
 SessionTable::~SessionTable() {
     if (users_ == nullptr) return;
-    for (const auto& [id, session] : by_id_)
+    for (const auto& session : index_.all())
         count(*session, -1);
 }
 
@@ -36,15 +36,13 @@ Session* SessionTable::find(SessionId id) {
     return const_cast<Session*>(std::as_const(*this).find(id));
 }
 const Session* SessionTable::find(SessionId id) const {
-    const auto found = by_id_.find(id.value());
-    return found == by_id_.end() ? nullptr : found->second.get();
+    return index_.find(id);
 }
 Session* SessionTable::find(std::string_view client_id) {
     return const_cast<Session*>(std::as_const(*this).find(client_id));
 }
 const Session* SessionTable::find(std::string_view client_id) const {
-    const auto found = by_client_.find(client_id);
-    return found == by_client_.end() ? nullptr : found->second;
+    return index_.find(client_id);
 }
 
 Session& SessionTable::create(std::string_view client_id, std::string_view identity, bool durable) {
@@ -60,9 +58,8 @@ Session& SessionTable::create(std::string_view client_id, std::string_view ident
         ++durable_;
         mark(session, kCursor);
     }
-    const bool fresh = by_client_.emplace(session.client_id, &session).second;
-    ASSERT(fresh, "two sessions with one client id");
-    by_id_.emplace(session.id.value(), std::move(owned));
+    ASSERT(find(client_id) == nullptr, "two sessions with one client id");
+    index_.add(std::move(owned));
     count(session, 1);
     mark(session, kRecord);
     return session;
@@ -80,8 +77,8 @@ void SessionTable::count(const Session& session, int difference) {
 }
 
 void SessionTable::count_slots(DurableState& durable) {
-    queue_slots_ +=
-        durable.queue.span() - std::exchange(durable.counted_span, durable.queue.span());
+    const uint64_t span = durable.queue.span();
+    queue_slots_ += span - std::exchange(durable.counted_span, static_cast<uint32_t>(span));
 }
 
 void SessionTable::erase(Session& session, storage::StateBatch& batch) {
@@ -106,8 +103,8 @@ void SessionTable::erase(Session& session, storage::StateBatch& batch) {
             batch.remove(session_key(Family::Replay, id).last_text(filter).view());
         }
     }
-    by_client_.erase(session.client_id);
-    by_id_.erase(session.id.value());
+    sharing_.erase(session.id);
+    index_.erase(session);
 }
 
 void SessionTable::attach(Session& session, const Attachment& attachment) {
@@ -180,6 +177,7 @@ void SessionTable::write(Session& session, storage::StateBatch& batch) {
     }
     if ((dirty & kCursor) != 0 && session.durable) {
         count_slots(*session.durable);
+        if (!session.durable->shares.empty()) sharing_.insert(session.id);
         free_queue(session, !session.attached(), batch);
         batch.put_with(session_key(Family::Cursor, session.id).view(),
                        [&](RecordWriter& out) { write_cursor(out, session); });
@@ -200,16 +198,9 @@ void SessionTable::end_entry(storage::StateBatch& batch) {
 
 std::vector<const Session*> SessionTable::ordered(SessionId after, std::size_t max) const {
     std::vector<const Session*> out;
-    for (const auto& [id, session] : by_id_) {
-        if (session->id > after) out.push_back(session.get());
-    }
-    const auto by_id = [](const Session* a, const Session* b) { return a->id < b->id; };
-    if (out.size() > max) {
-        std::nth_element(out.begin(), out.begin() + static_cast<std::ptrdiff_t>(max), out.end(),
-                         by_id);
-        out.resize(max);
-    }
-    std::sort(out.begin(), out.end(), by_id);
+    const auto& all = index_.all();
+    for (auto at = all.upper_bound(after); at != all.end() && out.size() < max; ++at)
+        out.push_back(at->get());
     return out;
 }
 
@@ -217,7 +208,7 @@ uint64_t SessionTable::digest() const {
     std::string bytes;
     RecordWriter out(bytes);
     out.id(next_id_);
-    for (const Session* session : ordered(SessionId(), by_id_.size())) {
+    for (const Session* session : ordered(SessionId(), size())) {
         out.id(session->id);
         write_session(out, *session);
         if (!session->durable) continue;
@@ -250,19 +241,19 @@ uint64_t SessionTable::digest() const {
 bool SessionTable::load_session(SessionId id, std::string_view value, MessageStore& bodies) {
     auto owned = read_session(id, value);
     if (owned == nullptr || id >= next_id_ || find(owned->client_id) != nullptr) return false;
+    if (find(id) != nullptr) return false;
     Session& session = *owned;
     if (session.will && !bodies.restore_reference(session.will->body)) return false;
     if (session.waiting && session.waiting->will &&
         !bodies.restore_reference(session.waiting->will->body)) {
         return false;
     }
-    by_client_.emplace(session.client_id, &session);
     if (session.durable) ++durable_;
     if (session.attached()) {
         held_.emplace(session.attachment->connection.incarnation, id);
         ++attached_;
     }
-    by_id_.emplace(id.value(), std::move(owned));
+    index_.add(std::move(owned));
     count(session, 1);
     return true;
 }
@@ -347,7 +338,8 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         if (!scanned.ok()) return scanned;
         if (!result.ok()) return result;
     }
-    for (auto& [id, session] : by_id_) {
+    for (const auto& session : index_.all()) {
+        const uint64_t id = session->id.value();
         timers.restore(session->expires_at, TimerKind::Expiry, id);
         timers.restore(session->will_due_at, TimerKind::Will, id);
         timers.restore(session->takeover_at, TimerKind::Takeover, id);
@@ -357,6 +349,7 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         if (!queue.finish_restore())
             return corrupt_record("session", session_key(Family::Cursor, session->id).view());
         count_slots(*session->durable);
+        if (!session->durable->shares.empty()) sharing_.insert(session->id);
         if (session->attached()) queue.attach(session->attachment->receive_maximum);
     }
     return {};

@@ -9,15 +9,14 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <set>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "cluster/sessions/session.h"
+#include "cluster/sessions/session_index.h"
 #include "cluster/sessions/timers.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
@@ -69,15 +68,27 @@ class SessionTable {
     void free_queue(Session& session, bool now, storage::StateBatch& batch);
     void end_entry(storage::StateBatch& batch);
 
-    // In no order that may show.
+    // In order of id.
     template <typename Visit>
     void for_each(Visit&& visit) const {
-        for (const auto& [id, session] : by_id_)
-            visit(*session);
+        for (const auto& session : index_.all())
+            visit(std::as_const(*session));
+    }
+    // Those that have a connection, in order of incarnation and id.
+    template <typename Visit>
+    void for_each_attached(Visit&& visit) const {
+        for (const auto& [incarnation, id] : held_)
+            visit(*find(id));
+    }
+    // Those that have had a shared subscription as of the last end_entry(), in order of id.
+    template <typename Visit>
+    void for_each_sharing(Visit&& visit) const {
+        for (const SessionId id : sharing_)
+            visit(*find(id));
     }
     // In order of id.
     [[nodiscard]] std::vector<const Session*> ordered(SessionId after, std::size_t max) const;
-    [[nodiscard]] uint64_t size() const { return by_id_.size(); }
+    [[nodiscard]] uint64_t size() const { return index_.all().size(); }
     [[nodiscard]] uint64_t attached() const { return attached_; }
     [[nodiscard]] uint64_t durable() const { return durable_; }
     // Index entries of all queues as of the last end_entry(), settled ones between open ones
@@ -111,8 +122,8 @@ class SessionTable {
     UserCounts* users_;
     SessionId next_id_{1};
     MessageNumber first_number_{1};
-    std::unordered_map<uint64_t, std::unique_ptr<Session>> by_id_;  // order never shows
-    std::unordered_map<std::string_view, Session*> by_client_;      // keys live in the sessions
+    SessionIndex index_;
+    std::set<SessionId> sharing_;
     std::set<std::pair<Incarnation, SessionId>> held_;
     std::vector<SessionId> dirty_;
     uint64_t attached_ = 0;

@@ -38,14 +38,10 @@ void write_route(RecordWriter& out, const RouteKey& key, const OwedRoute& route)
 
 void SubscriptionIndex::upsert(FilterEntry& entry, Session& session,
                                const Subscription& subscription) {
-    auto& list = entry.subscribers;
-    auto at = std::ranges::lower_bound(list, session.id, {},
-                                       [](const Hit& hit) { return hit.session->id; });
-    if (at != list.end() && at->session == &session) {
+    const auto [at, fresh] = entry.subscribers.insert(Hit{&session, subscription});
+    if (!fresh) {
         --entry.per_qos[static_cast<std::size_t>(at->subscription.qos)];
         at->subscription = subscription;
-    } else {
-        list.insert(at, Hit{&session, subscription});
     }
     ++entry.per_qos[static_cast<std::size_t>(subscription.qos)];
 }
@@ -83,9 +79,8 @@ OwedRoute SubscriptionIndex::remove(const Session& session, std::string_view fil
     FilterEntry* entry = tree_.find(filter);
     if (entry == nullptr) return {};
     auto& list = entry->subscribers;
-    const auto at = std::ranges::lower_bound(list, session.id, {},
-                                             [](const Hit& hit) { return hit.session->id; });
-    if (at == list.end() || at->session != &session) return entry->route;
+    const auto at = list.find(session.id);
+    if (at == list.end()) return entry->route;
     --entry->per_qos[static_cast<std::size_t>(at->subscription.qos)];
     if (!mutated(RuleMutant::UnsubscribeIgnored)) list.erase(at);
     update({std::string(filter), SessionId()}, entry->route, !list.empty(), best_of(*entry), batch);
@@ -139,7 +134,8 @@ void SubscriptionIndex::match(std::string_view topic, std::vector<Hit>& out) con
     std::size_t filters = 0;
     tree_.match(topic, [&](const FilterEntry& entry) {
         ++filters;
-        out.insert(out.end(), entry.subscribers.begin(), entry.subscribers.end());
+        for (const auto& block : entry.subscribers.blocks())
+            out.insert(out.end(), block.begin(), block.end());
     });
     // One filter's subscribers are in order already.
     if (filters < 2) return;

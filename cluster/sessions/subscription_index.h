@@ -24,6 +24,7 @@
 #include "cluster/sessions/session.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
+#include "proto/base/sorted_blocks.h"
 #include "proto/mqtt/filter_tree.h"
 
 namespace quorate::storage {
@@ -92,8 +93,11 @@ class SubscriptionIndex {
                                const Subscription& subscription);
 
   private:
+    struct SessionOfHit {
+        SessionId operator()(const Hit& hit) const { return hit.session->id; }
+    };
     struct FilterEntry {
-        std::vector<Hit> subscribers;  // by session id
+        SortedBlocks<Hit, SessionOfHit> subscribers;
         std::array<uint32_t, 3> per_qos{};
         OwedRoute route;
     };

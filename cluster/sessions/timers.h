@@ -7,9 +7,9 @@
 #include <compare>
 #include <cstdint>
 #include <optional>
-#include <set>
 
 #include "proto/base/ids.h"
+#include "proto/base/sorted_blocks.h"
 
 namespace quorate::cluster {
 
@@ -33,7 +33,7 @@ class Timers {
     // Moves the timer that `armed` remembers; time 0 only disarms it.
     void set(ClusterTime& armed, ClusterTime at, TimerKind kind, uint64_t id) {
         if (armed == at) return;
-        if (armed.value() != 0) timers_.erase({armed, kind, id});
+        if (armed.value() != 0) timers_.erase(Timer{armed, kind, id});
         armed = at;
         if (at.value() != 0) timers_.insert({at, kind, id});
     }
@@ -52,7 +52,11 @@ class Timers {
     }
 
   private:
-    std::set<Timer> timers_;
+    struct Itself {
+        Timer operator()(const Timer& timer) const { return timer; }
+    };
+
+    SortedBlocks<Timer, Itself> timers_;
 };
 
 }  // namespace quorate::cluster

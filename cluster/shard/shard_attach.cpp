@@ -219,6 +219,7 @@ void ShardState::Impl::go_away(Session& session) {
         timers_.set(session.expires_at, after_seconds(session.expiry_s), TimerKind::Expiry, id);
     }
     count_offline(session, true);
+    actions_->went_offline.push_back(session.id);
     if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
     if (options_.shared_handover_on_disconnect) return_shared(session, 0);
     arm_purge(session, session.durable->queue.next_expiry());

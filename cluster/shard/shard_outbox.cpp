@@ -11,7 +11,7 @@
 namespace quorate::cluster {
 namespace {
 
-bool holds(const std::vector<uint16_t>& received, PacketId id) {
+bool holds(const CompactVector<uint16_t>& received, PacketId id) {
     return std::ranges::binary_search(received, id.value());
 }
 

@@ -197,11 +197,9 @@ uint64_t ShardState::purgeable(SessionId id) const {
 
 std::vector<SessionId> ShardState::attached_members() const {
     std::vector<SessionId> out;
-    impl_->sessions_.for_each([&out](const Session& session) {
-        const bool member = session.durable && !session.durable->shares.empty();
-        if (member && session.attached()) out.push_back(session.id);
+    impl_->sessions_.for_each_sharing([&out](const Session& session) {
+        if (session.attached() && !session.durable->shares.empty()) out.push_back(session.id);
     });
-    std::ranges::sort(out);
     return out;
 }
 
@@ -284,12 +282,13 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
 // What is owed.
 
 void ShardState::let_gos(std::vector<LetGo>& out) const {
-    for (const Session* session : impl_->sessions_.ordered(SessionId(), impl_->sessions_.size())) {
-        const bool asked = session->waiting || session->end_on_detach;
-        const bool evicted = session->durable && session->durable->flow.evicted;
-        if (!(asked || evicted) || !session->attached()) continue;
-        out.push_back({session->attachment->connection, session->id, session->epoch, evicted});
-    }
+    const auto before = static_cast<std::ptrdiff_t>(out.size());
+    impl_->sessions_.for_each_attached([&out](const Session& session) {
+        const bool evicted = session.durable && session.durable->flow.evicted;
+        if (!session.waiting && !session.end_on_detach && !evicted) return;
+        out.push_back({session.attachment->connection, session.id, session.epoch, evicted});
+    });
+    std::ranges::sort(out.begin() + before, out.end(), {}, &LetGo::session);
 }
 
 std::vector<Incarnation> ShardState::attached_incarnations() const {

@@ -23,6 +23,7 @@ void Actions::clear() {
     let_go.clear();
     new_messages.clear();
     ended.clear();
+    went_offline.clear();
     presence.clear();
     made.clear();
     live.clear();

@@ -45,9 +45,8 @@ void forget_unused_shares(DurableState& durable) {
         if (entry.share != 0) used.insert(entry.share);
         return true;
     });
-    std::erase_if(durable.shares, [&](const auto& share) {
-        return !subscribed(share) && !used.contains(share.first);
-    });
+    durable.shares.erase_if(
+        [&](const auto& share) { return !subscribed(share) && !used.contains(share.first); });
 }
 
 uint32_t count_shared(const DurableState& durable) {
@@ -131,7 +130,7 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
         if (early) result.wait_for = RouteSerial();
     }
     if (result.is_new) ++subscription_count_;
-    durable.subscriptions[std::string(request.filter)] = subscription;
+    durable.subscriptions[request.filter] = subscription;
     batch_->put_with(
         StateKey(Family::Subscription).u64(session.id.value()).last_text(request.filter).view(),
         [&](RecordWriter& out) { write_subscription(out, subscription); });
@@ -161,7 +160,7 @@ void ShardState::Impl::set_replay(Session& session, std::string_view filter,
     }
     if (found != replays.end() && found->second == *replay) return;
     batch_->put_with(key.view(), [&](RecordWriter& out) { write_replay(out, *replay); });
-    replays.insert_or_assign(std::string(filter), std::move(*replay));
+    replays.insert_or_assign(filter, std::move(*replay));
 }
 
 RequestedSubscription ShardState::Impl::subscribe_shared(Session& session,

@@ -87,7 +87,10 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     const auto session = state.queue_status(id);
     if (!session || !session->connection || session->epoch != feed.epoch ||
         !services_.mode().reachable(session->connection->incarnation)) {
-        if (!session || session->epoch > feed.epoch) feeds_.erase(id);
+        // The next connection has a higher epoch, and begins with a Want of its own.
+        const bool over = !session || session->epoch > feed.epoch ||
+                          (session->epoch == feed.epoch && !session->connection);
+        if (over) feeds_.erase(id);
         return {};
     }
     if (session->evicted) return {};  // what follows may have gaps (G11)

@@ -142,6 +142,8 @@ void ShardRunner::applied(LogIndex) {
             let_gos_.ask(request);
         for (const SessionId session : actions_.new_messages)
             feed_.touch(session);
+        for (const SessionId session : actions_.went_offline)
+            feed_.touch(session);  // which drops its feed
         for (const LiveCopy& copy : actions_.live)
             send_live(copy);
         std::vector<SessionId>& members = actions_.presence;

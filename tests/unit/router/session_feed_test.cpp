@@ -191,6 +191,21 @@ TEST_CASE("An earlier connection gets nothing", "[R-6][R-7]") {
     CHECK(setup.send().empty());
 }
 
+TEST_CASE("An offline session keeps no feed", "[R-6]") {
+    Setup setup(10);
+    setup.want(1, 10);
+    CHECK(setup.send().empty());
+    CHECK(setup.feed.size() == 1);
+    Detached detached;
+    detached.session = setup.session.session;
+    detached.epoch = setup.session.epoch;
+    setup.node.shard.apply(setup.node.shard.header(), detached, false);
+    REQUIRE(setup.node.shard.actions.went_offline == std::vector{detached.session});
+    setup.feed.touch(detached.session);
+    CHECK(setup.send().empty());
+    CHECK(setup.feed.size() == 0);
+}
+
 TEST_CASE("A feed that was ended or cleared waits to be asked again", "[R-6]") {
     Setup setup(10);
     setup.want(1, 10);
