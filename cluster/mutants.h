@@ -19,6 +19,9 @@ enum class RuleMutant : uint8_t {
     AnswerUnconfirmed,     // the owner answers without confirming its leadership
     OldConfirmation,       // a confirmation begun before the publish was read counts
     AnswerIncomplete,      // the owner answers before every destination has the message
+    OldWitness,            // a witness that was read before the publish counts
+    WitnessOfAnyTerm,      // a witness of another term counts
+    WitnessWithoutQuorum,  // a witness counts that makes no quorum with the owner
     PrevUnchecked,         // the owner's end takes any number of an attempt
     OldAttemptAnswers,     // answers to an earlier attempt settle what was sent again
     RetainedTwice,         // the shard writes a retained value again

@@ -65,7 +65,9 @@ Outbound::Outbound(Exchange& exchange, PortId self, const OtherNodes* others)
       others_(others),
       loops_(exchange.loops()),
       workers_(exchange.workers()) {
-    if (others != nullptr) remote_.emplace(others->office, self);
+    if (others == nullptr) return;
+    remote_.emplace(others->office, self);
+    remote_->witnesses().emplace(others->self, others->leaders.own_terms(), others->peers);
 }
 
 std::optional<NodeId> Outbound::elsewhere(GroupId group) const {

@@ -168,6 +168,10 @@ class Outbound {
     [[nodiscard]] std::vector<NodeCopyAnswer>& copy_answers(const PortRef& worker);
     // For workers of another node, each by the group that an item is about. Requires: others.
     [[nodiscard]] WorkerParcel& node(NodeId node) { return remote_->leaders(node); }
+    // The next parcel to that worker of another node answers the query. Requires: others.
+    void owe_witness(const PortRef& owner, const WitnessQuery& query) {
+        if (auto& writer = remote_->witnesses()) writer->asked(owner, query);
+    }
 
     // Whether a QoS 0 message of so many bytes may be added for that thread: not while it is so far
     // behind that it has Exchange::unread_bytes_max to read; then the message counts as dropped. A

@@ -129,6 +129,13 @@ void Ingress::to_leaders(const PortRef& from, const WorkerParcel& parcel) {
         // For an earlier start: its sessions are gone, and NodeDown will say so.
         if (each.to == self_) hand_on(each.copy.fence.source, &WorkerParcel::copies, each);
     }
+    for (const WitnessQuery& query : parcel.witness_queries) {
+        if (query.shard.value() < layout_.shards)
+            hand_on(query.via, &WorkerParcel::witness_queries, query);
+    }
+    for (const WitnessReport& report : parcel.witnesses) {
+        if (report.token == 0) hand_on(report.shard, &WorkerParcel::witnesses, report);
+    }
     post_with_markers(from, parcel);
 }
 
@@ -165,6 +172,7 @@ void Ingress::to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerPa
         answers->taken = std::move(parcel->taken);
         answers->answers = std::move(parcel->answers);
         answers->copy_answers = std::move(parcel->copy_answers);
+        answers->witnesses = std::move(parcel->witnesses);
         exchange_.post(exchange_.worker_at(port), std::move(answers));
         return;
     }

@@ -17,6 +17,7 @@
 #include <mutex>
 #include <vector>
 
+#include "cluster/exchange/term_table.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
 
@@ -34,7 +35,7 @@ class Leaders {
 
     // Of the groups with ids below `groups_end`. `clock` times announcements, and outlives this.
     explicit Leaders(uint32_t groups_end, const Clock* clock = nullptr)
-        : places_(groups_end), terms_(groups_end), announced_(groups_end), clock_(clock) {}
+        : places_(groups_end), terms_(groups_end), announced_(groups_end), own_terms_(groups_end), clock_(clock) {}
 
     // `leader` leads `term`, or nobody is known to yet (0). True when that is news.
     bool learn(GroupId group, Term term, NodeId leader);
@@ -53,6 +54,9 @@ class Leaders {
     // Rises with each change of any group.
     [[nodiscard]] uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
 
+    // The terms of this node's own replicas: not a hint, unlike the rest.
+    [[nodiscard]] TermTable& own_terms() { return own_terms_; }
+
   private:
     void set(std::size_t group, NodeId leader);
     void replace(NodeId node, NodeId by);
@@ -62,6 +66,7 @@ class Leaders {
     std::mutex mutex_;                                              // of those that learn
     std::vector<std::atomic<uint64_t>> terms_;                      // written before the place
     std::vector<std::atomic<std::chrono::nanoseconds>> announced_;  // the same
+    TermTable own_terms_;
     const Clock* clock_;
 };
 

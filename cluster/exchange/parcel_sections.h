@@ -33,6 +33,8 @@ void for_each_section(WorkerParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.outbox_queries);
     visit(parcel.transfer_notices);
     visit(parcel.transfer_acks);
+    visit(parcel.witness_queries);
+    visit(parcel.witnesses);
 }
 template <typename Parcel, typename Visit>
 void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {

@@ -14,11 +14,13 @@ void RemoteOutbound::encode_and_post(NodeId node, const ParcelAddress& address,
     office_.post(node, item_);
 }
 
-void RemoteOutbound::send(NodeId node, const WorkerParcel& parcel) {
+void RemoteOutbound::send(NodeId node, WorkerParcel& parcel) {
+    if (witnesses_) witnesses_->add_for_publishes(parcel);
     encode_and_post(node, {ParcelAddress::Kind::Leaders, {}, {}, self_}, parcel);
 }
 
-void RemoteOutbound::send(const PortRef& port, const WorkerParcel& parcel) {
+void RemoteOutbound::send(const PortRef& port, WorkerParcel& parcel) {
+    if (witnesses_) witnesses_->add_answers(port, parcel);
     encode_and_post(node_of(port.node), {ParcelAddress::Kind::Worker, port.node, port.port, self_},
                     parcel);
 }
@@ -62,9 +64,9 @@ WorkerParcel& RemoteOutbound::worker(const PortRef& port) {
 void RemoteOutbound::flush() {
     for (const auto& [port, gathered] : loops_)
         send(port, gathered.parcel);
-    for (const auto& [port, gathered] : workers_)
+    for (auto& [port, gathered] : workers_)
         send(port, gathered.parcel);
-    for (const auto& [node, gathered] : leaders_)
+    for (auto& [node, gathered] : leaders_)
         send(node, gathered.parcel);
     loops_.clear();
     workers_.clear();

@@ -9,11 +9,13 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_meter.h"
 #include "cluster/exchange/traffic.h"
+#include "cluster/exchange/witness_writer.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -44,6 +46,8 @@ class RemoteOutbound {
     // Answers for a loop come behind what loop() has gathered for it.
     [[nodiscard]] WorkerParcel& worker(const PortRef& port);
     void flush();
+    // Until it is set, no parcel carries a witness.
+    [[nodiscard]] std::optional<WitnessWriter>& witnesses() { return witnesses_; }
 
   private:
     template <typename Parcel>
@@ -52,8 +56,8 @@ class RemoteOutbound {
         ParcelMeter meter;
         [[nodiscard]] bool large() { return meter.measure(parcel) >= kParcelBytes; }
     };
-    void send(NodeId node, const WorkerParcel& parcel);
-    void send(const PortRef& port, const WorkerParcel& parcel);
+    void send(NodeId node, WorkerParcel& parcel);
+    void send(const PortRef& port, WorkerParcel& parcel);
     void send(const PortRef& port, const LoopParcel& parcel);
     template <typename Parcel>
     void encode_and_post(NodeId node, const ParcelAddress& address, const Parcel& parcel);
@@ -63,6 +67,7 @@ class RemoteOutbound {
     std::map<NodeId, Gathered<WorkerParcel>> leaders_;
     std::map<PortRef, Gathered<LoopParcel>> loops_;
     std::map<PortRef, Gathered<WorkerParcel>> workers_;
+    std::optional<WitnessWriter> witnesses_;
     std::string item_;
 };
 

@@ -396,6 +396,22 @@ struct NodeCopyAnswer {
     uint16_t hold_ms = 0;   // see TakenBatch::Taken
 };
 
+// An owner asks a destination's node for the term of its replica of `shard`. The answer waits
+// for the next parcel to the owner. Needs Feature::TermWitness.
+struct WitnessQuery {
+    ShardId shard;
+    ShardId via;         // the worker of this shard answers the owner anyway
+    uint64_t token = 0;  // the owner's
+};
+// The term that the sender's replica of `shard` was in when the parcel was complete; see
+// term_witness.h. Needs Feature::TermWitness.
+struct WitnessReport {
+    ShardId shard;
+    ReplicaId replica;
+    Term term;
+    uint64_t token = 0;  // of the query; 0: for the publishes in this parcel
+};
+
 // A loop's subscribers of a filter begin or end; within a node only.
 struct NodeRouteOp {
     LoopId loop;
@@ -509,6 +525,8 @@ struct WorkerParcel {
     std::vector<OutboxQuery> outbox_queries;
     std::vector<TransferNotice> transfer_notices;
     std::vector<TransferAck> transfer_acks;
+    std::vector<WitnessQuery> witness_queries;
+    std::vector<WitnessReport> witnesses;
     // The rest stays within the node.
     std::vector<NodeRouteOp> node_routes;
     std::vector<PassingPage> pages;

@@ -495,6 +495,31 @@ void read_field(RecordReader& in, TransferAck& ack) {
     ack.threads = in.u16();
 }
 
+void write_field(RecordWriter& out, const WitnessQuery& query) {
+    out.id(query.shard);
+    out.id(query.via);
+    out.u64(query.token);
+}
+void read_field(RecordReader& in, WitnessQuery& query) {
+    query.shard = in.id<ShardId>();
+    query.via = in.id<ShardId>();
+    query.token = in.u64();
+    if (query.token == 0) in.fail();
+}
+
+void write_field(RecordWriter& out, const WitnessReport& report) {
+    out.id(report.shard);
+    out.id(report.replica);
+    out.id(report.term);
+    out.u64(report.token);
+}
+void read_field(RecordReader& in, WitnessReport& report) {
+    report.shard = in.id<ShardId>();
+    report.replica = in.id<ReplicaId>();
+    report.term = in.id<Term>();
+    report.token = in.u64();
+}
+
 void write_field(RecordWriter& out, const OutboxQuery& query) {
     out.id(query.shard);
     write_connection(out, query.connection);

@@ -34,6 +34,8 @@ void write_field(RecordWriter& out, const TransferNotice& notice);
 void write_field(RecordWriter& out, const TransferAck& ack);
 void write_field(RecordWriter& out, const OutboxQuery& query);
 void write_field(RecordWriter& out, const OutboxReport& report);
+void write_field(RecordWriter& out, const WitnessQuery& query);
+void write_field(RecordWriter& out, const WitnessReport& report);
 
 void read_field(RecordReader& in, CommandParcel& batch);
 void read_field(RecordReader& in, PublishBatch& batch);
@@ -61,5 +63,7 @@ void read_field(RecordReader& in, TransferNotice& notice);
 void read_field(RecordReader& in, TransferAck& ack);
 void read_field(RecordReader& in, OutboxQuery& query);
 void read_field(RecordReader& in, OutboxReport& report);
+void read_field(RecordReader& in, WitnessQuery& query);
+void read_field(RecordReader& in, WitnessReport& report);
 
 }  // namespace quorate::cluster

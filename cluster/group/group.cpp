@@ -128,6 +128,7 @@ bool Group::needs_ticks() const {
 void Group::fail(GroupHealth health, const std::string& why) {
     failure_ = why;
     health_.store(health, std::memory_order_release);
+    show_following();
     committed_.clear();
     drop_proposals();
     drop_reads();
@@ -170,6 +171,7 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
         return false;
     }
     raft::Ready& ready = *taken;
+    show_following();  // before a vote can leave
     send(ready.messages);
     committed_ = std::move(ready.committed);
     take_reads(ready);

@@ -210,6 +210,9 @@ class Group {
     [[nodiscard]] LogIndex term_start() const { return raft_->term_start(); }
     // Sorted; empty unless it leads.
     [[nodiscard]] std::vector<GroupFollower> followers() const;
+    // The configuration in force if it could begin a read in `term` right now, else null. Until the
+    // log moves.
+    [[nodiscard]] const raft::Configuration* configuration_led(Term term) const;
     // Calls `done` once: with true when a quorum has confirmed this leader since the call and the
     // machine holds everything that was committed then; with false when leadership ended before.
     // Not called within this call. *Errors*: as RaftNode::read_index; Unavailable when not Sound.
@@ -323,6 +326,8 @@ class Group {
     void drop_incoming();
     void void_generation(Generation generation);
 
+    // Tells the machine when that has changed; see StateMachine::on_following.
+    void show_following();
     void take_reads(const raft::Ready& ready);
     void answer_reads();
     void drop_reads();
@@ -421,6 +426,7 @@ class Group {
 
     bool leading_ = false;
     Term led_term_;
+    Term following_;  // as the machine was told
     EntryId applied_;
     uint64_t digest_ = 0;                            // of everything that was written up to there
     StateDigest checkpoint_;                         // the last one

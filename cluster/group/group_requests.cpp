@@ -70,6 +70,21 @@ std::vector<GroupFollower> Group::followers() const {
     return followers;
 }
 
+const raft::Configuration* Group::configuration_led(Term term) const {
+    // `leading_` outlasts a vote for somebody else until the next turn.
+    const bool leads = health() == GroupHealth::Sound && leading_ && led_term_ == term &&
+                       raft_->role() == raft::Role::Leader && raft_->term() == term;
+    return leads ? &raft_->configuration() : nullptr;
+}
+
+// Only a replica that has heard the leader since its start: that is when lost state shows.
+void Group::show_following() {
+    const bool follows = health() == GroupHealth::Sound && raft_->role() == raft::Role::Follower &&
+                         raft_->leader().value() != 0;
+    const Term term = follows ? raft_->term() : Term();
+    if (std::exchange(following_, term) != term) machine_.on_following(self(), term);
+}
+
 Status Group::read(std::function<void(bool)> done) {
     if (health() != GroupHealth::Sound)
         return Error{ErrorCode::Unavailable, "the replica is out of service"};

@@ -47,6 +47,9 @@ class StateMachine {
     virtual void on_leader(Term term) = 0;
     // It led in an earlier term and does not any more. Commands it proposed may still be applied.
     virtual void on_follower(Term term) = 0;
+    // This replica follows a leader of `term`, or none (0). Told before any message of a later term
+    // leaves, and when the replica stops.
+    virtual void on_following(ReplicaId /*self*/, Term /*term*/) {}
 
     // A planned transfer of leadership is wanted. True: the machine prepares for it and then calls
     // Group::transfer itself.

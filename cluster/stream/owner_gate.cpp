@@ -17,6 +17,7 @@ void OwnerGate::first_entry_applied(Term term) {
 void OwnerGate::follow() {
     leading_ = ready_ = false;
     open_.clear();
+    witnessed_ = 0;
     wanted_ = 0;
     round_.reset();
 }
@@ -26,12 +27,12 @@ bool OwnerGate::may_act(const ActGate& tables, BootTime meta, BootTime wildcards
     return tables.check(meta, wildcards, now).has_value() && leading_ && ready_;
 }
 
-bool OwnerGate::open(uint64_t token) {
+bool OwnerGate::open(uint64_t token, bool witnessed) {
     if (!accepts()) return false;
     Open entry;
     // The mutant lets a publish join the round that was under way when it was read.
     if (mutated(RuleMutant::OldConfirmation) && round_) entry.confirmation = Confirmation::Begun;
-    if (mutated(RuleMutant::AnswerUnconfirmed)) entry.confirmation = Confirmation::Done;
+    if (witnessed || mutated(RuleMutant::AnswerUnconfirmed)) entry.confirmation = Confirmation::Done;
     if (!open_.emplace(token, entry).second) return false;
     if (entry.confirmation == Confirmation::Wanted) ++wanted_;
     return true;
@@ -49,11 +50,39 @@ void OwnerGate::complete(uint64_t token, std::vector<uint64_t>& answers) {
     const auto found = open_.find(token);
     if (found == open_.end()) return;
     found->second.complete = true;
+    if (found->second.confirmation == Confirmation::Asked) {
+        found->second.confirmation = Confirmation::Wanted;
+        ++wanted_;
+    }
     answer_if_done(found, answers);
 }
 
 void OwnerGate::stale() {
     follow();
+}
+
+bool OwnerGate::wants_confirmation(uint64_t token) const {
+    const auto found = open_.find(token);
+    return found != open_.end() && found->second.confirmation == Confirmation::Wanted;
+}
+
+void OwnerGate::await_witness(uint64_t token) {
+    const auto found = open_.find(token);
+    if (found == open_.end() || found->second.confirmation != Confirmation::Wanted) return;
+    found->second.confirmation = Confirmation::Asked;
+    --wanted_;
+}
+
+void OwnerGate::witnessed(uint64_t token, std::vector<uint64_t>& answers) {
+    const uint64_t last = mutated(RuleMutant::OldWitness) ? UINT64_MAX : token;
+    for (auto at = open_.upper_bound(witnessed_); at != open_.end() && at->first <= last;) {
+        const auto next = std::next(at);
+        if (at->second.confirmation == Confirmation::Wanted) --wanted_;
+        at->second.confirmation = Confirmation::Done;
+        witnessed_ = at->first;
+        answer_if_done(at, answers);
+        at = next;
+    }
 }
 
 bool OwnerGate::wants_round() const {
@@ -63,7 +92,7 @@ bool OwnerGate::wants_round() const {
 void OwnerGate::round_begun(uint64_t id) {
     round_ = id;
     for (auto& [token, entry] : open_) {
-        if (entry.confirmation == Confirmation::Wanted) entry.confirmation = Confirmation::Begun;
+        if (entry.confirmation != Confirmation::Done) entry.confirmation = Confirmation::Begun;
     }
     wanted_ = 0;
 }

@@ -10,6 +10,9 @@
 // subscriber. refused(stale) by any destination means the same, sooner: nothing is answered any
 // more in this term, and the loops come back.
 //
+// A TermWitness that was read after the publish replaces the round. It comes with the publish, or
+// with the answer of a destination.
+//
 // Pure. Thread: the worker of the shard. Owner: the Owner of the shard's topics.
 // Errors: open() refuses; the caller refuses the item to the loop's stream.
 // Spec: rules R-1; Raft §6.4 (read-only queries).
@@ -47,11 +50,19 @@ class OwnerGate {
     // Whether open() would take another one.
     [[nodiscard]] bool accepts() const { return leading_ && ready_ && open_.size() < open_max_; }
     // A publish of QoS 1 or 2 was read and accepted. False: may not act now, or too many are open.
-    [[nodiscard]] bool open(uint64_t token);
+    // `witnessed`: a witness that confirms this owner came with it. Tokens rise.
+    [[nodiscard]] bool open(uint64_t token, bool witnessed = false);
     // Every destination applied it, took it, is down, or dropped it by a limit and counted that.
     void complete(uint64_t token, std::vector<uint64_t>& answers);
     // A destination has heard this shard with a higher term.
     void stale();
+
+    // Neither a round nor a witness is on its way for it.
+    [[nodiscard]] bool wants_confirmation(uint64_t token) const;
+    // A destination was asked for a witness: it wants a round only if it completes without one.
+    void await_witness(uint64_t token);
+    // A witness that confirms this owner was read after `token` had been opened.
+    void witnessed(uint64_t token, std::vector<uint64_t>& answers);
 
     // Publishes wait for a leadership round: begin one (Raft's read-index), and give its id.
     [[nodiscard]] bool wants_round() const;
@@ -63,7 +74,7 @@ class OwnerGate {
     [[nodiscard]] std::size_t in_progress() const { return open_.size(); }
 
   private:
-    enum class Confirmation : uint8_t { Wanted, Begun, Done };
+    enum class Confirmation : uint8_t { Wanted, Asked, Begun, Done };
     struct Open {
         Confirmation confirmation = Confirmation::Wanted;
         bool complete = false;
@@ -77,6 +88,7 @@ class OwnerGate {
     std::map<uint64_t, Open> open_;
     std::size_t wanted_ = 0;  // of open_, without a round
     std::optional<uint64_t> round_;
+    uint64_t witnessed_ = 0;  // all tokens up to it are confirmed
 };
 
 }  // namespace quorate::cluster

@@ -1,6 +1,11 @@
 #include "cluster/worker/leadership_rounds.h"
 
+#include <algorithm>
 #include <utility>
+#include <variant>
+
+#include "cluster/meta/replica_id.h"
+#include "cluster/stream/term_witness.h"
 
 namespace quorate::cluster {
 
@@ -9,6 +14,50 @@ bool LeadershipRounds::confirm(ShardId shard, std::function<void(bool)> done) {
     if (runner == nullptr || !runner->confirm(std::move(done))) return false;
     round_begun_ = true;
     return true;
+}
+
+bool LeadershipRounds::confirmed_by(const PortRef& from, const WitnessReport& report) const {
+    if (from.local() || node_of(report.replica) != node_of(from.node)) return false;
+    // Another node names the shard, so it may be none.
+    const auto found = runners_.all.find(group_of(report.shard));
+    if (found == runners_.all.end() || !found->second->serving()) return false;
+    const Group& group = *found->second->replica();
+    const Term term = found->second->term();
+    const raft::Configuration* led = group.configuration_led(term);
+    return led != nullptr && confirms({report.replica, report.term}, {group.self(), term}, *led);
+}
+
+bool LeadershipRounds::could_confirm(NodeId node, ShardId shard) const {
+    const ShardRunner* runner = runners_.leading_shard(shard);
+    if (runner == nullptr || !runner->serving()) return false;
+    const Group& group = *runner->replica();
+    const raft::Configuration* led = group.configuration_led(runner->term());
+    if (led == nullptr) return false;
+    const auto there = std::ranges::find_if(
+        led->voters, [node](ReplicaId voter) { return node_of(voter) == node; });
+    return there != led->voters.end() &&
+           confirms({*there, runner->term()}, {group.self(), runner->term()}, *led);
+}
+
+void LeadershipRounds::begin_parcel(const WorkerParcel& parcel) {
+    sender_ = parcel.from;
+    witnessed_.clear();
+    for (const WitnessReport& report : parcel.witnesses) {
+        if (report.token == 0 && confirmed_by(parcel.from, report))
+            witnessed_.push_back(report.shard);
+    }
+    std::sort(witnessed_.begin(), witnessed_.end());
+}
+
+bool LeadershipRounds::witnessed(ShardId shard) const {
+    return std::binary_search(witnessed_.begin(), witnessed_.end(), shard);
+}
+
+void LeadershipRounds::answer_confirmed(ShardId shard, const LeaderMode::Unconfirmed& what) {
+    // All that the parcel's sender has asked so far is older than its witness.
+    const auto* taken = std::get_if<0>(&what);
+    if (taken != nullptr && taken->first == sender_ && witnessed(shard)) return mode_.give(what);
+    unconfirmed_[shard].push_back(what);
 }
 
 bool LeadershipRounds::confirm_answers() {

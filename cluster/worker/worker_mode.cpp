@@ -52,6 +52,7 @@ void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, Sha
     LaneClient& lane = services_.lanes().lane(group, LaneClass::Publish);
     const bool sent = lane.submit(lane_token(LaneUser::Owner, token), owner_fence(of), body, out);
     ASSERT(sent, "a worker's lane has no bound of its own");
+    sent_to_leader(shard);
 }
 
 void WorkerMode::retain(ShardId shard, uint64_t token, const Retain& body) {

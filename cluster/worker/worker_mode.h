@@ -49,6 +49,8 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     [[nodiscard]] virtual std::optional<SourceFence> owner_fence(ShardId /*of*/) const {
         return std::nullopt;
     }
+    // The owner has sent something that the leader of `shard` will answer.
+    virtual void sent_to_leader(ShardId /*shard*/) {}
     void pass_to_loops(uint64_t loops, const Series& series) override {
         outbound_.pass_to_loops(loops, series);
     }

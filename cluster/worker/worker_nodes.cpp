@@ -73,7 +73,33 @@ void WorkerNodes::before_parcel() {
     hand_over_held();
 }
 
+void WorkerNodes::read_witnesses(const WorkerParcel& parcel) {
+    if (parcel.from.local()) return;
+    rounds_.begin_parcel(parcel);
+    for (const WitnessReport& report : parcel.witnesses) {
+        if (report.token != 0 && rounds_.confirmed_by(parcel.from, report))
+            streams_.witnessed(report.shard, report.token);
+    }
+    for (const WitnessQuery& query : parcel.witness_queries)
+        outbound_.owe_witness(parcel.from, query);
+}
+
+void WorkerNodes::sent_to_leader(ShardId shard) {
+    if (const auto node = outbound_.elsewhere(group_of(shard))) ask_for_witness(*node, shard);
+}
+
+void WorkerNodes::ask_for_witness(NodeId node, ShardId via) {
+    const std::optional<ShardId> shard = streams_.wants_witness();
+    if (!shard || !has(Feature::TermWitness) || !rounds_.could_confirm(node, *shard)) return;
+    std::vector<WitnessQuery>& queries = outbound_.node(node).witness_queries;
+    // A token stands for all before it.
+    if (queries.empty() || queries.back().shard != *shard || queries.back().via != via)
+        queries.push_back({*shard, via});
+    queries.back().token = streams_.await_witness();
+}
+
 void WorkerNodes::receive_owned(const WorkerParcel& parcel) {
+    read_witnesses(parcel);
     parcel.owned.for_each([&](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
         if (runners_.leading_shard(shard_of_topic(message.topic, services_.layout())) == nullptr)
             return;
@@ -90,7 +116,8 @@ void WorkerNodes::receive_hand_over(const HandOver& entry) {
 void WorkerNodes::hand_over_accepted(const HandOver& entry) {
     const ShardId shard = entry.source.stream.target.shard;
     if (runners_.leading_shard(shard) == nullptr) return;
-    const bool taken = held_.empty() && may_act(shard) && streams_.arrived(entry);
+    const bool taken =
+        held_.empty() && may_act(shard) && streams_.arrived(entry, rounds_.witnessed(shard));
     if (!taken) held_.push_back(entry);
 }
 
@@ -106,9 +133,10 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
         const bool may_act = table_holds();
         for (const StreamParcel& stream : parcel.streams) {
             const bool ready = may_act && !owner_.backlogged(stream.shard);
-            streams_.arrived(parcel.from, {from, stream.loop}, stream, ready);
+            streams_.arrived(parcel.from, {from, stream.loop}, stream, ready, rounds_.witnessed(stream.shard));
         }
     }
+    rounds_.end_parcel();
     for (const NodeCopy& each : parcel.copies)
         copies_.arrived(parcel.from, parcel.from.node, each.copy);
     for (const NodeCopyAnswer& answer : parcel.copy_answers)
@@ -242,6 +270,7 @@ void WorkerNodes::to_group(const GroupRoute& group, Ticket ticket, const SharedB
     ++sum.publishes;
     sum.bytes += publish.message.size();
     outbound_.leader(group_of(publish.group.shard)).groups.push_back(sent);
+    sent_to_leader(publish.group.shard);
 }
 
 // Until it is answered, under a ticket of this worker.
@@ -316,6 +345,7 @@ bool WorkerNodes::to_node(Incarnation node, uint64_t token, const SharedBytes& f
     copy.message = flat;
     if (source != nullptr) copy.source = *source;
     copies_.send(node, token, std::move(copy));
+    ask_for_witness(node_of(node), of);
     return true;
 }
 

@@ -78,6 +78,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     std::optional<SourceFence> owner_fence(ShardId of) const override {
         return SourceFence{of, term_of(of)};
     }
+    void sent_to_leader(ShardId shard) override;
 
     // OwnerHost
     bool refusals_last(ShardId shard) override;
@@ -141,6 +142,10 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     [[nodiscard]] bool holds_qos0(ShardId shard) const;
     // In this worker's control lane; NodeRoutes::answered(change.token) follows.
     void send_route(GroupId holder, const NodeRoutes::Change& change);
+    // The item that is being distributed has gone to that node's worker for `via`, which answers.
+    void ask_for_witness(NodeId node, ShardId via);
+    // Before the rest of the parcel, whose publishes and answers they confirm.
+    void read_witnesses(const WorkerParcel& parcel);
     [[nodiscard]] bool table_holds() const;
     const GroupPublish& keep(const GroupPublish& publish);
     void follow_leaders();

@@ -42,6 +42,10 @@ class GroupRunnerBase : public StateMachine {
 
     void on_leader(Term term) final;
     void on_follower(Term term) final;
+    void on_following(ReplicaId self, Term term) final {
+        if (const OtherNodes* others = services_.context().others)
+            others->leaders.own_terms().set(group_id_, self, term);
+    }
     // A shard among other nodes drains its QoS 0 first; see TransferDrain.
     bool prepare_transfer(ReplicaId to) final;
     // From here on it may act for the outside: the node's incarnation is known, and the tables of
@@ -77,6 +81,8 @@ class GroupRunnerBase : public StateMachine {
     [[nodiscard]] WorkerServices& services() const { return services_; }
     [[nodiscard]] Term term() const { return term_; }
     [[nodiscard]] GroupId group_id() const { return group_id_; }
+    // Null: this node has no copy.
+    [[nodiscard]] const Group* replica() const { return group_; }
 
     // Of routes as the state machines keep them: those to this node's loops are not among them.
     [[nodiscard]] static DirectoryOp directory_op(std::string_view filter,

@@ -26,7 +26,7 @@ void StreamDesk::follow(ShardId shard) {
 }
 
 void StreamDesk::arrived(const PortRef& from, const StreamName& name, const StreamParcel& parcel,
-                         bool may_act) {
+                         bool may_act, bool witnessed) {
     const auto found = shards_.find(parcel.shard);
     if (found == shards_.end()) {
         for (const StreamItem& item : parcel.items) {
@@ -47,7 +47,7 @@ void StreamDesk::arrived(const PortRef& from, const StreamName& name, const Stre
         // What the gate has no room for is not accepted either: nothing later overtakes it.
         switch (shard.acceptor.item(name, item, may_act && shard.gate.accepts())) {
             case Acceptance::Accept:
-                take(from, name, parcel.shard, shard, item);
+                take(from, name, parcel.shard, shard, item, witnessed);
                 break;
             case Acceptance::Refuse:
                 if (refused != item.attempt) refuse(from, parcel.shard, item.attempt);
@@ -80,18 +80,15 @@ void StreamDesk::drop(const SharedBytes& run) {
 }
 
 void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, Shard& shard,
-                      const StreamItem& item) {
+                      const StreamItem& item, bool witnessed) {
     if (item.number == 0) return take_qos0(shard, item.message);
     const auto message = mqtt::decode_message(item.message.text());
     if (!message) return;  // of another node: judged by the codec
     StreamPublish publish;
     publish.message = *message;
-    publish.token = next_token_++;
-    const bool opened = shard.gate.open(publish.token);
-    ASSERT(opened, "the gate was asked before the item was accepted");
-    Open& open = open_[publish.token];
+    publish.token = next_token_;
+    Open& open = admit(id, shard, witnessed);
     open.loop = from;
-    open.answer.shard = id;
     open.answer.attempt = item.attempt;
     open.answer.number = item.number;
     if (message->qos == mqtt::QoS::ExactlyOnce || message->retain) {
@@ -100,6 +97,42 @@ void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, S
     // Retained QoS 0 waits for no lease, and must not overtake what does.
     if (message->qos == mqtt::QoS::AtMostOnce) send_held(shard, next_round_);
     host_.distribute(publish);
+    distributing_.reset();
+}
+
+StreamDesk::Open& StreamDesk::admit(ShardId id, Shard& shard, bool witnessed) {
+    // QoS 0 that waits has a round coming, and no later item is answered before it has left.
+    const bool by_witness = shard.held.empty();
+    const uint64_t token = next_token_++;
+    const bool opened = shard.gate.open(token, witnessed && by_witness);
+    ASSERT(opened, "the gate was asked before the item was accepted");
+    if (by_witness && !witnessed) distributing_ = id;
+    Open& open = open_[token];
+    open.answer.shard = id;
+    return open;
+}
+
+std::optional<ShardId> StreamDesk::wants_witness() const {
+    if (!distributing_) return std::nullopt;
+    const auto found = shards_.find(*distributing_);
+    const bool wanted =
+        found != shards_.end() && found->second.gate.wants_confirmation(next_token_ - 1);
+    return wanted ? distributing_ : std::nullopt;
+}
+
+uint64_t StreamDesk::await_witness() {
+    const uint64_t token = next_token_ - 1;
+    if (const auto shard = std::exchange(distributing_, std::nullopt))
+        shards_.at(*shard).gate.await_witness(token);
+    return token;
+}
+
+void StreamDesk::witnessed(ShardId shard, uint64_t token) {
+    const auto found = shards_.find(shard);
+    if (found == shards_.end() || token >= next_token_) return;
+    std::vector<uint64_t> answers;
+    found->second.gate.witnessed(token, answers);
+    send(answers);
 }
 
 void StreamDesk::take_qos0(Shard& shard, const SharedBytes& run) {
@@ -127,17 +160,15 @@ void StreamDesk::send_held(Shard& shard, uint64_t round) {
     }
 }
 
-bool StreamDesk::arrived(const HandOver& item) {
+bool StreamDesk::arrived(const HandOver& item, bool witnessed) {
     const ShardId id = item.source.stream.target.shard;
     const auto found = shards_.find(id);
     if (found == shards_.end() || !found->second.gate.accepts()) return false;
-    const uint64_t token = next_token_++;
-    const bool opened = found->second.gate.open(token);
-    ASSERT(opened, "the gate was asked before");
-    Open& open = open_[token];
-    open.answer.shard = id;
+    const uint64_t token = next_token_;
+    Open& open = admit(id, found->second, witnessed);
     open.hand_over = {item.source.stream.source, item.source.stream.target, item.source.number};
     host_.hand_over(item, token);
+    distributing_.reset();
     return true;
 }
 

@@ -4,6 +4,9 @@
 //   StreamParcel ─► StreamAcceptor (order) ─► OwnerGate (may act) ─► Owner distributes
 //   every destination has it, and leadership was confirmed afterwards ─► StreamAnswer
 //
+// A TermWitness confirms it without a round: one that came with the item, or one that a destination
+// is asked for while the item is distributed.
+//
 // What an outbox hands over to a topic passes the same gate: it is done when leadership was
 // confirmed afterwards, or a deposed owner could drop it for a subscriber that it does not know.
 //
@@ -76,17 +79,25 @@ class StreamDesk {
     [[nodiscard]] bool leads(ShardId shard) const { return shards_.contains(shard); }
 
     // `may_act`: both leases were valid after the items were read and the table was loaded.
+    // `witnessed`: a witness that was read after the items confirms this owner.
     void arrived(const PortRef& from, const StreamName& name, const StreamParcel& parcel,
-                 bool may_act);
+                 bool may_act, bool witnessed = false);
     // Passed on behind the QoS 0 that waits for the leader's lease.
     void arrived(const PortRef& from, const Receipt& request);
     [[nodiscard]] bool holds_qos0(ShardId shard) const;
     // False: not led here, or no room now.
-    [[nodiscard]] bool arrived(const HandOver& item);
+    [[nodiscard]] bool arrived(const HandOver& item, bool witnessed = false);
     void done(uint64_t token, uint32_t receivers, mqtt::ReasonCode code, uint16_t hold_ms = 0);
     // A destination has heard this shard with a higher term: nothing of this one is answered.
     void stale(ShardId shard, Term term);
     void round(ShardId shard, uint64_t round, bool confirmed);
+    // Within StreamDeskHost::distribute or hand_over: the item's shard, if a witness would save it a
+    // round.
+    [[nodiscard]] std::optional<ShardId> wants_witness() const;
+    // A destination is asked for one, with the token that this returns. Requires: wants_witness().
+    [[nodiscard]] uint64_t await_witness();
+    // A witness that confirms this owner has answered the query with that token.
+    void witnessed(ShardId shard, uint64_t token);
     // Once a turn: begins the rounds that are waited for.
     void end_turn();
     void down(Incarnation incarnation);
@@ -129,7 +140,9 @@ class StreamDesk {
     // What came before that round began.
     void send_held(Shard& shard, uint64_t round);
     void take(const PortRef& from, const StreamName& name, ShardId id, Shard& shard,
-              const StreamItem& item);
+              const StreamItem& item, bool witnessed);
+    // Opens the gate for the next token, which is the current one from here on.
+    Open& admit(ShardId id, Shard& shard, bool witnessed);
     void send(const std::vector<uint64_t>& tokens);
     void refuse(const PortRef& to, ShardId shard, uint32_t attempt);
 
@@ -137,6 +150,8 @@ class StreamDesk {
     std::map<ShardId, Shard> shards_;
     std::unordered_map<uint64_t, Open> open_;  // by token
     uint64_t next_token_ = 1;
+    // While the newest item is distributed, and may be confirmed by a witness.
+    std::optional<ShardId> distributing_;
     uint64_t next_round_ = 1;
     uint64_t dropped_ = 0;
 };
