@@ -147,7 +147,16 @@ void report_warnings(const std::vector<std::string>& warnings, const LogOptions&
     }
 }
 
+// With gRPC's poll engine, its backup poller alone drives a channel that connects again while no
+// call waits. Links always have a call, so they are spared its wake-ups. Before gRPC is
+// initialised.
+void hasten_backup_poller(const Config& config) {
+    if (config.auth.hook.target.empty() && config.tracing.target.empty()) return;
+    ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
+}
+
 int run(StartBroker& start, const ServerSeams& seams) {
+    hasten_backup_poller(start.config);
     // Before any thread is made, the log's too: all inherit it. A thread that does not block them
     // would take a signal that comes while the main thread is busy, and end the process.
     const sigset_t set = handled_signals();
@@ -209,8 +218,6 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
     // administration's would read half of what links bring and wake their thread for it, which
     // costs a cluster an eighth of its processor time.
     ::setenv("GRPC_POLL_STRATEGY", "poll", /*overwrite=*/0);
-    // Then this alone drives a channel that connects again while no call waits (hook, traces).
-    ::setenv("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100", /*overwrite=*/0);
     const std::vector<std::string> arguments(argv + 1, argv + argc);
     std::vector<std::string> environment;
     for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {

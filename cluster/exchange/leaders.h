@@ -35,7 +35,11 @@ class Leaders {
 
     // Of the groups with ids below `groups_end`. `clock` times announcements, and outlives this.
     explicit Leaders(uint32_t groups_end, const Clock* clock = nullptr)
-        : places_(groups_end), terms_(groups_end), announced_(groups_end), own_terms_(groups_end), clock_(clock) {}
+        : places_(groups_end),
+          terms_(groups_end),
+          announced_(groups_end),
+          own_terms_(groups_end),
+          clock_(clock) {}
 
     // `leader` leads `term`, or nobody is known to yet (0). True when that is news.
     bool learn(GroupId group, Term term, NodeId leader);

@@ -124,6 +124,8 @@ void GroupRunner::run_ticks() {
     if (now < next_tick_) return;
     // After a pause one tick, not a burst of them: missed time is no reason to depose anybody.
     next_tick_ = now + options_.tick;
+    for (const auto& task : std::exchange(tick_tasks_, {}))
+        task();
     if (heartbeats_) heartbeats_->tick();
     for (auto& [id, group] : groups_) {
         if (group->needs_ticks()) group->tick();
@@ -238,7 +240,7 @@ bool GroupRunner::any_needs_ticks() const {
 }
 
 std::optional<std::chrono::nanoseconds> GroupRunner::next_tick() const {
-    if (!any_needs_ticks()) return deferred_until_;
+    if (tick_tasks_.empty() && !any_needs_ticks()) return deferred_until_;
     const std::chrono::nanoseconds next =
         std::min(next_tick_, deferred_until_.value_or(next_tick_));
     return narrow_rounds_.empty() ? next : std::min(next, narrow_rounds_.front().until);

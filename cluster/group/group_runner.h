@@ -92,6 +92,10 @@ class GroupRunner {
         if (heartbeats_) heartbeats_->heard(from, beats);
     }
 
+    // Runs `task` once, with the next tick of the groups and before it. Periodic work thus shares
+    // their wake-up, and what it sends shares their write.
+    void at_next_tick(std::function<void()> task) { tick_tasks_.push_back(std::move(task)); }
+
     // When a turn is due although nothing happens; nothing while no group needs ticks.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> next_tick() const;
     [[nodiscard]] std::size_t requests_in_flight() const { return requests_.size(); }
@@ -129,6 +133,7 @@ class GroupRunner {
     GroupRunnerOptions options_;
     std::map<GroupId, std::unique_ptr<Group>> groups_;
     std::chrono::nanoseconds next_tick_{};
+    std::vector<std::function<void()>> tick_tasks_;
     std::vector<Group*> touched_;            // to be looked at in the next turn
     std::vector<Group*> turn_;               // of this turn
     std::vector<Group*> held_;               // with commands that wait until the disk is done

@@ -16,11 +16,11 @@ void TableHolder::lost() {
     until_ = BootTime(0);
 }
 
-std::optional<LeaseRequest> TableHolder::request(BootTime now) {
+std::optional<LeaseRequest> TableHolder::request(BootTime now, bool early) {
     const BootTime last = asked_[last_id_ % kRemembered].at;
     // With more under way than it remembers, no answer would ever be understood.
     const bool news = shown_ != told_ && last_id_ - answered_ < kRemembered / 2;
-    if (last_id_ != 0 && !news && now < last + BootTime(times_.renew)) {
+    if (last_id_ != 0 && !news && now < last + BootTime(times_.renew) / (early ? 4 : 1)) {
         return std::nullopt;
     }
     ++last_id_;

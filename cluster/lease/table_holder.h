@@ -33,7 +33,8 @@ class TableHolder {
     // its way is answered too late.
     void lost();
     // To be sent at once: a renewal is due, or more is shown than the leader was told.
-    [[nodiscard]] std::optional<LeaseRequest> request(BootTime now);
+    // `early`: a request costs little now, so a renewal is due after a quarter of the usual time.
+    [[nodiscard]] std::optional<LeaseRequest> request(BootTime now, bool early = false);
     void answer(const LeaseAnswer& answer, BootTime now);
 
     // Requires: `now` was read after the bytes that are acted on, and after the table was loaded.

@@ -208,7 +208,9 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
                 return TimePoint::max();
             }
             if (now >= next_ping_) {
-                next_ping_ = now + options.ping_interval;
+                // At multiples of the interval, so that all streams ping in one wake-up.
+                next_ping_ =
+                    now + options.ping_interval - now.time_since_epoch() % options.ping_interval;
                 writer_.ping();
                 pump();
             }

@@ -9,6 +9,8 @@ namespace quorate::cluster {
 namespace {
 
 constexpr std::chrono::milliseconds kTick{50};
+// A node that is silent for so long is watched with each kTick. Below all of LivenessTimes.
+constexpr std::chrono::seconds kSuspectAfter{1};
 constexpr std::chrono::seconds kAgain{1};
 // Far above what may be asked and not answered.
 constexpr std::size_t kChangesMax = 1024;
@@ -194,6 +196,7 @@ void MetaRunner::on_leader(Term term) {
 }
 
 void MetaRunner::on_follower(Term) {
+    all_heard_ = false;
     leading_ = false;
     unmade_.clear();  // who asked comes again
     planned_.clear();
@@ -217,11 +220,12 @@ void MetaRunner::work_soon() {
 void MetaRunner::tick() {
     if (worker_ == nullptr || !planning_ || !leading_ || ticking_) return;
     work_soon();
-    const auto timer = worker_->call_later(kTick, [this] {
+    const auto again = [this] {
         ticking_ = false;
         tick();
-    });
-    ticking_ = timer.ok();
+    };
+    if (all_heard_) worker_->runner().at_next_tick(again);
+    ticking_ = all_heard_ || worker_->call_later(kTick, again).ok();
     if (!ticking_)
         log_.error({"meta_timer_failed",
                     "cannot schedule the meta leader's timer; replica placement and failure "
@@ -259,7 +263,15 @@ void MetaRunner::end_incarnations(Time now) {
     const auto contact = [&](NodeId node, Incarnation incarnation) {
         return contact_of(node, incarnation, now);
     };
-    for (const IncarnationDown& down : incarnations_down(state_, reports_(), contact)) {
+    const std::vector<TableGranter::Report> reports = reports_();
+    const auto heard = [&](const TableGranter::Report& report) {
+        const MetaNode* known = state_.node(report.node);
+        if (known == nullptr || !known->up()) return true;
+        return report.incarnation == known->running && report.unheard < kSuspectAfter &&
+               contact(report.node, known->running).ago < kSuspectAfter;
+    };
+    all_heard_ = !reports.empty() && std::ranges::all_of(reports, heard);
+    for (const IncarnationDown& down : incarnations_down(state_, reports, contact)) {
         const NodeId node = node_of(down.incarnation);
         const auto [last, first] = ended_at_.try_emplace(node, now);
         if (!first && now < last->second + kAgain) continue;

@@ -139,6 +139,7 @@ class MetaRunner final : public StateMachine {
     bool planning_ = false;
     bool leading_ = false;
     bool ticking_ = false;
+    bool all_heard_ = false;  // every running node has asked for its lease lately
     bool working_soon_ = false;
     std::vector<Applied> answers_;  // of this turn
     std::function<void(LogIndex)> obeyed_;

@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kStartEvery{50};
 constexpr std::chrono::seconds kStartFor{2};
-constexpr std::chrono::milliseconds kContactEvery{100};
 constexpr std::chrono::seconds kSilenceMax{2};  // two election timeouts
 
 std::vector<link::Member> members_of(const Arrival& arrival) {
@@ -292,11 +291,7 @@ void NodeControl::watch_contact() {
         const std::lock_guard lock(mutex_);
         view_.contact(clock_.now());
     }
-    const auto timer =
-        host_.worker_of(kMetaGroup).call_later(kContactEvery, [this] { watch_contact(); });
-    if (!timer.ok())
-        log_.error({"liveness_timer_failed",
-                    "cannot schedule the liveness timer; treating this node as partitioned"});
+    host_.worker_of(kMetaGroup).runner().at_next_tick([this] { watch_contact(); });
 }
 
 void NodeControl::stop_waiting() {

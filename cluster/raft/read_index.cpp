@@ -48,6 +48,12 @@ void RaftNode::confirm_reads() {
 // for by the next regular heartbeat.
 void RaftNode::send_read_round() {
     if (reads_.empty() || reads_.front().id <= read_round_) return;
+    // Where all are asked anyway, the round is the heartbeat that would be due next.
+    const bool all = !options_.narrow_rounds && configuration().learners.empty();
+    if (all && heartbeat_elapsed_ticks_ > 0) {
+        heartbeat_elapsed_ticks_ = 0;
+        return send_heartbeats();
+    }
     read_round_ = last_read_;
     narrow_ = options_.narrow_rounds && quick_quorum();
     for (const auto& [replica, progress] : progress_) {

@@ -195,8 +195,8 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
 
 void ClusterNodes::make_leases(NodeId self) {
     const auto send = [this](NodeId to, const std::string& item) {
-        // A lost one is asked for again.
-        (void)links_->offer({to, TrafficClass::Consensus}, as_bytes(item));
+        // It leaves with the worker's turn. A lost one is asked for again.
+        (void)links_->gather({to, TrafficClass::Consensus}, as_bytes(item));
     };
     meta_lease_ = std::make_unique<TableLease>(kMetaGroup, self, clock_, send);
     meta_lease_->on_made = [this](LogIndex index) { meta_.made(index); };
@@ -254,7 +254,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     begin(kWildcardsGroup, *wildcards_lease_);
     for (uint32_t worker = 0; worker < host_->workers(); ++worker) {
         const WorkerId id(static_cast<uint16_t>(worker));
-        host_->worker(id).post_reserved([this, id] { tick(id); });
+        host_->worker(id).post_reserved([this, id] { tick(id, 0); });
     }
     return *incarnation;
 }
@@ -267,7 +267,7 @@ std::chrono::nanoseconds ClusterNodes::disk_delay(WorkerId worker) const {
     return std::chrono::nanoseconds(0);
 }
 
-void ClusterNodes::tick(WorkerId worker) {
+void ClusterNodes::tick(WorkerId worker, uint32_t count) {
     const MetaView meta = meta_.view();
     disk_delays_[worker.value()].store(disk_delay(worker));
     const NodeCondition condition = this->condition();
@@ -276,18 +276,14 @@ void ClusterNodes::tick(WorkerId worker) {
         steward->judge(condition);
         steward->tick(*meta.state, meta.applied);
     }
+    const bool renew = count % TableLease::kRenewTicks == 0;
+    if (host_->worker_of(kWildcardsGroup).id() == worker) wildcards_lease_->tick(renew);
     if (host_->worker_of(kMetaGroup).id() == worker) {
-        meta_lease_->tick();
+        meta_lease_->tick(renew);
         const Group* group = host_->group(kMetaGroup);
         meta_leader_.store(group != nullptr ? node_of(group->leader()) : NodeId());
     }
-    const auto timer = host_->worker(worker).call_later(kTick, [this, worker] { tick(worker); });
-    if (!timer.ok()) {
-        log_.error({"maintenance_timer_failed",
-                    "cannot schedule the maintenance timer: too many timers; Raft group "
-                    "maintenance stops until the node restarts"},
-                   {{"worker", worker.value()}});
-    }
+    host_->worker(worker).runner().at_next_tick([this, worker, count] { tick(worker, count + 1); });
 }
 
 void ClusterNodes::lease_arrived(NodeId from, std::string item) {

@@ -72,8 +72,6 @@ class ClusterNodes final : public Membership, private TableLeases {
     uint64_t refused() const override { return office_.refused() + group_post_.refused(); }
 
   private:
-    static constexpr std::chrono::milliseconds kTick{100};
-
     MetaAsker& asker() override { return control_->asker(); }
     [[nodiscard]] bool valid() const override;
     // These three from any thread.
@@ -97,8 +95,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     void lease_arrived(NodeId from, std::string item);
     void peers_changed(const std::vector<PeerState>& peers);
     void report(const MetaCommandBody& command);
-    // On each worker, for ever.
-    void tick(WorkerId worker);
+    // On each worker, with each tick of its groups.
+    void tick(WorkerId worker, uint32_t count);
     // How long the disk lets this worker wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay(WorkerId worker) const;
     // Groups that this node leads and another could take over; none when all nodes stop at once.

@@ -168,7 +168,8 @@ void TableLease::arrived(NodeId from, std::string_view item) {
     drive();
 }
 
-void TableLease::tick() {
+void TableLease::tick(bool renew) {
+    if (renew && !term_) ask(clock_.now(), true);
     drive();
 }
 
@@ -192,13 +193,13 @@ void TableLease::deliver(const std::vector<LeaseAnswer>& answers, BootTime now) 
 }
 
 // A leader that has just changed hears at once: it begins with an entry, which is then shown.
-void TableLease::ask(BootTime now) {
+void TableLease::ask(BootTime now, bool early) {
     if (!holder_ || group_ == nullptr) return;
     const ReplicaId leader = group_->leader();
     if (leader.value() == 0) return;
     const NodeId to = node_of(leader);
     if (to == node_ && !term_) return;  // it leads, and may not say so yet
-    const std::optional<LeaseRequest> asked = holder_->request(now);
+    const std::optional<LeaseRequest> asked = holder_->request(now, early);
     if (!asked) return;
     if (to == node_) {
         request(*asked, now);
@@ -254,7 +255,8 @@ void TableLease::tell_made(BootTime now) {
 void TableLease::drive() {
     const BootTime now = clock_.now();
     if (term_) take_members(now);
-    ask(now);
+    // A leader renews its own in the rounds that others need.
+    ask(now, term_ && granter_.wants_round());
     if (!term_) return;
     begin_round();
     tell_made(now);

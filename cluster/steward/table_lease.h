@@ -69,7 +69,10 @@ class TableLease {
     // again after a start.
     void down(Incarnation incarnation);
     void arrived(NodeId from, std::string_view item);
-    void tick();
+    // `renew`: ask now, if somewhat early. Both leases that are told so with the same tick, every
+    // kRenewTicks, share their messages from then on.
+    void tick(bool renew = false);
+    static constexpr uint32_t kRenewTicks = 4;
 
     // These are to be taken out of the group, and no others: no lease for them any more. Those of
     // the call before that stay after all get leases again.
@@ -103,7 +106,7 @@ class TableLease {
     [[nodiscard]] std::set<NodeId> named_since_commit() const;
     [[nodiscard]] std::set<NodeId> staying() const;
     void take_members(BootTime now);
-    void ask(BootTime now);
+    void ask(BootTime now, bool early);
     void begin_round();
     void round_ended(uint64_t round, bool confirmed);
     void request(const LeaseRequest& request, BootTime now);

@@ -32,7 +32,8 @@ bool OwnerGate::open(uint64_t token, bool witnessed) {
     Open entry;
     // The mutant lets a publish join the round that was under way when it was read.
     if (mutated(RuleMutant::OldConfirmation) && round_) entry.confirmation = Confirmation::Begun;
-    if (witnessed || mutated(RuleMutant::AnswerUnconfirmed)) entry.confirmation = Confirmation::Done;
+    if (witnessed || mutated(RuleMutant::AnswerUnconfirmed))
+        entry.confirmation = Confirmation::Done;
     if (!open_.emplace(token, entry).second) return false;
     if (entry.confirmation == Confirmation::Wanted) ++wanted_;
     return true;

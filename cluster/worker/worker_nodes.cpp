@@ -133,7 +133,8 @@ void WorkerNodes::receive(const WorkerParcel& parcel) {
         const bool may_act = table_holds();
         for (const StreamParcel& stream : parcel.streams) {
             const bool ready = may_act && !owner_.backlogged(stream.shard);
-            streams_.arrived(parcel.from, {from, stream.loop}, stream, ready, rounds_.witnessed(stream.shard));
+            streams_.arrived(parcel.from, {from, stream.loop}, stream, ready,
+                             rounds_.witnessed(stream.shard));
         }
     }
     rounds_.end_parcel();

@@ -91,8 +91,8 @@ class StreamDesk {
     // A destination has heard this shard with a higher term: nothing of this one is answered.
     void stale(ShardId shard, Term term);
     void round(ShardId shard, uint64_t round, bool confirmed);
-    // Within StreamDeskHost::distribute or hand_over: the item's shard, if a witness would save it a
-    // round.
+    // Within StreamDeskHost::distribute or hand_over: the item's shard, if a witness would save it
+    // a round.
     [[nodiscard]] std::optional<ShardId> wants_witness() const;
     // A destination is asked for one, with the token that this returns. Requires: wants_witness().
     [[nodiscard]] uint64_t await_witness();

@@ -17,7 +17,6 @@ namespace {
 using cluster::kMetaGroup;
 using cluster::kWildcardsGroup;
 
-constexpr std::chrono::milliseconds kTick{100};
 constexpr Micros kReportFor_us = 5 * kSecond_us;
 constexpr uint64_t kClusterId = 7;
 
@@ -197,7 +196,7 @@ void Process::started(Incarnation incarnation) {
     begin(kWildcardsGroup, wildcards_lease_);
     for (uint32_t w = 0; w < workers_.size(); ++w) {
         workers_[w]->worker().post_reserved([this, w, incarnation] {
-            tick(w);
+            tick(w, 0);
             routers_[w]->set_incarnation(incarnation);
             routers_[w]->start_serving();
         });
@@ -221,7 +220,7 @@ void Process::started(Incarnation incarnation) {
 }
 
 // As ClusterNodes::tick.
-void Process::tick(uint32_t worker) {
+void Process::tick(uint32_t worker, uint32_t count) {
     const cluster::MetaView meta = meta_.view();
     const cluster::NodeCondition condition = this->condition();
     for (auto& [group, steward] : stewards_) {
@@ -229,11 +228,12 @@ void Process::tick(uint32_t worker) {
         steward->judge(condition);
         steward->tick(*meta.state, meta.applied);
     }
-    if (kMetaGroup.value() % workers_.size() == worker) meta_lease_.tick();
+    const bool renew = count % cluster::TableLease::kRenewTicks == 0;
+    if (kWildcardsGroup.value() % workers_.size() == worker) wildcards_lease_.tick(renew);
+    if (kMetaGroup.value() % workers_.size() == worker) meta_lease_.tick(renew);
     if (worker == 0) count_routes();
-    const auto timer =
-        workers_[worker]->worker().call_later(kTick, [this, worker] { tick(worker); });
-    ASSERT(timer.ok(), "there is room for a timer");
+    workers_[worker]->worker().runner().at_next_tick(
+        [this, worker, count] { tick(worker, count + 1); });
 }
 
 void Process::count_routes() {

@@ -126,7 +126,7 @@ class Process final : public LinkEnds,
     void look_around();
     void form();
     void started(Incarnation incarnation);
-    void tick(uint32_t worker);
+    void tick(uint32_t worker, uint32_t count);
     void count_routes();
     void look();
     void learn_peers(const cluster::MetaState& meta);
