@@ -8,6 +8,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
+#include "storage/keys.h"
 #include "storage/records.h"
 
 namespace quorate::storage {
@@ -167,10 +168,33 @@ void MemoryRecords::flip_bit(Random& random) {
 
 // MemoryStateStore.
 
+namespace {
+
+bool hint_is_true(const MemoryRecords::Map& map, const StateChange& change) {
+    if (change.is_new) return !map.contains(change.key);
+    if (!change.run) return true;
+    const auto numbered = [&change](uint64_t number) {
+        std::string key(change.key.substr(0, change.key.size() - sizeof(uint64_t)));
+        append_key_u64(key, number);
+        return key;
+    };
+    const std::string first = numbered(change.run->first);
+    const std::string end = numbered(change.run->first + change.run->count);
+    if (first < change.key || end > change.value) return false;
+    return std::all_of(map.lower_bound(change.key), map.lower_bound(change.value),
+                       [&](const auto& record) {
+                           const std::string& key = record.first;
+                           return key.size() == first.size() && key >= first && key < end;
+                       });
+}
+
+}  // namespace
+
 Status MemoryStateStore::write(const StateBatch& batch) {
     const std::lock_guard lock(mutex_);
     records_.begin_write();
     batch.for_each([&](const StateChange& change) {
+        if (!hint_is_true(records_.map(), change)) ++false_hints_;
         switch (change.op) {
             case StateOp::Put: {
                 std::string stored;

@@ -88,9 +88,15 @@ class MemoryStateStore final : public StateStore {
     void flip_bit(Random& random);
     // All records, framed as stored: two stores with equal contents are equal here.
     [[nodiscard]] uint64_t digest() const;
+    // Changes whose hint was not true. This store ignores hints; the one on RocksDB relies on them.
+    [[nodiscard]] uint64_t false_hints() const {
+        const std::lock_guard lock(mutex_);
+        return false_hints_;
+    }
 
   private:
     mutable std::mutex mutex_;
+    uint64_t false_hints_ = 0;
     MemoryRecords records_;  // those that can be taken back: since the last flush
 };
 

@@ -263,7 +263,8 @@ class RocksEngine::Impl {
     }
 
     [[nodiscard]] StorageUsage usage() const {
-        StorageUsage usage{.cache_bytes = cache_->GetUsage()};
+        StorageUsage usage{.write_buffer_bytes = state_->buffer_bytes(),
+                           .cache_bytes = cache_->GetUsage()};
         for (rocksdb::DB* db : databases_) {
             uint64_t bytes = 0;
             db->GetIntProperty(rocksdb::DB::Properties::kSizeAllMemTables, &bytes);
@@ -362,7 +363,9 @@ class RocksEngine::Impl {
     }
 
     Status open_state() {
-        rocksdb::Options options = base_options(env_.get(), cache_, options_.state_memtable_bytes);
+        // Three memtables and the write-back buffer share the memory of three write buffers.
+        const std::size_t share = options_.state_memtable_bytes / 4 * 3;
+        rocksdb::Options options = base_options(env_.get(), cache_, share);
         options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                                          deep_compression()};
         auto listener = std::make_shared<Listener>(counts_, options_);
@@ -377,7 +380,7 @@ class RocksEngine::Impl {
         options.listeners.push_back(std::move(listener));
         Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "state");
         if (!db) return db.error();
-        state_ = std::make_unique<RocksStateStore>(std::move(*db), counts_);
+        state_ = std::make_unique<RocksStateStore>(std::move(*db), counts_, share);
         return {};
     }
 

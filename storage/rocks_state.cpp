@@ -90,18 +90,19 @@ Error rocks_error(const char* what, const rocksdb::Status& status) {
     return Error{code, std::string(what) + ": " + status.ToString()};
 }
 
-RocksStateStore::RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts)
+RocksStateStore::RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts,
+                                 std::size_t buffer_bytes_max)
     : db_(std::move(db)),
       counts_(counts),
-      gathered_([this](auto changes) { return write_through(changes); }) {}
+      buffer_(buffer_bytes_max, [this](auto changes) { return write_through(changes); }) {}
 
 // RocksDB flushes when it is closed. What cannot be written is replayed at the next start.
 RocksStateStore::~RocksStateStore() {
-    (void)gathered_.pass_on_all();
+    (void)buffer_.write_back_all();
 }
 
 Status RocksStateStore::write(const StateBatch& batch) {
-    return gathered_.add(batch);
+    return buffer_.add(batch);
 }
 
 Status RocksStateStore::write_through(std::span<const StateChange> changes) {
@@ -109,6 +110,7 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
     for (const StateChange& change : changes)
         bytes += change.key.size() + change.value.size() + kFrameBytes + 16;
     rocksdb::WriteBatch out(bytes);
+    uint64_t ranges = 0;
     for (const StateChange& change : changes) {
         switch (change.op) {
             case StateOp::Put:
@@ -119,6 +121,7 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
                 break;
             case StateOp::RemoveRange:
                 out.DeleteRange(change.key, change.value).PermitUncheckedError();
+                ++ranges;
                 break;
         }
     }
@@ -127,12 +130,28 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
     // No insert hint per batch: with two workers writing at once RocksDB 7.8 inserts out of order
     // and fails its own assertions (a crash test of the whole broker found it).
     const rocksdb::Status status = db_->Write(options, &out);
-    if (status.ok()) return {};
-    return counted(StorageOp::Write, rocks_error("writing state", status));
+    if (!status.ok()) return counted(StorageOp::Write, rocks_error("writing state", status));
+    return limit_range_deletions(ranges);
+}
+
+// RocksDB has an option for this from version 8.5 on.
+Status RocksStateStore::limit_range_deletions(uint64_t added) {
+    if (range_deletions_.fetch_add(added) + added < kRangeDeletionsMax) return {};
+    // With all memtables waiting for their flush, writes would stop. A later write tries again.
+    uint64_t waiting = 0;
+    db_->GetIntProperty(rocksdb::DB::Properties::kNumImmutableMemTable, &waiting);
+    if (waiting > 0 || range_deletions_.exchange(0) < kRangeDeletionsMax) return {};
+    rocksdb::FlushOptions options;
+    options.wait = false;
+    options.allow_write_stall = true;
+    const rocksdb::Status status = db_->Flush(options);
+    if (!status.ok()) return rocks_error("flushing state", status);
+    return {};
 }
 
 Result<bool> RocksStateStore::get(std::string_view key, std::string& value) const {
-    if (Status passed = gathered_.pass_on(key, key); !passed) return passed.error();
+    if (const Lookup buffered = buffer_.find(key, value); buffered != Lookup::Unknown)
+        return buffered == Lookup::Found;
     rocksdb::PinnableSlice stored;
     const rocksdb::Status status =
         db_->Get(rocksdb::ReadOptions(), db_->DefaultColumnFamily(), key, &stored);
@@ -151,7 +170,7 @@ Error RocksStateStore::counted(StorageOp op, Error error) const {
 
 std::unique_ptr<StateCursor> RocksStateStore::cursor(std::string_view from,
                                                      std::string_view to) const {
-    return std::make_unique<RocksCursor>(*db_, counts_, from, to, gathered_.pass_on(from, to));
+    return std::make_unique<RocksCursor>(*db_, counts_, from, to, buffer_.write_back(from, to));
 }
 
 Status RocksStateStore::drop(const std::string& prefix) {
@@ -184,7 +203,8 @@ Status RocksStateStore::reclaim() {
 
 Status RocksStateStore::flush() {
     if (Status reclaimed = reclaim(); !reclaimed) return reclaimed;
-    if (Status passed = gathered_.pass_on_all(); !passed) return passed;
+    if (Status passed = buffer_.write_back_all(); !passed) return passed;
+    range_deletions_ = 0;
     rocksdb::FlushOptions options;
     options.allow_write_stall = true;
     const rocksdb::Status status = db_->Flush(options);
@@ -218,7 +238,7 @@ uint64_t RocksStateStore::approximate_bytes() const {
     uint64_t memory = 0;
     db_->GetIntProperty(rocksdb::DB::Properties::kEstimateLiveDataSize, &tables);
     db_->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &memory);
-    return tables + memory;
+    return tables + memory + buffer_.bytes();
 }
 
 }  // namespace quorate::storage

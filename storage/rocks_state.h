@@ -1,13 +1,15 @@
 // The StateStore on RocksDB: one column family, no write-ahead log.
 #pragma once
 
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
-#include "storage/memtable/gathered_changes.h"
+#include "storage/memtable/write_back_buffer.h"
 #include "storage/state_store.h"
 
 namespace rocksdb {
@@ -26,7 +28,11 @@ enum class StorageOp : uint8_t;
 // *Thread*, *Errors*: as StateStore. *Owner*: RocksEngine; the counts outlive it.
 class RocksStateStore final : public StateStore {
   public:
-    RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts);
+    // A memtable with so many range deletions is flushed: each new one makes a read sort them all.
+    static constexpr uint64_t kRangeDeletionsMax = 1024;
+
+    RocksStateStore(std::unique_ptr<rocksdb::DB> db, StorageCounts& counts,
+                    std::size_t buffer_bytes_max);
     ~RocksStateStore() override;
 
     [[nodiscard]] Status write(const StateBatch& batch) override;
@@ -38,15 +44,18 @@ class RocksStateStore final : public StateStore {
     [[nodiscard]] uint64_t approximate_bytes() const override;
     // See RocksEngine::compact_soon.
     [[nodiscard]] Status compact_soon();
+    [[nodiscard]] std::size_t buffer_bytes() const { return buffer_.bytes(); }
 
   private:
     [[nodiscard]] Error counted(StorageOp op, Error error) const;
     [[nodiscard]] Status write_through(std::span<const StateChange> changes);
+    [[nodiscard]] Status limit_range_deletions(uint64_t added);
     [[nodiscard]] Status reclaim();
 
     std::unique_ptr<rocksdb::DB> db_;
     StorageCounts& counts_;
-    mutable GatheredChanges gathered_;
+    mutable WriteBackBuffer buffer_;
+    std::atomic<uint64_t> range_deletions_{0};  // since the last flush that was asked for
     std::mutex reclaim_mutex_;  // one flush at a time gives space back, and others wait for that
     std::mutex dropped_mutex_;
     std::vector<std::string> dropped_;  // prefixes, since the last flush

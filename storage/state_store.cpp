@@ -11,6 +11,8 @@ namespace {
 
 // In front of each change: [op u8][key size u32][value size u32], then key and value.
 constexpr std::size_t kHeadBytes = 9;
+// In the op of a put: the key is new. In that of a range: [first u64][count u64] follow the value.
+constexpr unsigned kHintFlag = 0x80;
 
 void write_u32(char* at, std::size_t value) {
     ASSERT(value <= std::numeric_limits<uint32_t>::max(), "a key or value of 4 GiB");
@@ -62,6 +64,14 @@ void StateBatch::put(std::string_view key, std::string_view value) {
     put_parts(key, {&value, 1});
 }
 
+void StateBatch::flag_hint(std::size_t at) {
+    buffer_[at] = static_cast<char>(static_cast<uint8_t>(buffer_[at]) | kHintFlag);
+}
+
+void StateBatch::put_new(std::string_view key, std::string_view value) {
+    put_new_with(key, [value](RecordWriter& out) { out.raw(value); });
+}
+
 void StateBatch::put_parts(std::string_view key, std::span<const std::string_view> value) {
     const std::size_t at = begin_put(key);
     for (const std::string_view part : value) {
@@ -85,6 +95,16 @@ void StateBatch::remove_range(std::string_view from, std::string_view to) {
     }
     end_put(at);
     buffer_[at] = static_cast<char>(StateOp::RemoveRange);
+}
+
+void StateBatch::remove_range(std::string_view from, std::string_view to, KeyRun run) {
+    ASSERT(from.size() >= sizeof(uint64_t), "a run of keys without a number");
+    const std::size_t at = buffer_.size();
+    remove_range(from, to);
+    flag_hint(at);
+    RecordWriter writer(buffer_);
+    writer.u64(run.first);
+    writer.u64(run.count);
 }
 
 void StateBatch::clear() {
@@ -115,11 +135,16 @@ uint64_t StateBatch::digest(Mark since, uint64_t seed) const {
 StateChange StateBatch::take_change(std::string_view& rest) {
     RecordReader reader(rest);
     StateChange change;
-    change.op = static_cast<StateOp>(reader.u8());
+    const unsigned op = reader.u8();
+    change.op = static_cast<StateOp>(op & ~kHintFlag);
     const uint32_t key_size = reader.u32();
     const uint32_t value_size = reader.u32();
     change.key = reader.raw(key_size);
     change.value = reader.raw(value_size);
+    if ((op & kHintFlag) != 0) {
+        change.is_new = change.op == StateOp::Put;
+        if (!change.is_new) change.run = KeyRun{reader.u64(), reader.u64()};
+    }
     ASSERT(!reader.failed(), "a batch reads back what it wrote");
     rest = reader.rest();
     return change;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,10 +18,20 @@ namespace quorate::storage {
 
 enum class StateOp : uint8_t { Put, Remove, RemoveRange };
 
+// The keys that equal a range's first key but for their last eight bytes, which are a big-endian
+// number in [first, first + count).
+struct KeyRun {
+    uint64_t first = 0;
+    uint64_t count = 0;
+};
+
 struct StateChange {
     StateOp op = StateOp::Put;
-    std::string_view key;    // of a range: its first key
-    std::string_view value;  // of a range: the key after its last
+    std::string_view key{};    // of a range: its first key
+    std::string_view value{};  // of a range: the key after its last
+    // Hints, which save a store work. They must be true, and are no part of the digest.
+    bool is_new = false;          // of a put: the key does not exist
+    std::optional<KeyRun> run{};  // of a range: they lie in it, and it holds no other keys
 };
 
 // Changes in the order they were made, in one flat buffer that keeps its memory over `clear()`.
@@ -46,10 +57,22 @@ class StateBatch {
         write(writer);
         end_put(at);
     }
+    // Like `put` and `put_with`. Requires: the key does not exist. If it is removed soon, the store
+    // need not write anything.
+    void put_new(std::string_view key, std::string_view value);
+    template <typename Write>
+    void put_new_with(std::string_view key, Write&& write) {
+        const std::size_t at = buffer_.size();
+        put_with(key, write);
+        flag_hint(at);
+    }
     void remove(std::string_view key);
     // All keys in [from, to). An empty `to` means: to the end of the prefix. A range costs the same
     // however many keys it holds, but slows later reads nearby: use it in coarse steps.
     void remove_range(std::string_view from, std::string_view to);
+    // The same, and cheap however short it is. Requires: `from` ends with a number of eight bytes;
+    // the run lies in the range, and no other key of the range exists.
+    void remove_range(std::string_view from, std::string_view to, KeyRun run);
 
     [[nodiscard]] bool empty() const { return count_ == 0; }
     [[nodiscard]] std::size_t count() const { return count_; }
@@ -84,6 +107,7 @@ class StateBatch {
   private:
     std::size_t begin_put(std::string_view key);
     void end_put(std::size_t at);
+    void flag_hint(std::size_t at);
     static StateChange take_change(std::string_view& rest);
 
     std::string prefix_;

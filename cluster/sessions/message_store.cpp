@@ -28,7 +28,7 @@ BodyId MessageStore::add(std::string_view message, storage::StateBatch& batch) {
     body.bytes = static_cast<uint32_t>(message.size());
     bytes_ += body.bytes;
     cache(id, body, message);
-    batch.put_with(body_key(id), [&](RecordWriter& out) {
+    batch.put_new_with(body_key(id), [&](RecordWriter& out) {
         out.u8(kVersion);
         out.raw(message);
     });
@@ -83,7 +83,8 @@ void MessageStore::end_entry(storage::StateBatch& batch) {
         while (to < dead_.size() && dead_[to] == dead_[to - 1].next())
             ++to;
         if (to - from >= kRangeFrom) {
-            batch.remove_range(body_key(dead_[from]), body_key(dead_[to - 1].next()));
+            batch.remove_range(body_key(dead_[from]), body_key(dead_[to - 1].next()),
+                               {dead_[from].value(), to - from});
         } else {
             for (std::size_t i = from; i < to; ++i)
                 batch.remove(body_key(dead_[i]));

@@ -63,8 +63,8 @@ OutboxNumber Outbox::put(const OutboxTarget& name, OutboxEntry entry, storage::S
     ++target.next;
     mark_dirty(name, target);
     account(entry, true);
-    batch.put_with(key_of(Family::OutboxEntry, name, number),
-                   [&](RecordWriter& out) { write_entry(out, name, number, entry); });
+    batch.put_new_with(key_of(Family::OutboxEntry, name, number),
+                       [&](RecordWriter& out) { write_entry(out, name, number, entry); });
     target.entries.emplace_hint(target.entries.end(), number, std::move(entry));
     return number;
 }

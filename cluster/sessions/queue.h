@@ -123,6 +123,10 @@ class SessionQueue {
     void for_each(MessageNumber from, Visit&& visit) const;
 
     // Storage: what the holder must remove from the store.
+    // The store has no entry below this number.
+    [[nodiscard]] MessageNumber stored_from() const {
+        return active().side ? MessageNumber(1) : freed_to_;
+    }
     // Settled entries before first_unacked are removed by ranges, others one by one.
     [[nodiscard]] std::vector<MessageNumber> take_holes();
     // [from, to) once enough has gathered, or when `now` says so; nothing otherwise. The same for

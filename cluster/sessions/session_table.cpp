@@ -93,8 +93,11 @@ void SessionTable::erase(Session& session, storage::StateBatch& batch) {
         batch.remove(session_key(Family::Cursor, id).view());
         batch.remove(session_key(Family::Received, id).view());
         if (session.durable->queue.next() > first_number_) {
+            const SessionQueue& queue = session.durable->queue;
+            const uint64_t from = queue.stored_from().value();
             batch.remove_range(entry_key(id, MessageNumber()).view(),
-                               entry_key(after, MessageNumber()).view());
+                               entry_key(after, MessageNumber()).view(),
+                               {from, queue.next().value() - from});
         }
         for (const auto& [filter, subscription] : session.durable->subscriptions) {
             batch.remove(session_key(Family::Subscription, id).last_text(filter).view());
@@ -156,8 +159,8 @@ void SessionTable::free_queue(Session& session, bool now, storage::StateBatch& b
         MessageNumber from = freed->first;
         const auto remove_to = [&](MessageNumber to) {
             if (from >= to) return;
-            batch.remove_range(entry_key(session.id, from).view(),
-                               entry_key(session.id, to).view());
+            batch.remove_range(entry_key(session.id, from).view(), entry_key(session.id, to).view(),
+                               {from.value(), to.value() - from.value()});
         };
         queue.for_each(from, [&](MessageNumber straggler, const QueuedMessage&) {
             if (straggler >= freed->second) return false;

@@ -129,8 +129,8 @@ MessageNumber SharedGroups::push(SharedGroup& group, const GroupMessage& message
     ++messages_;
     group.messages.emplace_hint(group.messages.end(), number, message);
     mark(group);
-    batch.put_with(message_key(group.id, number).view(),
-                   [&](RecordWriter& out) { write_message(out, message); });
+    batch.put_new_with(message_key(group.id, number).view(),
+                       [&](RecordWriter& out) { write_message(out, message); });
     return number;
 }
 

@@ -221,7 +221,8 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     const std::string_view record = message.record.text();
     if (body.value() != 0) bodies_.hold(body);
     const MessageNumber number = queue.push(std::move(message));
-    batch_->put(StateKey(Family::Entry).u64(session.id.value()).u64(number.value()).view(), record);
+    batch_->put_new(StateKey(Family::Entry).u64(session.id.value()).u64(number.value()).view(),
+                    record);
     ++queued_messages_;
     ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;

@@ -34,6 +34,8 @@ void Harness::apply_bytes(std::string_view command, bool checked) {
     REQUIRE(state_->apply(now, command, batch, actions).ok());
     state_->end_entry(batch);
     REQUIRE(store_.write(batch).ok());
+    REQUIRE(store_.false_hints() == 0);
+    if (on_batch) on_batch(batch);
 
     Actions ignored;
     storage::StateBatch twin_batch;

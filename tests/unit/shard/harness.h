@@ -2,6 +2,7 @@
 // replicas, and after each entry a third is loaded from the store: all three must agree.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -41,6 +42,7 @@ class Harness {
 
     ClusterTime now{1000};
     Actions actions;
+    std::function<void(const storage::StateBatch&)> on_batch;  // of the first replica
     std::map<Lane, CommandNumber> numbers;
 
   private:

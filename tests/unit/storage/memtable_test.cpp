@@ -6,7 +6,6 @@
 
 #include "storage/keys.h"
 #include "storage/memory_stores.h"
-#include "storage/memtable/gathered_changes.h"
 #include "storage/rocks_engine.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/storage/temp_dir.h"
@@ -33,7 +32,7 @@ std::unique_ptr<RocksEngine> open_in(const quorate::test::TempDir& dir) {
     return std::move(*engine);
 }
 
-TEST_CASE("gathered changes read as if each had been written, also after a close") {
+TEST_CASE("buffered changes read as if each had been written, also after a close") {
     const quorate::test::TempDir dir;
     auto engine = open_in(dir);
     MemoryStateStore model;
@@ -68,24 +67,6 @@ TEST_CASE("gathered changes read as if each had been written, also after a close
     }
     engine.reset();
     CHECK(content(open_in(dir)->state(), "") == content(model, ""));
-}
-
-TEST_CASE("of a key that is written all the time little goes on, and what is refused stays") {
-    std::size_t written = 0;
-    Status outcome;
-    GatheredChanges gathered([&](std::span<const StateChange> changes) {
-        written += outcome.ok() ? changes.size() : 0;
-        return outcome;
-    });
-    StateBatch batch;
-    batch.put("applied", "1");
-    for (int i = 0; i < 100; ++i)
-        REQUIRE(gathered.add(batch).ok());
-    outcome = Error{ErrorCode::Io, "no"};
-    CHECK_FALSE(gathered.pass_on_all().ok());
-    outcome = {};
-    CHECK(gathered.pass_on_all().ok());
-    CHECK(written == 1);
 }
 
 }  // namespace

@@ -1,0 +1,80 @@
+// The net effect of a sequence of state changes: the last value of each key, and what to remove.
+//
+// A key that was put as new and is removed again leaves nothing behind. A range that names its keys
+// becomes removals of single keys when few of them can be in the database: after each range
+// deletion, RocksDB's next read sorts all those of the memtable again.
+//
+// Thread: one at a time. Owner: WriteBackBuffer. Errors: none.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "storage/state_store.h"
+
+namespace quorate::storage {
+
+enum class Lookup : uint8_t { Found, Removed, Unknown };
+
+class PendingChanges {
+  public:
+    // Up to so many keys of a range are removed one by one.
+    static constexpr uint64_t kSingleRemovalsMax = 64;
+
+    // Requires of a range: an upper bound.
+    void apply(const StateChange& change);
+    void clear();
+
+    // Sets `value` only when found. Unknown: the database has the answer.
+    [[nodiscard]] Lookup find(std::string_view key, std::string& value) const;
+    // Whether a key in [from, to) is affected; an empty `to` means: to the end.
+    [[nodiscard]] bool overlaps(std::string_view from, std::string_view to) const;
+    // The ranges, then the keys in order. The views die with the next change.
+    [[nodiscard]] std::vector<StateChange> list() const;
+
+    // Keys and ranges.
+    [[nodiscard]] std::size_t size() const { return records_.size() + ranges_.size(); }
+    // The keys among them that were put as new.
+    [[nodiscard]] std::size_t new_keys() const { return new_keys_; }
+    // Of memory, with an estimate for the containers.
+    [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+  private:
+    struct Record {
+        mutable std::string bytes;  // the key, which never changes, then the value
+        uint32_t key_size = 0;
+        mutable bool removed = false;
+        bool is_new = false;  // so removing it needs no tombstone
+
+        [[nodiscard]] std::string_view key() const { return {bytes.data(), key_size}; }
+        [[nodiscard]] std::string_view value() const {
+            return std::string_view(bytes).substr(key_size);
+        }
+    };
+    struct ByKey {
+        using is_transparent = void;
+        bool operator()(const Record& a, const Record& b) const { return a.key() < b.key(); }
+        bool operator()(const Record& a, std::string_view b) const { return a.key() < b; }
+        bool operator()(std::string_view a, const Record& b) const { return a < b.key(); }
+    };
+    using Records = std::set<Record, ByKey>;
+
+    void change_key(const StateChange& change);
+    Records::iterator erase(Records::iterator at);
+    // False, and nothing is changed, when too many of its keys may be in the database.
+    [[nodiscard]] bool remove_singly(const StateChange& range);
+    void remove_range(std::string_view from, std::string_view to);
+
+    Records records_;                                         // newer than any range around them
+    std::map<std::string, std::string, std::less<>> ranges_;  // from -> to; they do not touch
+    std::size_t new_keys_ = 0;
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace quorate::storage
