@@ -16,8 +16,8 @@ void LogBatch::cut(GroupId group, EntryId base, std::string configuration) {
     changes_.emplace_back(LogCut{group, base, std::move(configuration)});
 }
 
-void LogBatch::hard_state(GroupId group, const HardState& state) {
-    changes_.emplace_back(LogHardState{group, state});
+void LogBatch::hard_state(GroupId group, const HardState& state, bool commit_may_lag) {
+    changes_.emplace_back(LogHardState{group, state, commit_may_lag});
 }
 
 void LogBatch::meta(GroupId group, GroupMeta meta) {

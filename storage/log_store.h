@@ -58,6 +58,9 @@ struct LogCut {
 struct LogHardState {
     GroupId group;
     HardState state;
+    // It need not be stored if only the commit index has moved, and by less than kCommitLagMax.
+    bool commit_may_lag = false;
+    static constexpr uint64_t kCommitLagMax = 16;
 };
 struct LogMeta {
     GroupId group;
@@ -76,7 +79,7 @@ class LogBatch {
     void append(GroupId group, EntryId id, uint8_t kind, SharedBytes data);
     void truncate(GroupId group, LogIndex from);
     void cut(GroupId group, EntryId base, std::string configuration = {});
-    void hard_state(GroupId group, const HardState& state);
+    void hard_state(GroupId group, const HardState& state, bool commit_may_lag = false);
     void meta(GroupId group, GroupMeta meta);
     void remove(GroupId group);
 

@@ -28,6 +28,12 @@ Error corrupt(GroupId group, const std::string& what) {
     return Error{ErrorCode::Corrupt, name_of(group) + ": " + what};
 }
 
+bool only_commit_lags(const HardState& stored, const HardState& now) {
+    return stored.term == now.term && stored.voted_for == now.voted_for &&
+           stored.commit <= now.commit &&
+           now.commit.value() - stored.commit.value() < LogHardState::kCommitLagMax;
+}
+
 // A put of a framed record.
 LogOperation put(std::string key, const std::string& body) {
     LogOperation operation;
@@ -298,6 +304,9 @@ Status LogTable::translate(const LogHardState& change, std::vector<LogOperation>
     Tail& tail = tails_.at(change.group);
     ASSERT(change.state.term >= tail.hard_state.term, "the term of a replica went back");
     tail.hard_state = change.state;
+    if (change.commit_may_lag && tail.written && only_commit_lags(*tail.written, change.state))
+        return {};
+    tail.written = change.state;
     out.push_back(
         put(log_key(change.group, LogRecord::HardState), encode_hard_state(change.state)));
     return {};
@@ -314,6 +323,7 @@ Status LogTable::translate(const LogMeta& change, std::vector<LogOperation>& out
         // Another replica may have been here: nothing that it promised binds this one. What is left
         // of it may be unreadable.
         tail.hard_state = HardState{};
+        tail.written.reset();
         tail.amnesic = false;
         out.push_back(
             put(log_key(change.group, LogRecord::HardState), encode_hard_state(tail.hard_state)));

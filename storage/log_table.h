@@ -85,7 +85,8 @@ class LogTable {
         EntryId last;
         uint64_t chain = 0;
         uint64_t truncations = 0;
-        bool amnesic = false;  // as it was found
+        bool amnesic = false;                // as it was found
+        std::optional<HardState> written{};  // the last record of this run; its commit may lag
     };
     // Where no replica is, or none that can be read.
     struct Vacant {

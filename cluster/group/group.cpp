@@ -197,8 +197,10 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
     }
     if (ready.hard_state) {
         const raft::HardState& state = *ready.hard_state;
-        batch.hard_state(options_.id,
-                         storage::HardState{state.term, state.voted_for, state.commit});
+        // Where followers are not read, the commit index only lets a restart apply entries sooner.
+        const bool commit_may_lag = !options_.tell_commits && !ready.restored;
+        batch.hard_state(options_.id, storage::HardState{state.term, state.voted_for, state.commit},
+                         commit_may_lag);
     }
     count_log_bytes(ready.entries);
     waiting_.push_back(Waiting{ready.persist, std::move(ready.messages_after)});
@@ -206,16 +208,15 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
 }
 
 void Group::seal_pending() {
-    if (!pending_.empty()) sealed_.push_back(std::exchange(pending_, CommandBatch()));
-    while (!sealed_.empty()) {
-        CommandBatch& commands = sealed_.front();
+    while (!sealed_.empty() || !pending_.empty()) {
+        CommandBatch& commands = sealed_.empty() ? pending_ : sealed_.front();
         lead_stamp_ = time();
         const uint32_t count = commands.count();
         const std::size_t bytes = commands.command_bytes();
         const Result<EntryId> id = raft_->propose(commands.seal(lead_stamp_));
         ASSERT(id.ok(), "a leader refused a proposal");
         in_flight_.push_back(InFlight{id->index, bytes, count, context_.clock.now()});
-        sealed_.pop_front();
+        if (!sealed_.empty()) sealed_.pop_front();
     }
     note_oldest();
 }

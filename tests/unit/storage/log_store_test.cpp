@@ -46,6 +46,27 @@ TEST_CASE("a group comes back with its entries, hard state and meta") {
     });
 }
 
+TEST_CASE("a commit index that may lag is stored in steps, a term or a vote at once") {
+    on_each_store([](Subject& subject) {
+        create(subject.store(), 40);
+        const auto stored_after = [&](const HardState& first, const HardState& second) {
+            for (const HardState& state : {first, second}) {
+                LogBatch batch;
+                batch.hard_state(kGroup, state, /*commit_may_lag=*/true);
+                write(subject.store(), batch);
+            }
+            return subject.reopen().load(kGroup).value().hard_state;
+        };
+        const auto state = [](uint64_t term, uint32_t vote, uint64_t commit) {
+            return HardState{Term(term), ReplicaId(vote), LogIndex(commit)};
+        };
+        CHECK(stored_after(state(2, 0, 1), state(2, 0, 16)).commit == LogIndex(1));
+        CHECK(stored_after(state(3, 0, 1), state(3, 0, 17)).commit == LogIndex(17));
+        CHECK(stored_after(state(4, 0, 20), state(4, 2, 20)).voted_for == ReplicaId(2));
+        CHECK(stored_after(state(5, 2, 20), state(6, 2, 20)).term == Term(6));
+    });
+}
+
 TEST_CASE("a gap, or reading beyond the end, is corrupt and not an empty answer") {
     on_each_store([](Subject& subject) {
         create(subject.store(), 3);
