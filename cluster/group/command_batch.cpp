@@ -1,5 +1,7 @@
 #include "cluster/group/command_batch.h"
 
+#include <algorithm>
+
 namespace quorate::cluster {
 namespace {
 
@@ -13,13 +15,14 @@ constexpr std::size_t kHeadBytes = 13;
 CommandBatch::CommandBatch() : buffer_(kHeadBytes, '\0') {}
 
 void CommandBatch::add(std::string_view command) {
+    if (count_ == 0) buffer_.reserve(expected_bytes_);
     RecordWriter(buffer_).text(command);
     ++count_;
     command_bytes_ += command.size();
 }
 
 SharedBytes CommandBatch::seal(ClusterTime time) {
-    constexpr std::size_t kKeepBytes = std::size_t{2} << 20;
+    constexpr std::size_t kExpectedBytesMax = std::size_t{1} << 20;
     std::string head;
     RecordWriter writer(head);
     writer.u8(kVersion);
@@ -27,8 +30,9 @@ SharedBytes CommandBatch::seal(ClusterTime time) {
     writer.u32(count_);
     buffer_.replace(0, kHeadBytes, head);
     SharedBytes data(as_bytes(buffer_));
+    expected_bytes_ = std::min(2 * buffer_.size(), kExpectedBytesMax);
     buffer_.resize(kHeadBytes);
-    if (buffer_.capacity() > kKeepBytes) buffer_.shrink_to_fit();
+    buffer_.shrink_to_fit();
     count_ = 0;
     command_bytes_ = 0;
     return data;

@@ -29,13 +29,14 @@ class CommandBatch {
     [[nodiscard]] std::size_t bytes() const { return buffer_.size(); }
     // Of the commands alone, as they were added.
     [[nodiscard]] std::size_t command_bytes() const { return command_bytes_; }
-    // The entry's data; the batch is empty afterwards and keeps its memory.
+    // The entry's data; the batch is empty afterwards and holds no memory.
     [[nodiscard]] SharedBytes seal(ClusterTime time);
 
   private:
     std::string buffer_;
     uint32_t count_ = 0;
     std::size_t command_bytes_ = 0;
+    std::size_t expected_bytes_ = 0;  // from the last entry: a buffer that grows copies everything
 };
 
 // R4: what every replica has written up to an entry.
