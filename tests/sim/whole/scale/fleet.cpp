@@ -13,7 +13,8 @@ namespace quorate::sim::whole {
 namespace {
 
 constexpr Micros kPatience_us = 30 * kSecond_us;
-constexpr Micros kLookEvery_us = 50'000;
+constexpr Micros kLookEvery_us = kTick_us;
+constexpr Micros kCalm_us = 4 * kSecond_us;
 
 // A local network and fast disks; one loop and one worker a node.
 Plan fleet_plan(uint32_t nodes, uint32_t shards) {
@@ -98,6 +99,16 @@ Micros Fleet::pass_until(const char* what, const std::function<bool()>& reached)
     return stage_.now() - began;
 }
 
+void Fleet::pass_until_calm() {
+    std::vector<uint32_t> last;
+    Micros moved_at = 0;
+    pass_until("leaders that stay", [&] {
+        const std::vector<uint32_t> now = leaders();
+        if (std::exchange(last, now) != now) moved_at = stage_.now();
+        return stage_.now() - moved_at >= kCalm_us;
+    });
+}
+
 LinkRates Fleet::measure(const Work& work) {
     const std::vector<LinkTraffic::OfNode> before = links_.traffic().nodes();
     const Micros began = stage_.now();
@@ -119,17 +130,23 @@ LinkRates Fleet::measure(const Work& work) {
     return out;
 }
 
-bool Fleet::serves() const {
-    std::vector<bool> led(stage_.plan.shards);
-    for (const auto& site : sites_) {
-        Process* process = site->process();
-        if (process == nullptr) continue;
-        if (!site->serves() || !process->leases_valid()) return false;
-        for (uint32_t shard = 0; shard < led.size(); ++shard) {
-            if (process->leads(cluster::group_of(ShardId(shard)))) led[shard] = true;
+std::vector<uint32_t> Fleet::leaders() const {
+    std::vector<uint32_t> out(stage_.plan.shards, kNodesMax);
+    for (uint32_t node = 0; node < sites_.size(); ++node) {
+        Process* process = sites_[node]->process();
+        for (uint32_t shard = 0; process != nullptr && shard < out.size(); ++shard) {
+            if (process->leads(cluster::group_of(ShardId(shard)))) out[shard] = node;
         }
     }
-    return std::find(led.begin(), led.end(), false) == led.end();
+    return out;
+}
+
+bool Fleet::serves() const {
+    for (const auto& site : sites_) {
+        if (site->process() == nullptr) continue;
+        if (!site->serves() || !site->process()->leases_valid()) return false;
+    }
+    return std::ranges::count(leaders(), kNodesMax) == 0;
 }
 
 void Fleet::kill_leader_of(GroupId group) {

@@ -40,6 +40,8 @@ class Fleet {
     void pass(Micros time);
     // Returns how long it took.
     Micros pass_until(const char* what, const std::function<bool()>& reached);
+    // Until no leader has moved for so long that the shards sleep.
+    void pass_until_calm();
     // Per second of the time that `work` lets pass.
     [[nodiscard]] LinkRates measure(const Work& work);
 
@@ -51,6 +53,9 @@ class Fleet {
     [[nodiscard]] Lines& lines() { return lines_; }
 
   private:
+    // By shard; kNodesMax: nobody.
+    [[nodiscard]] std::vector<uint32_t> leaders() const;
+
     Stage stage_;
     std::unique_ptr<Logger> logger_;
     Links links_;

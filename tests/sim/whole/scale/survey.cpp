@@ -16,11 +16,11 @@ namespace {
 
 constexpr Micros kRound_us = kSecond_us / 2;  // in which every client acts once
 constexpr uint32_t kPublishRounds = 3;
-constexpr Micros kSettle_us = 4 * kSecond_us;
+constexpr Micros kFallAsleep_us = 3 * kSecond_us / 2;
 constexpr Micros kIdleSpan_us = 2 * kSecond_us;  // a multiple of the heartbeat and lease periods
 constexpr uint32_t kDurable_s = 3600;
 // Subscriptions are measured one by one, so that they do not share log entries.
-constexpr uint32_t kSubscriptions = 20;
+constexpr uint32_t kSubscriptions = 5;
 
 class Surveyor {
   public:
@@ -29,7 +29,7 @@ class Surveyor {
 
     [[nodiscard]] Survey run() {
         result_.start_us = fleet_.pass_until("the start", [this] { return fleet_.serves(); });
-        fleet_.pass(kSettle_us);
+        fleet_.pass_until_calm();
         result_.idle = fleet_.measure([this] { fleet_.pass(kIdleSpan_us); });
         for (const auto step : {&Surveyor::clean, &Surveyor::durable, &Surveyor::fail_over}) {
             if (!fleet_.stage().broken()) (this->*step)();
@@ -56,13 +56,14 @@ class Surveyor {
         publish("durable QoS 1 publish", [this](Guest& guest, uint32_t number) {
             guest.publish(partner("durable", number), "x", kDurable_s);
         });
-        guests_.front()->subscribe("all/#");
+        guests_.front()->subscribe("all/#", mqtt::RetainHandling::DoNotSend);
         settle("the collector's SUBACK");
         publish("the same to one subscriber", [](Guest& guest, uint32_t number) {
             guest.publish(fmt::format("all/{}", number), "x", kDurable_s);
         });
-        subscribe("subscription to a topic", "state");
-        subscribe("subscription with a wildcard", "#");
+        subscribe("subscription to a topic", "state", mqtt::RetainHandling::Send);
+        subscribe("the same with a wildcard", "+", mqtt::RetainHandling::DoNotSend);
+        subscribe("and with retained messages", "#", mqtt::RetainHandling::Send);
     }
 
     void fail_over() {
@@ -97,10 +98,10 @@ class Surveyor {
         fleet_.pass_until(name, [this, owed] { return delivered() == owed; });
     }
 
-    void subscribe(const char* name, const char* last_level) {
-        fleet_.pass(kSettle_us / 2);
-        record(name, kSubscriptions, kIdleSpan_us, [last_level](Guest& guest, uint32_t number) {
-            guest.subscribe(fmt::format("device/{}/{}", number, last_level));
+    void subscribe(const char* name, const char* last_level, mqtt::RetainHandling handling) {
+        fleet_.pass(kFallAsleep_us);
+        record(name, kSubscriptions, kIdleSpan_us, [=](Guest& guest, uint32_t number) {
+            guest.subscribe(fmt::format("device/{}/{}", number, last_level), handling);
         });
         settle(name);
     }
