@@ -26,6 +26,7 @@ from typing import TypeVar
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "build", "bin")
 START_SECONDS = 120.0
+PEER_SECONDS = 30.0
 CALM_SECONDS = 4.0
 # Below the kernel's range for outgoing connections.
 PORTS = (20000 + number % 12000 for number in itertools.count(os.getpid() % 100 * 120))
@@ -137,8 +138,11 @@ class Cluster:
 
     def stop(self) -> None:
         """Kills every node: a graceful shutdown would only take time."""
+        for process in self.processes.values():  # first all, so that none reacts to a loss
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
         for number in list(self.processes):
-            self.kill(number)
+            self.processes.pop(number).wait()
 
 
 AnyCluster = TypeVar("AnyCluster", bound=Cluster)
@@ -276,8 +280,8 @@ mqtt {{ listen: "127.0.0.1:{self.mqtt[n]}" }}
 {cluster if self.nodes > 1 else ""}
 """, encoding="utf-8")
             self.launch(n, [program, "-c", str(config)])
-        self.until(self.ready, "NATS to elect a leader")
-        self.until(self.acknowledges, "NATS to acknowledge a publish on every node")
+        self.until(self.ready, "NATS to elect a leader", PEER_SECONDS)
+        self.until(self.acknowledges, "NATS to acknowledge on every node", PEER_SECONDS)
 
     def ready(self) -> bool:
         def has_leader(port: int) -> bool:
@@ -303,17 +307,19 @@ class RabbitMq(Cluster):
             raise RuntimeError("rabbitmq-server is not installed")
         # Otherwise the first node would start Erlang's name server as a daemon that outlives it.
         self.epmd = subprocess.Popen(
-            ["epmd", "-port", str(self.epmd_port), "-address", "127.0.0.1"])
-        self.until(lambda: answers(self.epmd_port), "epmd to listen")
+            ["epmd", "-port", str(self.epmd_port), "-address", "127.0.0.1"],
+            stderr=subprocess.DEVNULL)
+        self.until(lambda: answers(self.epmd_port), "epmd to listen", PEER_SECONDS)
         cookie = Path(self.home, ".erlang.cookie")
         cookie.write_text(os.urandom(16).hex(), encoding="ascii")
         cookie.chmod(0o400)
+        # One at a time: nodes that start together can split the plugin's registry of client IDs.
         for n in range(self.nodes):
             self.configure(n)
             self.launch(n, [f"{self.PROGRAMS}/rabbitmq-server"], self.environment(n))
-        self.until(lambda: all(map(answers, self.mqtt)), "RabbitMQ to listen")
-        self.until(self.formed, "RabbitMQ to form a cluster")
-        self.until(self.acknowledges, "RabbitMQ to acknowledge a publish on every node")
+            self.until(lambda: answers(self.mqtt[n]), "RabbitMQ to listen")
+        self.until(self.formed, "RabbitMQ to form a cluster", PEER_SECONDS)
+        self.until(self.acknowledges, "RabbitMQ to acknowledge on every node", PEER_SECONDS)
 
     def configure(self, n: int) -> None:
         members = "\n".join(f"cluster_formation.classic_config.nodes.{m + 1} = r{m}@localhost"

@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 
-from compare_cluster import BIN, QuorateAlone
+from clusters import BIN, Quorate
 
 LOADS = {"QoS 0": ["--qos", "0", "--window", "100"],
          "QoS 1": ["--qos", "1", "--window", "20", "--e2e", "80"]}
@@ -32,14 +32,6 @@ def rules():
         place = "${clientid}" if n % 2 else "+"
         lines.append(f'  - {{{"deny" if n % 3 else "allow"}: all, topic: "+/site-{n}/{place}/#"}}')
     return "\n".join(lines + ['  - {allow: all, topic: "bench/#"}', ""])
-
-
-class WithRules(QuorateAlone):
-    def launch(self, number, command, env=None):
-        path = os.path.join(self.home, "acl.yaml")
-        with open(path, "w", encoding="utf-8") as out:
-            out.write(rules())
-        super().launch(number, [*command, "--set", f"auth.acl={path}"], env)
 
 
 def cost(broker, load, seconds):
@@ -62,9 +54,12 @@ def main():
     brokers = []
     met = True
     try:
-        for kind in (QuorateAlone, WithRules):
-            os.makedirs(os.path.join(home, kind.__name__))
-            brokers.append(kind(os.path.join(home, kind.__name__)))
+        acl = os.path.join(home, "acl.yaml")
+        with open(acl, "w", encoding="utf-8") as out:
+            out.write(rules())
+        for settings in ({}, {"auth.acl": acl}):
+            brokers.append(Quorate(os.path.join(BIN, "quorate"), 1, settings,
+                                   tempfile.mkdtemp(dir=home)))
             brokers[-1].start()
         print("| load | without, us | with 1,000 rules, us | ratio |\n|---|---|---|---|")
         for load in LOADS:

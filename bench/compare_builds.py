@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Prints the CPU per message of a build of Quorate beside that of a baseline build.
 
-For the option --baseline of bench/compare.sh and bench/compare_cluster.py. As a program it reads a
-folder of reports, CELL.BUILD.RUN.json. Exit code 0 if every load met the target, 1 if not.
+For the option --baseline of bench/compare.sh. It reads a folder of reports,
+CELL.BUILD.RUN.json. Exit code 0 if every load met the target, 1 if not.
 """
 
 import sys

@@ -1,419 +1,217 @@
 #!/usr/bin/python3
-"""Measures three nodes of Quorate beside three of NATS and of RabbitMQ in the same run.
+"""Measures a cluster of Quorate beside another build, NATS and RabbitMQ in the same run.
 
-Durable QoS 1 with three copies: 50 pairs, persistent sessions, the publisher and the subscriber of
-a pair at different nodes. And what QoS 0 costs through three nodes compared with one. CPU is that
-of all nodes of a cluster together. All is on loopback, each cluster is started afresh for each
-run. See docs/performance.md for what the peers do about disks.
+    bench/compare_cluster.py --only all --baseline BIN             every load and target
+    bench/compare_cluster.py --only all --baseline BIN --nodes 1   the same loads on one node
+    bench/compare_cluster.py --only A,B --baseline BIN --brokers quorate --by-thread
 
-usage: bench/compare_cluster.py [--only CELL,...] [--brokers NAME,...] [--runs N] [--seconds S]
-                                [--quorate BIN] [--bench BIN] [--baseline BIN]
-With --baseline the only peer is that build of Quorate, and the target is its CPU per message.
-Needs Debian's nats-server and rabbitmq-server; a broker that is not installed is an error.
-Exit code: 0 when each target was met, 1 when not, 2 when a broker did not start.
+Figures are medians, per delivered message and summed over the nodes. See bench/README.md.
+Exit code: 0 if every target was met, 1 if not, 2 if a broker did not start or a build of Quorate
+failed a load.
 """
 
 import argparse
-import itertools
+import dataclasses
 import json
 import os
-import shutil
 import signal
-import socket
-import statistics
 import subprocess
 import sys
-import tempfile
 import time
-import urllib.request
 
-import compare_builds
+import cluster_tables
+from cluster_loads import BASIC, LOADS, TABLE, Figures, Meter
+from cluster_targets import Results, Verdict, judge
+from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, running
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-BIN = os.path.join(ROOT, "build", "bin")
-PROGRAMS = {"quorate": os.path.join(BIN, "quorate"), "bench": os.path.join(BIN, "quorate-bench")}
-START_SECONDS = 120
-CALM_SECONDS = 4
-DURABLE = ["pairs", "--clients", "50", "--qos", "1", "--v", "4", "--persistent"]
-# name -> options of the load
-CELLS = {
-    "window20": DURABLE + ["--window", "20", "--e2e", "80"],
-    "window1": DURABLE + ["--window", "1", "--e2e", "4"],
-    "rate500": DURABLE + ["--rate", "500"],
-    "qos0": ["pairs", "--clients", "100", "--qos", "0", "--window", "100"],
-}
-# Below those that the kernel gives to outgoing connections, and none of them twice.
-PORTS = itertools.count(20000 + os.getpid() % 100 * 100)
+PEERS = {"nats": Nats, "rabbitmq": RabbitMq}
+BROKERS = ("quorate", "baseline", *PEERS, "quorate-alone")
+# The baseline's visits are not judged, and a cost that grows shows early.
+VISITS_SECONDS = {"quorate": 900.0, "baseline": 15.0}
+EARLY_FAILURE_SECONDS = 3
 
 
-def free_ports(count):
-    return list(itertools.islice(itertools.filterfalse(answers, PORTS), count))
+class Comparison:
+    """Runs the chosen loads. Those of one run share a cluster, unless a load needs its own."""
 
+    def __init__(self, chosen: argparse.Namespace) -> None:
+        self.chosen = chosen
+        self.meter = Meter(chosen.bench, chosen.seconds, chosen.warmup, chosen.idle_seconds,
+                           chosen.scale, chosen.sessions, chosen.visits)
+        self.results = Results()
+        self.broken = False
+        self.began = time.monotonic()
 
-def answers(port):
-    try:
-        with socket.create_connection(("127.0.0.1", port), 1):
-            return True
-    except OSError:
-        return False
+    def run(self) -> None:
+        apart = [name for name in self.chosen.only if LOADS[name].nodes or LOADS[name].once]
+        groups = [[name for name in self.chosen.only if name not in apart]]
+        for group in groups + [[name] for name in apart]:
+            for run in range(self.chosen.runs):
+                for broker in self.chosen.brokers[::-1 if run % 2 else 1]:
+                    loads = [name for name in group if self.is_due(name, broker, run)]
+                    while loads:
+                        self.run_cluster(broker, loads, run)
 
-
-def until(condition, what):
-    deadline = time.monotonic() + START_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"{what} did not happen within {START_SECONDS} s")
-        time.sleep(0.1)
-
-
-class Cluster:
-    """Processes that this run started; `pids` are those whose CPU counts."""
-
-    nodes = 3
-
-    def __init__(self, home):
-        self.home = home
-        self.processes = []
-        self.mqtt = free_ports(self.nodes)
-
-    def launch(self, number, command, env=None):
-        place = os.path.join(self.home, f"out{number}")
-        with open(place, "w", encoding="utf-8") as out:
-            self.processes.append(subprocess.Popen(
-                command, stdout=out, stderr=out, stdin=subprocess.DEVNULL, cwd=self.home,
-                env={**os.environ, **(env or {})}, start_new_session=True))
-
-    def acknowledges(self):
-        """Some make what sessions need only when the first client asks for it."""
-        return all(subprocess.run(
-            ["mosquitto_pub", "-p", str(port), "-q", "1", "-t", "warm", "-m", "up", "-i", "warm",
-             "-c"], check=False, capture_output=True, timeout=60).returncode == 0
-                   for port in self.mqtt)
-
-    def pids(self):
-        return [process.pid for process in self.processes]
-
-    def stop(self):
-        for process in self.processes:
-            try:
-                os.killpg(process.pid, signal.SIGTERM)
-            except ProcessLookupError:
-                continue
-        for process in self.processes:
-            try:
-                process.wait(20)
-            except subprocess.TimeoutExpired:
-                os.killpg(process.pid, signal.SIGKILL)
-                process.wait()
-
-
-class Quorate(Cluster):
-    led, moved_at = None, 0.0
-    program = "quorate"  # a key of PROGRAMS
-    settings = {}  # further options
-
-    def start(self):
-        links, admin = free_ports(self.nodes), free_ports(self.nodes)
-        self.metrics = free_ports(self.nodes)
-        seeds = json.dumps([f"127.0.0.1:{port}" for port in links])
-        for n in range(self.nodes):
-            options = {
-                "node.name": f"n{n + 1}", "node.data_dir": os.path.join(self.home, f"n{n + 1}"),
-                "listeners": f'[{{url: "tcp://127.0.0.1:{self.mqtt[n]}"}}]',
-                "metrics.listen": f"127.0.0.1:{self.metrics[n]}",
-                "admin.listen": f"127.0.0.1:{admin[n]}", "log.level": "error",
-                "limits.connect_rate": "off", "limits.connect_rate_per_address": "off",
-                **self.settings,
-            }
-            if self.nodes > 1:
-                options.update({"cluster.listen": f"127.0.0.1:{links[n]}", "cluster.seeds": seeds,
-                                "cluster.bootstrap_expect": str(self.nodes)})
-            sets = [part for key, value in options.items() for part in ("--set", f"{key}={value}")]
-            self.launch(n, [PROGRAMS[self.program], *sets])
-        until(self.ready, "every node of quorate being ready")
-        until(self.spread, "leaders being spread over the nodes")
-
-    def ready(self):
-        def one(port):
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=2) as got:
-                    return got.status == 200
-            except OSError:
-                return False
-        return all(one(port) for port in self.metrics)
-
-    def spread(self):
-        """Some seconds after the start each node leads its part. They move in waves, and what is
-        under way then comes twice or, at QoS 0, not at all."""
-        led = []
-        for port in self.metrics:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=2) as got:
-                led += [float(line.split()[1]) for line in got.read().decode().splitlines()
-                        if line.startswith('quorate_raft_groups{role="leader"}')]
-        if led != self.led:
-            self.led, self.moved_at = led, time.monotonic()
-        calm = self.nodes == 1 or time.monotonic() > self.moved_at + CALM_SECONDS
-        return calm and min(led) > 0.8 * sum(led) / self.nodes
-
-
-class QuorateAlone(Quorate):
-    nodes = 1
-
-
-class Baseline(Quorate):
-    program = "baseline"
-
-
-class Nats(Cluster):
-    """JetStream with its default of three copies; it does not sync each message to the disk."""
-
-    def start(self):
-        ports, routes = free_ports(self.nodes), free_ports(self.nodes)
-        self.monitors = free_ports(self.nodes)
-        peers = ", ".join(f'"nats://127.0.0.1:{port}"' for port in routes)
-        for n in range(self.nodes):
-            place = os.path.join(self.home, f"nats{n}.conf")
-            with open(place, "w", encoding="utf-8") as conf:
-                conf.write(f"""
-server_name: n{n}
-listen: "127.0.0.1:{ports[n]}"
-http: "127.0.0.1:{self.monitors[n]}"
-jetstream {{ store_dir: "{self.home}/store{n}" }}
-mqtt {{ listen: "127.0.0.1:{self.mqtt[n]}" }}
-cluster {{ name: c, listen: "127.0.0.1:{routes[n]}", routes: [{peers}] }}
-""")
-            self.launch(n, [shutil.which("nats-server"), "-c", place])
-        until(self.ready, "NATS having a leader")
-
-    def ready(self):
-        def one(port):
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{port}/jsz", timeout=2) as got:
-                    group = json.load(got).get("meta_cluster", {})
-                return bool(group.get("leader")) and group.get("cluster_size") == self.nodes
-            except OSError:
-                return False
-        return all(one(port) for port in self.monitors) and all(map(answers, self.mqtt))
-
-
-class RabbitMq(Cluster):
-    """Quorum queues for durable sessions. Their write-ahead log is synced in batches."""
-
-    program = "/usr/lib/rabbitmq/bin/rabbitmq-server"
-    control = "/usr/lib/rabbitmq/bin/rabbitmqctl"
-
-    def start(self):
-        self.amqp, self.dist = free_ports(self.nodes), free_ports(self.nodes)
-        self.epmd = free_ports(1)[0]
-        cookie = os.path.join(self.home, ".erlang.cookie")
-        with open(cookie, "w", encoding="utf-8") as out:
-            out.write("BENCHMARK")
-        os.chmod(cookie, 0o400)
-        members = "\n".join(f"cluster_formation.classic_config.nodes.{n + 1} = r{n}@localhost"
-                            for n in range(self.nodes))
-        for n in range(self.nodes):
-            base = os.path.join(self.home, f"r{n}")
-            os.makedirs(base)
-            with open(base + "/rabbitmq.conf", "w", encoding="utf-8") as conf:
-                conf.write(f"""
-listeners.tcp.1 = 127.0.0.1:{self.amqp[n]}
-mqtt.listeners.tcp.1 = 127.0.0.1:{self.mqtt[n]}
-mqtt.allow_anonymous = true
-mqtt.durable_queue_type = quorum
-mqtt.prefetch = 100
-log.console.level = error
-cluster_formation.peer_discovery_backend = classic_config
-{members}
-""")
-            with open(base + "/plugins", "w", encoding="utf-8") as plugins:
-                plugins.write("[rabbitmq_mqtt].")
-            self.launch(n, [self.program], self.environment(n))
-        until(lambda: all(map(answers, self.mqtt)), "RabbitMQ listening")
-        until(self.formed, "RabbitMQ forming a cluster")
-
-    def environment(self, n):
-        base = os.path.join(self.home, f"r{n}")
-        return {"HOME": self.home, "ERL_EPMD_PORT": str(self.epmd),
-                "ERL_EPMD_ADDRESS": "127.0.0.1",
-                "RABBITMQ_NODENAME": f"r{n}@localhost", "RABBITMQ_NODE_PORT": str(self.amqp[n]),
-                "RABBITMQ_DIST_PORT": str(self.dist[n]), "RABBITMQ_MNESIA_BASE": base + "/db",
-                "RABBITMQ_LOG_BASE": base + "/log", "RABBITMQ_CONFIG_FILE": base + "/rabbitmq.conf",
-                "RABBITMQ_ENABLED_PLUGINS_FILE": base + "/plugins",
-                "RABBITMQ_PID_FILE": base + "/pid"}
-
-    def formed(self):
-        done = subprocess.run([self.control, "-n", "r0@localhost", "cluster_status",
-                               "--formatter", "json"], env={**os.environ, **self.environment(0)},
-                              capture_output=True, text=True, check=False)
-        if done.returncode != 0:
+    def is_due(self, name: str, broker: str, run: int) -> bool:
+        load = LOADS[name]
+        if (name, broker) in self.results.notes or (run > 0 and load.once):
             return False
-        return len(json.loads(done.stdout).get("running_nodes", [])) == self.nodes
+        if broker == "quorate-alone":
+            return name == "qos0"
+        if broker not in PEERS:
+            return not (broker == "baseline" and load.nodes and run > 0)  # shown, not judged
+        if name == "qos0" or load.nodes or load.once:
+            return False
+        if not load.peers:
+            self.results.notes[name, broker] = "not supported"
+        return load.peers and run < self.chosen.peer_runs
 
-    def pids(self):
-        """Of the virtual machines: what was started is a shell."""
-        found = []
-        for n in range(self.nodes):
-            with open(os.path.join(self.home, f"r{n}", "pid"), encoding="utf-8") as pid:
-                found.append(int(pid.read()))
-        return found
+    def make_cluster(self, broker: str, nodes: int) -> Cluster:
+        if broker in PEERS:
+            return PEERS[broker](nodes)
+        if broker == "baseline":
+            return Quorate(self.chosen.baseline, nodes, dict(self.chosen.set_baseline))
+        return Quorate(self.chosen.quorate, 1 if broker == "quorate-alone" else nodes,
+                       dict(self.chosen.set))
 
-    def stop(self):
-        super().stop()
-        # The name server of Erlang is a daemon of its own; this one has its own port.
-        subprocess.run(["epmd", "-port", str(self.epmd), "-kill"], check=False,
-                       capture_output=True)
-
-
-BROKERS = {"quorate": Quorate, "nats": Nats, "rabbitmq": RabbitMq, "quorate-alone": QuorateAlone}
-
-
-def measure(broker, cell, seconds):
-    home = tempfile.mkdtemp(prefix="quorate-bench-")
-    cluster = (Baseline if broker == "baseline" else BROKERS[broker])(home)
-    try:
-        cluster.start()
-        until(cluster.acknowledges, f"{broker} acknowledging a publish on every node")
-        hosts = ",".join(f"127.0.0.1:{port}" for port in cluster.mqtt)
-        done = subprocess.run(
-            [PROGRAMS["bench"], *CELLS[cell], "--host", hosts, "--pid",
-             ",".join(map(str, cluster.pids())), "--seconds", str(seconds), "--warmup", "2",
-             "--drain", "20", "--verify", "--json"],
-            capture_output=True, text=True, check=False)
-        if not done.stdout.startswith("{"):
-            raise RuntimeError(f"{broker} {cell}: {done.stderr}")
-        report = json.loads(done.stdout)
-        if report.get("failure"):
-            raise RuntimeError(f"{broker} {cell}: {report['failure']}")
-        return report
-    except Exception:
-        for name in sorted(os.listdir(home)):
-            if name.startswith("out"):
-                with open(os.path.join(home, name), encoding="utf-8", errors="replace") as out:
-                    print(f"{name}: {out.read()[-2000:]}", file=sys.stderr)
-        raise
-    finally:
-        cluster.stop()
-        shutil.rmtree(home, ignore_errors=True)
-
-
-def measured(broker, cell, seconds):
-    """A peer that refuses a client while it is new is tried again, and that is told."""
-    for _ in range(1 if broker.startswith("quorate") else 3):
+    def run_cluster(self, broker: str, loads: list[str], run: int) -> None:
+        """Takes loads off the list until one fails, since that can spoil the cluster."""
+        started = False
         try:
-            return measure(broker, cell, seconds)
+            nodes = LOADS[loads[0]].nodes or self.chosen.nodes
+            with running(self.make_cluster(broker, nodes)) as cluster:
+                started = True
+                while loads:
+                    figures = self.measure(cluster, broker, loads[0])
+                    self.results.runs.setdefault((loads[0], broker), []).append(figures)
+                    self.say(f"run {run + 1}: {loads.pop(0)} {broker}: " + ", ".join(
+                        f"{name} {cluster_tables.number(figures[name])}" for name in
+                        ("rate", "cpu_us", "ack_p50_ms", "grpc", "syncs", "switches")
+                        if name in figures))
+        except (RuntimeError, OSError) as failure:
+            self.broken |= not started or broker not in PEERS
+            for name in loads[:1] if started else loads[:]:
+                loads.remove(name)
+                self.results.notes[name, broker] = f"failed: {failure}"
+                self.say(f"run {run + 1}: {name} {broker} failed: {failure}")
+
+    def measure(self, cluster: Cluster, broker: str, name: str) -> Figures:
+        began = time.monotonic()
+        try:
+            return self.meter.measure(cluster, name, VISITS_SECONDS.get(broker, 0))
         except RuntimeError as failure:
-            print(f"compare_cluster.py: {failure}", file=sys.stderr)
-    return None
+            # A peer may refuse clients while its cluster is new.
+            if broker not in PEERS or time.monotonic() - began > EARLY_FAILURE_SECONDS:
+                raise
+            self.say(f"{name} {broker}: {failure}; trying again")
+        return self.meter.measure(cluster, name, 0)
+
+    def say(self, text: str) -> None:
+        print(f"[{time.monotonic() - self.began:4.0f} s] {text}", file=sys.stderr)
 
 
-def spread(reports, *path):
-    values = []
-    for report in reports:
-        for key in path:
-            report = report[key]
-        values.append(report)
-    return statistics.median(values), min(values), max(values)
+def setting(text: str) -> tuple[str, str]:
+    key, equals, value = text.partition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError(f"expected KEY=VALUE, got {text!r}")
+    return key, value
 
 
-def text(figures, scale=1.0, digits=0):
-    middle, low, high = (figure / scale for figure in figures)
-    return f"{middle:.{digits}f} ({low:.{digits}f}–{high:.{digits}f})"
+def make_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog="loads:\n" + "\n".join(f"  {name:9} {LOADS[name].what}" for name in sorted(LOADS)))
+    add = parser.add_argument
+    add("--only", default=",".join(BASIC), metavar="LOAD,...",
+        help="loads; all: A to J, F7, idle, offline and visits (default %(default)s)")
+    add("--brokers", metavar="NAME,...", help=f"of {', '.join(BROKERS)} (default all that apply)")
+    add("--quorate", default=os.path.join(BIN, "quorate"), type=os.path.abspath, metavar="BIN",
+        help="the build to judge")
+    add("--baseline", type=os.path.abspath, metavar="BIN", help="a build to compare with")
+    add("--bench", default=os.path.join(BIN, "quorate-bench"), type=os.path.abspath,
+        metavar="BIN", help="the load generator")
+    add("--nodes", type=int, default=3, help="nodes of each cluster (default 3)")
+    for flag, build in (("--set", "the judged build"), ("--set-baseline", "the baseline")):
+        add(flag, type=setting, action="append", default=[], metavar="KEY=VALUE",
+            help=f"a further option for {build}; repeatable")
+    add("--runs", type=int, default=3, help="runs of each load (default 3)")
+    add("--peer-runs", type=int, metavar="RUNS", help="fewer runs for NATS and RabbitMQ")
+    add("--seconds", type=float, default=3, help="measured time of a load (default 3)")
+    add("--warmup", type=float, default=1, metavar="SECONDS", help="time before it (default 1)")
+    add("--idle-seconds", type=float, metavar="SECONDS", help="for idle (default --seconds)")
+    add("--sessions", type=int, default=100_000, help="for offline (default 100000)")
+    add("--visits", type=int, default=100_000, help="for visits (default 100000)")
+    add("--scale", type=float, default=1, help="factor for clients and rates (default 1)")
+    add("--by-thread", action="store_true", help="also print CPU and switches by thread name")
+    add("--json", metavar="FILE", help="write every run and the verdicts to this file")
+    return parser
 
 
-def findings(reports):
-    total = {}
-    for report in reports:
-        for name, count in report["verify"].items():
-            if name != "ok" and count:
-                total[name] = total.get(name, 0) + count
-    return ", ".join(f"{name} {count}" for name, count in total.items()) or "none"
-
-
-def row(cell, broker, reports):
-    millis = [text(spread(reports, "latency_us", kind, part), 1000, 2)
-              for kind in ("ack", "end_to_end") for part in ("p50", "p99")]
-    if cell == "qos0":
-        millis[:2] = ["", ""]
-    return (f"| {cell} | {broker} | {text(spread(reports, 'delivered_per_s'))} | "
-            f"{text(spread(reports, 'broker', 'cpu_us_per_delivered'), 1, 2)} | "
-            + " | ".join(millis) + f" | {findings(reports)} |")
-
-
-class Targets:
-    """What the figures are held against; `met` says whether all were."""
-
-    def __init__(self, results):
-        self.results, self.met = results, True
-
-    def middle(self, cell, broker, *path):
-        reports = self.results.get((cell, broker))
-        return spread(reports, *path)[0] if reports else None
-
-    def judge(self, what, value, limit, at_least=False):
-        good = value >= limit if at_least else value <= limit
-        self.met = self.met and good
-        sign = ">=" if at_least else "<="
-        print(f"- {what}: {value:.3f} {sign} {limit}: {'met' if good else 'NOT MET'}")
-
-    def compare(self, cell, peer, limit, *path, at_least=False):
-        own, other = (self.middle(cell, name, *path) for name in ("quorate", peer))
-        if own is not None and other:
-            self.judge(f"{cell}: {path[-1]}, quorate over {peer}", own / other, limit, at_least)
-
-    def all(self):
-        cpu = ("broker", "cpu_us_per_delivered")
-        self.compare("window20", "nats", 0.10, *cpu)
-        self.compare("window20", "rabbitmq", 0.18, *cpu)
-        self.compare("window20", "rabbitmq", 4.0, "acknowledged_per_s", at_least=True)
-        for peer in ("nats", "rabbitmq"):
-            for part in ("p50", "p99"):
-                self.compare("window1", peer, 1.0, "latency_us", "ack", part)
-        for part, limit in (("p50", 1000), ("p99", 4000)):
-            own = self.middle("rate500", "quorate", "latency_us", "ack", part)
-            if own is not None:
-                self.judge(f"rate500: ack {part} in us", own, limit)
-        self.compare("qos0", "quorate-alone", 2.5, *cpu)
-        found = [cell for (cell, broker), reports in self.results.items()
-                 if broker.startswith("quorate") and findings(reports) != "none"]
-        self.judge("loads in which the checker found something at quorate", len(found), 0)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
-    parser.add_argument("--only", default=",".join(CELLS))
-    parser.add_argument("--brokers", default=",".join(BROKERS))
-    parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=5)
-    parser.add_argument("--quorate", default=PROGRAMS["quorate"], type=os.path.abspath)
-    parser.add_argument("--bench", default=PROGRAMS["bench"], type=os.path.abspath)
-    parser.add_argument("--baseline", type=os.path.abspath)
+def parse_arguments() -> argparse.Namespace:
+    parser = make_parser()
     chosen = parser.parse_args()
-    PROGRAMS.update(quorate=chosen.quorate, bench=chosen.bench, baseline=chosen.baseline)
-    brokers = chosen.brokers.split(",")
-    results = {}
-    for run in range(chosen.runs):
-        for cell in chosen.only.split(","):
-            wanted = [broker for broker in brokers if broker in (
-                ("quorate", "quorate-alone") if cell == "qos0" else
-                ("quorate", "nats", "rabbitmq"))]
-            if chosen.baseline:
-                wanted = ["quorate", "baseline"]
-            for broker in wanted if run % 2 == 0 else reversed(wanted):
-                report = measured(broker, cell, chosen.seconds)
-                if report is None:
-                    return 2
-                results.setdefault((cell, broker), []).append(report)
-                print(f"run {run + 1} of {chosen.runs}: {cell} {broker}", file=sys.stderr)
+    for name in ("nodes", "runs", "peer_runs", "seconds", "idle_seconds", "sessions", "visits",
+                 "scale"):
+        if getattr(chosen, name) is not None and getattr(chosen, name) <= 0:
+            parser.error(f"--{name.replace('_', '-')} must be greater than 0")
+    chosen.peer_runs = chosen.peer_runs or chosen.runs
+    chosen.idle_seconds = chosen.idle_seconds or chosen.seconds
+    loads = set(chosen.only.split(","))
+    if "all" in loads:
+        loads = loads - {"all"} | {name for name in TABLE if chosen.nodes == 3 or name != "F7"}
+    if "F7" in loads:
+        loads.add("F")
+    brokers = set(chosen.brokers.split(",") if chosen.brokers else BROKERS)
+    for kind, names, known in (("load", loads, LOADS), ("broker", brokers, BROKERS)):
+        for name in sorted(names.difference(known)):
+            parser.error(f"unknown {kind} {name!r}; expected one of {', '.join(known)}")
     if chosen.baseline:
-        return 0 if compare_builds.print_table(results) else 1
-    print("| load | broker | messages/s | CPU-us, all nodes | ack p50 ms | ack p99 ms | "
-          "e2e p50 ms | e2e p99 ms | found |\n|---|---|---|---|---|---|---|---|---|")
-    for (cell, broker), reports in results.items():
-        print(row(cell, broker, reports))
-    print()
-    targets = Targets(results)
-    targets.all()
-    return 0 if targets.met else 1
+        only_builds = loads <= set(BASIC) or (chosen.nodes == 1 and not chosen.brokers)
+        brokers = {"quorate", "baseline"} | (set() if only_builds else brokers)
+    elif chosen.brokers and "baseline" in brokers:
+        parser.error("the broker baseline needs --baseline")
+    else:
+        brokers.discard("baseline")
+    chosen.only = [name for name in LOADS if name in loads]
+    chosen.brokers = [name for name in BROKERS if name in brokers]
+    for program in filter(None, ("quorate" in brokers and chosen.quorate, chosen.baseline,
+                                 chosen.bench)):
+        if not os.access(program, os.X_OK):
+            parser.error(f"{program} is not an executable file")
+    if b"--marks" not in subprocess.run([chosen.bench, "--help"], capture_output=True).stdout:
+        parser.error(f"{chosen.bench} is too old; build quorate-bench from this source tree")
+    return chosen
+
+
+def write_json(chosen: argparse.Namespace, results: Results, verdicts: list[Verdict]) -> None:
+    rows = [{"load": load, "broker": broker, "runs": results.runs.get((load, broker), []),
+             "note": results.notes.get((load, broker))}
+            for load, broker in cluster_tables.rows_of(results, chosen.brokers)]
+    targets = [{**dataclasses.asdict(verdict), "met": verdict.met} for verdict in verdicts]
+    with open(chosen.json, "w", encoding="utf-8") as out:
+        json.dump({"nodes": chosen.nodes, "results": rows, "targets": targets}, out, indent=1)
+
+
+def main() -> int:
+    chosen = parse_arguments()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    comparison = Comparison(chosen)
+    try:
+        comparison.run()
+    except KeyboardInterrupt:
+        comparison.say("interrupted; the results are incomplete")
+        comparison.broken = True
+    results = comparison.results
+    verdicts = judge(results, chosen.nodes, bool(chosen.baseline))
+    cluster_tables.print_figures(results, chosen.brokers)
+    if chosen.by_thread:
+        cluster_tables.print_threads(results, chosen.brokers)
+    cluster_tables.print_verdicts(verdicts)
+    if chosen.json:
+        write_json(chosen, results, verdicts)
+    if comparison.broken:
+        return 2
+    return 0 if all(verdict.met for verdict in verdicts) else 1
 
 
 if __name__ == "__main__":

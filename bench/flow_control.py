@@ -23,8 +23,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import flow_loads
-from compare_cluster import PROGRAMS
-from flow_loads import Figures, Nodes, Size
+from flow_loads import PROGRAMS, Figures, Nodes, Size
 
 SHORT_LOADS = {"fanin": flow_loads.fanin, "upload": flow_loads.slow_reader,
                "hang": flow_loads.hung_reader}

@@ -1,16 +1,19 @@
 """The loads of flow_control.py. Each takes a running cluster and returns figures by variant."""
 
 import json
+import os
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-import compare_cluster
+import clusters
 from flow_clients import Connection, Download, Upload, download, upload
 
 Figures = dict[str, float]
+PROGRAMS = {"quorate": os.path.join(clusters.BIN, "quorate"),
+            "bench": os.path.join(clusters.BIN, "quorate-bench")}
 MIB = 1 << 20
 # Longer than the broker's longest default hold of an acknowledgement.
 SILENCE_SECONDS = 6.0
@@ -27,13 +30,11 @@ class Size:
         return max(1, round(count * self.scale))
 
 
-class Nodes(compare_cluster.Quorate):
+class Nodes(clusters.Quorate):
     """Default options, except that connections from one address are not limited in rate."""
 
     def __init__(self, home: str, build: str, count: int, settings: dict[str, str]) -> None:
-        self.program, self.nodes = build, count
-        self.settings = {"log.level": "info", **settings}
-        super().__init__(home)
+        super().__init__(PROGRAMS[build], count, {"log.level": "info", **settings}, home)
 
     def take_peak_mib(self) -> float:
         """The highest resident memory of any node since the last call."""
@@ -47,14 +48,10 @@ class Nodes(compare_cluster.Quorate):
         return max(peaks)
 
     def kill_and_restart(self) -> None:
-        killed = list(self.processes)
-        self.processes.clear()
-        for process in killed:
-            process.kill()
-        for number, process in enumerate(killed):
-            process.wait()
-            self.launch(number, process.args)
-        compare_cluster.until(self.ready, "every node being ready after SIGKILL")
+        self.stop()
+        for number in range(self.nodes):
+            self.restart(number, wait=False)
+        self.until(self.ready, "every node to be ready after SIGKILL")
 
 
 def run_bench(nodes: Nodes, size: Size, load: str) -> Figures:
@@ -62,7 +59,7 @@ def run_bench(nodes: Nodes, size: Size, load: str) -> Figures:
     nodes.take_peak_mib()
     began = time.monotonic()
     done = subprocess.run(
-        [compare_cluster.PROGRAMS["bench"], *load.split(), "--qos", "1", "--v", "5", "--json",
+        [PROGRAMS["bench"], *load.split(), "--qos", "1", "--v", "5", "--json",
          "--host", ",".join(f"127.0.0.1:{port}" for port in nodes.mqtt),
          "--seconds", str(size.seconds), "--drain", str(SILENCE_SECONDS)],
         capture_output=True, text=True, check=False)
