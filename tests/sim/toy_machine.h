@@ -35,6 +35,9 @@ class ToyMachine final : public cluster::StateMachine {
         return out;
     }
 
+    void on_following(ReplicaId /*self*/, Term term) override { following = term; }
+    Term following;
+
     [[nodiscard]] Status load(storage::StateStore& store, LogIndex applied,
                               ClusterTime time) override {
         writers_.clear();

@@ -59,6 +59,7 @@ void draw_features(Plan& plan) {
     if (members.chance(1, 2))
         plan.members = one_of(members, {Members::Durable, Members::InMemory, Members::Both});
     plan.flow_control = plan.seed % 5 != 4;
+    if (plan.seed % 4 == 3) plan.old_level_until_us = 3 * kSecond_us;
     plan.flow = plan.flow_control && plan.seed % 3 == 0;
     // It is dear, so it is rare, and not left to chance.
     plan.wrap = plan.seed % 200 == 20;

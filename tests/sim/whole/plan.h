@@ -92,6 +92,7 @@ struct Plan {
     bool wrap = false;              // see checkers/wrap.h: takes 65,535 messages
     bool rules = false;             // see checkers/access.h
     bool flow_control = true;       // false: shards as below feature level 4
+    Micros old_level_until_us = 0;  // the first node offers level 5 when it starts before then
     bool flow = false;              // see checkers/flow.h
     FlowMistake flow_mistake = FlowMistake::None;
     bool ordered = false;      // the clients' topics are in mqtt.ordered_topics

@@ -81,8 +81,10 @@ Process::Process(World world)
     office_.connect(static_cast<cluster::ItemDoor&>(*this));
     keep_house();
     look_around();
-    questions_.ask(cluster::StartNode{self(), fmt::format("node-{}:7400", world_.node + 1)}, 0,
-                   [this](const cluster::MetaAnswer& answer) {
+    const bool old = world_.node == 0 && world_.stage.now() < world_.stage.plan.old_level_until_us;
+    const uint32_t level = old ? 5 : cluster::kFeatureLevel;
+    questions_.ask(cluster::StartNode{self(), fmt::format("node-{}:7400", world_.node + 1), level},
+                   0, [this](const cluster::MetaAnswer& answer) {
                        if (answer.code != cluster::MetaCode::Applied) return;
                        // Not within the turn in which it was applied.
                        world_.stage.after(1, world_.node,

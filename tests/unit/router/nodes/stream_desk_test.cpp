@@ -1,5 +1,6 @@
 #include "cluster/worker/publish/stream_desk.h"
 
+#include <functional>
 #include <utility>
 
 #include "cluster/stream/flat_run.h"
@@ -24,10 +25,12 @@ class Host final : public StreamDeskHost {
     std::vector<uint64_t> rounds;
     std::chrono::milliseconds time{1000};
     bool leases = true;
+    std::function<void()> on_distribute;
 
   private:
     void distribute(const StreamPublish& publish) override {
         published.push_back(publish);
+        if (on_distribute) on_distribute();
         payloads.emplace_back(publish.message.payload);
     }
     void pass_on(std::string_view run) override {
@@ -55,6 +58,7 @@ struct Setup {
     StreamDesk desk{host};
     PublishStream stream;
     bool may_act = true;
+    bool witnessed = false;
 
     void publish(std::string_view payload, mqtt::QoS qos = mqtt::QoS::AtLeastOnce) {
         mqtt::MessageView view;
@@ -73,7 +77,8 @@ struct Setup {
     // What the stream has to send arrives.
     void carry() {
         auto out = stream.take();
-        desk.arrived(kLoop, kName, {kShard, LoopId(0), out.begin, std::move(out.items)}, may_act);
+        desk.arrived(kLoop, kName, {kShard, LoopId(0), out.begin, std::move(out.items)}, may_act,
+                     witnessed);
     }
     // Answers go back; true when one of them was a refusal that is news to the stream.
     bool back() {
@@ -113,6 +118,53 @@ TEST_CASE("What comes before this node leads is refused, and comes again in orde
     setup.stream.begin(Term(1));
     setup.carry();
     CHECK(setup.host.payloads == Payloads{"1", "2"});
+}
+
+TEST_CASE("A witness saves the round, but gives QoS 0 no lease", "[R-1]") {
+    Setup setup;
+    setup.desk.lead(kShard, Term(1));
+    setup.stream.begin(Term(1));
+    setup.witnessed = true;
+    setup.publish("1");
+    setup.carry();
+    setup.all_done();
+    setup.desk.end_turn();
+    CHECK(setup.host.answers.size() == 1);
+    CHECK(setup.host.rounds.empty());
+
+    setup.publish("q0", mqtt::QoS::AtMostOnce);
+    setup.publish("2");
+    setup.carry();
+    setup.all_done();
+    CHECK(setup.host.payloads == Payloads{"1", "2"});
+    CHECK(setup.host.answers.size() == 1);
+    setup.confirm();
+    CHECK(setup.host.payloads == Payloads{"1", "2", "q0"});
+    CHECK(setup.host.answers.size() == 2);
+}
+
+TEST_CASE("A round begins only when the destination answers without its witness", "[R-1]") {
+    Setup setup;
+    setup.desk.lead(kShard, Term(1));
+    setup.stream.begin(Term(1));
+    std::vector<uint64_t> asked;
+    setup.host.on_distribute = [&] {
+        CHECK(setup.desk.wants_witness() == kShard);
+        asked.push_back(setup.desk.await_witness());
+        CHECK_FALSE(setup.desk.wants_witness());
+    };
+    setup.publish("1");
+    setup.publish("2");
+    setup.carry();
+    setup.desk.end_turn();
+    CHECK(setup.host.rounds.empty());
+    REQUIRE(asked.size() == 2);
+    setup.desk.witnessed(kShard, asked[1] + 1);  // never asked for
+    setup.desk.witnessed(kShard, asked[0]);
+    setup.all_done();
+    CHECK(setup.host.answers.size() == 1);
+    setup.confirm();
+    CHECK(setup.host.answers.size() == 2);
 }
 
 TEST_CASE("Nothing overtakes what was refused because the owner may not act", "[R-1][R-2]") {
