@@ -16,6 +16,11 @@ namespace {
 constexpr std::chrono::milliseconds kTimerSlack{1};
 constexpr std::chrono::milliseconds kJudgeAgain{100};
 constexpr uint64_t kStampEvery_ms = 10'000;
+
+// All shards of a node stamp the time when a period of its clock begins, so that they share a sync.
+uint64_t into_period_ms(const Clock& clock, uint64_t period_ms) {
+    return static_cast<uint64_t>(clock.now() / std::chrono::milliseconds(1)) % period_ms;
+}
 constexpr uint64_t kRetainedPageBytes = 256U << 10;
 constexpr uint32_t kRetainedSteps = 256;  // topics looked at for one page of this shard
 // Picks of shared groups count from 1. One is enough: a leader has applied all orders of earlier
@@ -576,7 +581,9 @@ void ShardRunner::report_usage(const QueueUsage& now) {
 
 void ShardRunner::stamp_time() {
     constexpr uint64_t kUnstampedMax_ms = 3'600'000;
-    if (group_->time().value() > state_->now().value() + kUnstampedMax_ms) propose_own(Tick{});
+    if (worker_ == nullptr) return;
+    const uint64_t due_since_ms = into_period_ms(worker_->clock(), kUnstampedMax_ms);
+    if (group_->time().value() > state_->now().value() + due_since_ms) propose_own(Tick{});
 }
 
 uint32_t ShardRunner::replay_room(SessionId session) const {
@@ -646,10 +653,7 @@ void ShardRunner::schedule() {
     if (!deadline) return;
     const uint64_t now = group_->time().value();
     // What time it is only entries tell after a restart: in between some come for that alone.
-    // All shards of a node stamp at the same moments, so that they share a sync.
-    const auto clock_ms =
-        static_cast<uint64_t>(worker_->clock().now() / std::chrono::milliseconds(1));
-    const uint64_t stamp_in_ms = kStampEvery_ms - clock_ms % kStampEvery_ms;
+    const uint64_t stamp_in_ms = kStampEvery_ms - into_period_ms(worker_->clock(), kStampEvery_ms);
     const uint64_t wait_ms =
         deadline->value() > now ? std::min(deadline->value() - now, stamp_in_ms) : 0;
     const auto timer = worker_->call_later(std::chrono::milliseconds(wait_ms) + kTimerSlack,
