@@ -7,6 +7,7 @@ completed raises RuntimeError.
 import json
 import statistics
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -21,7 +22,8 @@ Report = dict[str, Any]
 # Allowed for connecting, draining and cleaning up. A peer that needs longer has failed.
 QUORATE_EXTRA_SECONDS = 120
 PEER_EXTRA_SECONDS = 40
-SMALL_SLICE_COUNT = 3
+START_SLICES = 3
+NOTES_SHOWN = 3
 
 
 @dataclass(frozen=True)
@@ -123,6 +125,8 @@ class Meter:
         report: Report = json.loads(output)
         if report.get("failure"):
             raise RuntimeError(report["failure"])
+        for note in report["notes"][:NOTES_SHOWN]:
+            print(f"quorate-bench: {note}", file=sys.stderr)
         return report
 
     def exchange(self, cluster: Cluster, load: Load) -> Figures:
@@ -144,7 +148,7 @@ class Meter:
         report = self.run_bench(cluster, arguments, self.warmup + self.seconds, on_mark)
         rate = report["delivered_per_s"]
         if not rate:
-            raise RuntimeError("; ".join(["no message was delivered", *report["notes"][:1]]))
+            raise RuntimeError("no message was delivered")
         figures = {**kernel_figures(samples[0], samples[1], rate), **report_figures(report),
                    "acknowledged_per_s": report["acknowledged_per_s"],
                    "cores": report["broker"]["cores"]}
@@ -195,7 +199,7 @@ class Meter:
 
 def visit_figures(slices: list[float]) -> Figures:
     """The cost at the start and in the dearest tenth. Medians hide a single flush."""
-    first = statistics.median(slices[:SMALL_SLICE_COUNT])
+    first = statistics.median(slices[:START_SLICES])
     size = max(1, len(slices) // 10)
     worst = max(statistics.median(slices[at:at + size]) for at in range(len(slices) - size + 1))
     return {"first_cpu_us": first, "worst_cpu_us": worst, "growth": worst / first,

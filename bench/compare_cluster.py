@@ -29,6 +29,8 @@ BROKERS = ("quorate", "baseline", *PEERS, "quorate-alone")
 # The baseline's visits are not judged, and a cost that grows shows early.
 VISITS_SECONDS = {"quorate": 900.0, "baseline": 15.0}
 EARLY_FAILURE_SECONDS = 3
+# The default, for a baseline that has a lower one and would drop messages from 5,000 devices.
+SETTINGS = [("mqtt.max_queued_messages", "1000000")]
 
 
 class Comparison:
@@ -70,9 +72,9 @@ class Comparison:
         if broker in PEERS:
             return PEERS[broker](nodes)
         if broker == "baseline":
-            return Quorate(self.chosen.baseline, nodes, dict(self.chosen.set_baseline))
+            return Quorate(self.chosen.baseline, nodes, dict(SETTINGS + self.chosen.set_baseline))
         return Quorate(self.chosen.quorate, 1 if broker == "quorate-alone" else nodes,
-                       dict(self.chosen.set))
+                       dict(SETTINGS + self.chosen.set))
 
     def run_cluster(self, broker: str, loads: list[str], run: int) -> None:
         """Takes loads off the list until one fails, since that can spoil the cluster."""
