@@ -56,6 +56,15 @@ void LinkCore::flush() {
     }
 }
 
+Offer LinkCore::offer_large(const Target& target, LargeItem& item) {
+    const std::shared_lock lock(peers_mutex_);
+    Peer* peer = find(target.node);
+    if (peer == nullptr) return Offer::Down;
+    const Offer offer = peer->lines[index_of(target.traffic)].queue.offer_large(target.epoch, item);
+    if (offer == Offer::Taken) loop_.door().wake();
+    return offer;
+}
+
 void LinkCore::start() {
     accept_next();
     calls_.offer_next();

@@ -47,6 +47,7 @@ class LinkCore {
     LinkCore& operator=(const LinkCore&) = delete;
 
     [[nodiscard]] Offer gather(const Target& target, ByteView first, ByteView second);
+    [[nodiscard]] Offer offer_large(const Target& target, LargeItem& item);
     void flush();
 
     [[nodiscard]] std::optional<LinkContact> contact(NodeId node, Incarnation incarnation) const;

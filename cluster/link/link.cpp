@@ -119,6 +119,10 @@ Offer LinkHost::gather(const Target& target, ByteView first, ByteView second) {
     return impl_->core.gather(target, first, second);
 }
 
+Offer LinkHost::offer_large(const Target& target, LargeItem& item) {
+    return impl_->core.offer_large(target, item);
+}
+
 void LinkHost::flush() {
     impl_->core.flush();
 }

@@ -200,6 +200,9 @@ class LinkHost {
     // The same for a thread that works in turns: the item may wait for its flush(), so that
     // several leave in one message.
     [[nodiscard]] Offer gather(const Target& target, ByteView first, ByteView second = {});
+    // As offer(), for an item that leaves in fragments: see SendQueue::offer_large. The receiver's
+    // handler reassembles it.
+    [[nodiscard]] Offer offer_large(const Target& target, LargeItem& item);
     // Sends what was gathered. Where that is little and the stream idle it is written by the
     // caller, which costs it a system call and never waits. Cheap when there is nothing.
     void flush();

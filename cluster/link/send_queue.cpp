@@ -1,5 +1,6 @@
 #include "cluster/link/send_queue.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace quorate::link {
@@ -29,7 +30,7 @@ Offer SendQueue::offer(StreamEpoch epoch, ByteView first, ByteView second) {
         ++full_;
         return Offer::Full;
     }
-    if (batches_.empty() || batches_.back().items >= limits_.batch_items ||
+    if (batches_.empty() || batches_.back().large || batches_.back().items >= limits_.batch_items ||
         batches_.back().bytes.size() + bytes > kBatchBytesMax) {
         batches_.push_back({spare(), 0});
     }
@@ -37,6 +38,27 @@ Offer SendQueue::offer(StreamEpoch epoch, ByteView first, ByteView second) {
     append_item(batch.bytes, first, second);
     ++batch.items;
     bytes_ += bytes;
+    ++items_;
+    return Offer::Taken;
+}
+
+Offer SendQueue::offer_large(StreamEpoch epoch, LargeItem& item) {
+    const std::size_t bytes = item.size();
+    if (bytes == 0 || bytes > kLargeItemBytesMax) return Offer::TooLarge;
+    const std::lock_guard lock(mutex_);
+    if (epoch_ == StreamEpoch() || (epoch != StreamEpoch() && epoch != epoch_)) {
+        return Offer::Down;
+    }
+    const auto repeats = [&item](const Batch& batch) {
+        return batch.large && batch.large->item().key == item.key;
+    };
+    if (item.key != 0 && std::ranges::any_of(batches_, repeats)) return Offer::Taken;
+    if (items_ >= limits_.items || large_bytes_ + bytes > kLargeItemBytesMax) {
+        ++full_;
+        return Offer::Full;
+    }
+    batches_.emplace_back().large.emplace(std::move(item));
+    large_bytes_ += bytes;
     ++items_;
     return Offer::Taken;
 }
@@ -51,13 +73,23 @@ uint32_t SendQueue::close() {
     epoch_ = StreamEpoch();
     batches_.clear();
     spares_.clear();
-    bytes_ = 0;
+    bytes_ = large_bytes_ = 0;
     return std::exchange(items_, 0);
 }
 
 uint32_t SendQueue::take(std::string& batch) {
     const std::lock_guard lock(mutex_);
     if (batches_.empty()) return 0;
+    if (std::optional<Fragmenter>& large = batches_.front().large) {
+        batch.clear();
+        large->append_next(batch);
+        if (large->done()) {
+            large_bytes_ -= large->item().size();
+            --items_;
+            batches_.pop_front();
+        }
+        return 1;
+    }
     Batch taken = std::move(batches_.front());
     batches_.pop_front();
     bytes_ -= taken.bytes.size();
@@ -78,12 +110,12 @@ bool SendQueue::empty() const {
 
 std::size_t SendQueue::bytes() const {
     const std::lock_guard lock(mutex_);
-    return bytes_;
+    return bytes_ + large_bytes_;
 }
 
 SendQueue::Figures SendQueue::figures() {
     const std::lock_guard lock(mutex_);
-    return {bytes_, std::exchange(full_, 0)};
+    return {bytes_ + large_bytes_, std::exchange(full_, 0)};
 }
 
 }  // namespace quorate::link

@@ -1,7 +1,8 @@
 // What waits to be sent to one peer in one class: bounded, and already in the form of batches.
 //
 // An item is encoded where it is offered, behind the last one, so that who writes only hands
-// whole batches on. Batches that were sent give their memory back for the next ones.
+// whole batches on. Batches that were sent give their memory back for the next ones. A large
+// item keeps its place and is cut into fragments as they are taken.
 //
 // *Thread*: any. *Owner*: the peer's entry.
 // *When full*: the newest item is refused and counted; nothing waits.
@@ -11,10 +12,12 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "cluster/link/wire/batch.h"
+#include "cluster/link/wire/fragment.h"
 #include "cluster/link/wire/peer.h"
 #include "proto/base/bytes.h"
 
@@ -37,6 +40,9 @@ class SendQueue {
 
     // `epoch` 0: whichever stream is open.
     [[nodiscard]] Offer offer(StreamEpoch epoch, ByteView first, ByteView second);
+    // An item of up to kLargeItemBytesMax, which is also the limit of all large items that wait.
+    // Moves from `item` only if it is queued; a retransmission of one that still waits is not.
+    [[nodiscard]] Offer offer_large(StreamEpoch epoch, LargeItem& item);
 
     // A stream is up: what is offered from now on belongs to it.
     void open(StreamEpoch epoch);
@@ -58,6 +64,7 @@ class SendQueue {
     struct Batch {
         std::string bytes;
         uint32_t items = 0;
+        std::optional<Fragmenter> large{};  // in the place of bytes and items
     };
     std::string spare();
 
@@ -67,6 +74,7 @@ class SendQueue {
     std::deque<Batch> batches_;
     std::vector<std::string> spares_;
     std::size_t bytes_ = 0;
+    std::size_t large_bytes_ = 0;  // not in bytes_, so that small items still queue behind them
     uint32_t items_ = 0;
     uint64_t full_ = 0;
 };
