@@ -52,7 +52,7 @@ class LogPace {
         if (under_way_++ == 0) since_ = now;
     }
     void ended(Time now) {
-        const Time took = now - since_;
+        const Time took = waited(now);
         if (took >= kSlow) {
             slowest_ = now < forget_at_ ? std::max(slowest_, took) : took;
             forget_at_ = now + kRemembered;
@@ -61,14 +61,22 @@ class LogPace {
         since_ = now;
     }
 
+    // Time before `until` does not count: the disk is known to be writing a large entry.
+    void excuse(Time until) { excused_ = until; }
+
     // Of the write under way, or of a slow one lately.
     [[nodiscard]] Time delay(Time now) const {
-        const Time waits = under_way_ > 0 ? now - since_ : Time(0);
+        const Time waits = under_way_ > 0 ? waited(now) : Time(0);
         return now < forget_at_ ? std::max(slowest_, waits) : waits;
     }
 
   private:
+    [[nodiscard]] Time waited(Time now) const {
+        return std::max(now - std::max(since_, excused_), Time(0));
+    }
+
     std::size_t under_way_ = 0;
+    Time excused_{};
     Time since_{};  // the oldest under way is alone with the disk
     Time slowest_{};
     Time forget_at_{};

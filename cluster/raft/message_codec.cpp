@@ -237,6 +237,16 @@ void encode_message(std::string& out, const Message& message) {
     std::visit(BodyWriter(writer), message.body);
 }
 
+SharedBytes encode_append_head(std::string& out, Message message) {
+    auto* append = std::get_if<AppendEntries>(&message.body);
+    ASSERT(append != nullptr && !append->entries.empty(), "only entries have data to share");
+    SharedBytes data = std::exchange(append->entries.back().data, SharedBytes());
+    encode_message(out, message);
+    out.resize(out.size() - sizeof(uint32_t));  // the length of the empty data
+    RecordWriter(out).u32(static_cast<uint32_t>(data.size()));
+    return data;
+}
+
 Result<Message> decode_message(std::string_view bytes) {
     RecordReader reader(bytes);
     if (reader.u8() != kVersion) {

@@ -23,6 +23,9 @@ namespace quorate::raft {
 // Appends to `out`. Requires: entries follow `previous` and each other, as a leader sends them; the
 // configuration of a snapshot is `valid`.
 void encode_message(std::string& out, const Message& message);
+// The same bytes without a copy of the last entry's data, which is returned and follows `out`.
+// Requires: an AppendEntries with entries.
+[[nodiscard]] SharedBytes encode_append_head(std::string& out, Message message);
 
 [[nodiscard]] Result<Message> decode_message(std::string_view bytes);
 

@@ -21,6 +21,12 @@ bool Progress::may_send(std::size_t window_bytes, std::size_t window_entries) co
 }
 
 void Progress::sent(LogIndex last, std::size_t bytes) {
+    constexpr std::size_t kLargeBytes = std::size_t{4} << 20U;
+    constexpr std::size_t kBytesPerAnswer = std::size_t{8} << 20U;
+    if (bytes > kLargeBytes) {
+        patience_ = static_cast<uint32_t>(bytes / kBytesPerAnswer) + 2;
+        large_last_ = last;
+    }
     switch (state_) {
         case State::Probe:
             probe_sent_ = true;
@@ -40,6 +46,7 @@ void Progress::sent(LogIndex last, std::size_t bytes) {
 bool Progress::accepted(LogIndex match, LogIndex base) {
     const bool moved = match > match_;
     match_ = std::max(match_, match);
+    if (match_ >= large_last_) patience_ = 0;
     next_ = std::max(next_, match_.next());
     while (!flights_.empty() && flights_.front().last <= match_) {
         flight_bytes_ -= flights_.front().bytes;
@@ -58,6 +65,7 @@ bool Progress::rejected(LogIndex previous, LogIndex hint) {
     if (state_ == State::Replicate) {
         // Late answers to what was overtaken long ago say nothing new.
         if (previous <= match_) return false;
+        patience_ = 0;
         probe();
         next_ = match_.next();
         return true;
@@ -67,12 +75,17 @@ bool Progress::rejected(LogIndex previous, LogIndex hint) {
     // Whoever rejects what it has accepted is asked again when it is heard, not at once: the two
     // would say the same to each other as fast as the network carries it.
     if (next >= next_) return false;
+    patience_ = 0;
     next_ = next;
     probe_sent_ = false;
     return true;
 }
 
 bool Progress::heard(LogIndex last) {
+    if (patience_ > 0) {
+        --patience_;
+        return false;
+    }
     const bool moved = std::exchange(match_when_heard_, match_) != match_;
     const bool behind = match_ < last;
     unmoved_ = moved || !behind ? 0 : unmoved_ + 1;
@@ -93,7 +106,7 @@ void Progress::probe() {
     // nothing, and its `match` would send the leader back to entries it has long cut away.
     if (state_ == State::Replicate) next_ = match_.next();
     state_ = State::Probe;
-    probe_sent_ = false;
+    probe_sent_ = patience_ > 0;
     flights_.clear();
     flight_bytes_ = 0;
 }

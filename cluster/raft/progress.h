@@ -90,6 +90,10 @@ class Progress {
     uint32_t silent_rounds_ = 0;
     LogIndex match_when_heard_;
     uint32_t unmoved_ = 0;  // answers in a row
+    // A large append is not sent again before this many answers: it is still being carried or
+    // written, and each attempt may read it from the disk.
+    uint32_t patience_ = 0;
+    LogIndex large_last_;  // where that append ends
     ReadId read_echo_;
     uint32_t priority_ = kNormalPriority;
     std::deque<Flight> flights_;

@@ -77,6 +77,10 @@ class RaftNode {
     void step(const Message& message);
     // A fixed step of time; 100 ms in production. Idle single-voter groups need none.
     void tick();
+    // The next tick does not count towards an election or a check of the quorum.
+    void defer_timeout() {
+        if (elapsed_ticks_ > 0) --elapsed_ticks_;
+    }
     // Stands for election now. A lone voter does so at start instead of waiting.
     void campaign();
     // Appends to the log. NotLeader when this is not the leader.

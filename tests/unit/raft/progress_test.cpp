@@ -95,3 +95,24 @@ TEST_CASE("activity is asked for once a round") {
     progress.set_active();
     CHECK(progress.take_active());
 }
+
+TEST_CASE("a large append is not sent again while it may be on its way") {
+    Progress progress(LogIndex(5));
+    CHECK(progress.accepted(LogIndex(4)));
+    CHECK_FALSE(progress.heard(LogIndex(4)));
+    progress.sent(LogIndex(5), std::size_t{256} << 20U);
+    SECTION("to a follower that answers heartbeats") {
+        for (int answer = 0; answer < 34; ++answer)
+            CHECK_FALSE(progress.heard(LogIndex(5)));
+        CHECK(progress.heard(LogIndex(5)));
+    }
+    SECTION("to a silent follower") {
+        progress.probe();
+        CHECK_FALSE(progress.may_send(100));
+    }
+    SECTION("unless it was rejected") {
+        progress.sent(LogIndex(6), 1);
+        CHECK(progress.rejected(LogIndex(5), LogIndex(4)));
+        CHECK(progress.may_send(100));
+    }
+}

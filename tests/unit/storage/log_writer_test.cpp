@@ -167,3 +167,13 @@ TEST_CASE("quick writes are no reason for anything, however many there are") {
     }
     CHECK(pace.delay(std::chrono::milliseconds(10'000)) <= std::chrono::milliseconds(10));
 }
+
+TEST_CASE("the time that a large entry is given does not count against the disk") {
+    LogPace pace;
+    pace.excuse(std::chrono::seconds(5));
+    pace.began(std::chrono::seconds(1));
+    pace.ended(std::chrono::seconds(4));
+    pace.began(std::chrono::seconds(4));
+    CHECK(pace.delay(std::chrono::seconds(5)) == std::chrono::seconds(0));
+    CHECK(pace.delay(std::chrono::seconds(7)) == std::chrono::seconds(2));
+}
