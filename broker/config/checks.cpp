@@ -162,15 +162,10 @@ void check_admin(const AdminConfig& admin, std::vector<ConfigProblem>& problems)
 }
 
 void check_cluster(const Config& config, std::vector<ConfigProblem>& problems) {
-    constexpr ByteSize kPacketMax = mib(3);  // an entry with it is an item of a link
     check_links(config.cluster, problems);
     if (!is_name(config.node.name)) {
         problems.push_back(
             {"node.name", "expected at most 128 letters, digits, dots, hyphens and underscores"});
-    }
-    if (config.mqtt.max_packet_size > kPacketMax) {
-        problems.push_back(
-            {"mqtt.max_packet_size", "expected at most 3MiB in a cluster", "cluster.seeds"});
     }
     if (config.storage.sync.interval) {
         problems.push_back({"storage.sync",

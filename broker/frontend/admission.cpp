@@ -33,7 +33,19 @@ bool Admission::take(Client& client, std::size_t bytes) {
 
 void Admission::await_credit(Client& client, std::size_t bytes) {
     throttle(client, busy_, LimitLabel::PublishCredit);
-    return_rate(client, bytes);  // it comes again, and shall not count twice
+    give_back(client, bytes);
+}
+
+bool Admission::take_large(Client& client, std::size_t bytes) {
+    if (loop_.port->admit_large(cluster::LargeUse::Publish, bytes)) return true;
+    throttle(client, over_memory_, LimitLabel::Memory);
+    give_back(client, bytes);
+    return false;
+}
+
+// The PUBLISH comes again, and shall not count twice.
+void Admission::give_back(Client& client, std::size_t bytes) {
+    return_rate(client, bytes);
     if (loop_.options.shared.of_publishes())
         loop_.status.budgets.give_back(loop_.options.shared, share_of(client, bytes));
 }

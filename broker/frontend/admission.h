@@ -46,6 +46,8 @@ class Admission {
     [[nodiscard]] PublishVerdict without_lease(Client& client, const InboundPublish& publish);
     // Charges a PUBLISH to all rates. False: it waits, and a tick resumes the client.
     [[nodiscard]] bool take(Client& client, std::size_t bytes);
+    // After take(), of a large message. False: the client waits for memory.
+    [[nodiscard]] bool take_large(Client& client, std::size_t bytes);
     // A PUBLISH that was charged found no credit: it is refunded and waits for on_credit().
     void await_credit(Client& client, std::size_t bytes);
     // Brings the expiry of a message that may be kept down to mqtt.message_expiry_max.
@@ -64,6 +66,7 @@ class Admission {
   private:
     // False when the client has to wait for its rate; it is resumed by a tick.
     [[nodiscard]] bool take_rate(Client& client, std::size_t bytes);
+    void give_back(Client& client, std::size_t bytes);
     void return_rate(Client& client, std::size_t bytes);
     // The same for the rates of its user and its listener.
     [[nodiscard]] bool take_share(Client& client, std::size_t bytes);

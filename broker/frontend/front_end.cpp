@@ -34,6 +34,16 @@ void FrontEnd::set_port(std::unique_ptr<cluster::LoopPort> port) {
     mode_ = NodeMode::make(*this);
     loop_.mode = mode_.get();
     publishes_ = mode_->make_publisher({local_, order_, access_, pacer_, tracer_});
+    update_packet_limit();
+}
+
+// A cluster takes large packets from the moment in which all its nodes can.
+void FrontEnd::update_packet_limit() {
+    uint32_t limit = loop_.options.limits.max_packet_size;
+    if (port_ != nullptr && port_->owner_distributes() &&
+        !port_->has(cluster::Feature::LargeMessages))
+        limit = std::min<uint32_t>(limit, cluster::kUnfragmentedPacketMax);
+    loop_.channels.limits.max_packet_size = limit;
 }
 
 void FrontEnd::add_listener(std::unique_ptr<Listener> listener) {
@@ -43,6 +53,7 @@ void FrontEnd::add_listener(std::unique_ptr<Listener> listener) {
 void FrontEnd::reconfigure(const FrontEndOptions& options) {
     loop_.options = options;
     loop_.channels.limits = options.limits;
+    update_packet_limit();
     // Below what makes a channel wait: told earlier, it would only ask again.
     const auto low_water = std::min<uint64_t>(kLowWater, options.limits.max_output_bytes / 2);
     event_loop_.set_limits(options.write_stall_timeout, options.handshakes_open_max, low_water);
@@ -87,6 +98,9 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     if (!admission_.take(client, bytes)) return {PublishVerdict::Kind::Busy, {}};
     if (!access_.may_publish(client, publish.message)) [[unlikely]]
         return access_.deny(client, publish);
+    if (bytes > cluster::kUnfragmentedPacketMax && !admission_.take_large(client, bytes))
+        [[unlikely]]
+        return {PublishVerdict::Kind::Busy, {}};
     InboundPublish stamped = publish;
     std::string place;
     if (loop_.options.content != nullptr) [[unlikely]] {
@@ -368,6 +382,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
         watch_deadline(*found);
         after_event(*found);
     });
+    update_packet_limit();
     admission_.tick();
     shared_.tell_room();
     memory_queues_.tick();

@@ -155,6 +155,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] ClientKey take_slot();
     // Puts a new client into the slot of its key; aborts its transport if it is not admitted.
     Client& add(std::unique_ptr<Client> made);
+    void update_packet_limit();
     void end_turn();
     void end_noted();
     void watch_deadline(Client& client);

@@ -58,6 +58,14 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             !parts_.access.may_deliver(*client, message.topic)) {
             continue;
         }
+        if (message.payload.size() > cluster::kUnfragmentedPacketMax &&
+            !loop_.port->admit_large(cluster::LargeUse::Output, message.payload.size()))
+            [[unlikely]] {
+            // As shedding would, but before the copy is made.
+            loop_.ending.push_back(
+                {client->key(), mqtt::ReasonCode::QuotaExceeded, "the server is out of memory"});
+            continue;
+        }
         offer.qos = std::min(message.qos, own ? target.own_qos : target.qos);
         offer.retain =
             message.retain && (own ? target.own_retain_as_published : target.retain_as_published);

@@ -57,6 +57,12 @@ uint8_t overload_level(uint64_t used, uint64_t limit) {
     return percent >= kPublishersWait ? 1 : 0;
 }
 
+uint64_t free_bytes(uint64_t used, uint64_t limit) {
+    if (limit == 0) return std::numeric_limits<uint64_t>::max();
+    const uint64_t most = limit / 100 * kShed;
+    return most > used ? most - used : 0;
+}
+
 uint64_t excess_bytes(uint64_t used, uint64_t limit) {
     const uint64_t most = limit / 100 * kShedTo;
     return used > most ? used - most : 0;

@@ -22,4 +22,7 @@ namespace quorate::broker {
 // How much has to go for the level to fall below 3.
 [[nodiscard]] uint64_t excess_bytes(uint64_t used, uint64_t limit);
 
+// How much more may be used before level 3.
+[[nodiscard]] uint64_t free_bytes(uint64_t used, uint64_t limit);
+
 }  // namespace quorate::broker

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/status_page.h"
+#include "broker/metrics/memory_watch.h"
 #include "broker/server/admin_target.h"
 #include "cluster/link/transport.h"
 #include "proto/base/assert.h"
@@ -204,6 +205,9 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     options.rights_changed = [this] { wake_for_rights(); };
     options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
+    options.node.free_memory = [this] {
+        return free_bytes(resident_bytes(), node_.memory_limit.load());
+    };
     options.node.rejoins = node_.rejoins > 0;
     if (seams_.adjust_cluster) seams_.adjust_cluster(options);
     auto opened = cluster::Cluster::open(std::move(options), node_.log.as("cluster"));

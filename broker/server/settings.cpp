@@ -183,7 +183,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     const MqttConfig& mqtt = config.mqtt;
     FrontEndOptions options;
     ChannelLimits& limits = options.limits;
-    limits.max_packet_size = static_cast<uint32_t>(mqtt.max_packet_size.value);
+    limits.max_packet_size = static_cast<uint32_t>(packet_size_limit(config));
     limits.max_connect_size = static_cast<uint32_t>(mqtt.max_connect_packet_size.value);
     limits.decode.client_id_bytes_max = static_cast<uint32_t>(mqtt.max_client_id_bytes.value);
     limits.decode.topics.bytes_max = static_cast<uint32_t>(mqtt.max_topic_bytes.value);
@@ -366,6 +366,16 @@ Milliseconds bounded(Milliseconds time) {
 uint64_t memory_high_water(const Config& config) {
     const uint64_t asked = config.limits.memory_high_water.value;
     return asked != 0 ? asked : machine_memory() / 4 * 3;
+}
+
+uint64_t packet_size_limit(const Config& config) {
+    const uint64_t asked = config.mqtt.max_packet_size.value;
+    if (!config.cluster.clustered() || asked <= cluster::kUnfragmentedPacketMax) return asked;
+    // The copies of one message may take half of the memory. The fixed header is not counted.
+    constexpr uint64_t kFixedHeaderBytes = 5;
+    const uint64_t fits = memory_high_water(config) / (2 * cluster::kLargeMessageCopies);
+    if (asked <= fits + kFixedHeaderBytes) return asked;
+    return std::max<uint64_t>(fits, cluster::kUnfragmentedPacketMax);
 }
 
 TlsOptions tls_options(const TlsFiles& files) {

@@ -43,5 +43,7 @@ struct MemoryBound {
 [[nodiscard]] std::vector<MemoryBound> memory_bounds(const Config& config);
 // limits.memory_high_water, or its default: three quarters of what the machine gives.
 [[nodiscard]] uint64_t memory_high_water(const Config& config);
+// mqtt.max_packet_size; in a cluster no more than the memory limit has room for.
+[[nodiscard]] uint64_t packet_size_limit(const Config& config);
 
 }  // namespace quorate::broker

@@ -109,6 +109,17 @@ void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& prob
     }
 }
 
+void check_packet_size(const Config& config, std::vector<ConfigProblem>& problems) {
+    const uint64_t asked = config.mqtt.max_packet_size.value;
+    const uint64_t limit = packet_size_limit(config);
+    if (limit == asked) return;
+    add_warnings({fmt::format("packets are limited to {} MiB: in a cluster, {} MiB needs a "
+                              "limits.memory_high_water of at least {} MiB",
+                              limit / kMib, asked / kMib,
+                              (asked * 2 * cluster::kLargeMessageCopies + kMib / 2) / kMib)},
+                 "mqtt.max_packet_size", problems);
+}
+
 void check_memory(const Config& config, std::vector<ConfigProblem>& problems) {
     const uint64_t limit = memory_high_water(config);
     const std::vector<MemoryBound> bounds = memory_bounds(config);
@@ -180,6 +191,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     check_client_tls(hook.cert, hook.key, hook.ca, "auth.hook", problems);
     const auto& tracing = config.tracing;
     check_client_tls(tracing.cert, tracing.key, tracing.ca, "tracing", problems);
+    check_packet_size(config, problems);
     check_memory(config, problems);
     return problems;
 }

@@ -166,7 +166,7 @@ void StateCuts::cut_on(WorkerId worker, uint64_t backup) {
 void StateCuts::take(GroupId id, uint64_t backup, bool confirmed) {
     Group* group = host_.group(id);
     if (confirmed && group != nullptr && group->leading()) {
-        auto reader = std::make_unique<SnapshotReader>(group->state());
+        auto reader = std::make_unique<SnapshotReader>(group->state(), group->pause_notifier());
         const std::lock_guard lock(mutex_);
         if (backup_ == backup && holding_) readers_[id] = std::move(reader);
     }

@@ -17,16 +17,30 @@ uint8_t kind_of(std::string_view item) {
 
 }  // namespace
 
-// While there is no link an item is dropped: everybody sends again when one begins.
 bool PostOffice::offer(ItemDoor& door, NodeId to, std::string_view item) {
-    const auto offered = door.offer(to, item);
+    return settled(door.offer(to, item), to, item.size());
+}
+
+bool PostOffice::offer_owned(ItemDoor& door, NodeId to, std::string& item) {
+    const std::size_t bytes = item.size();
+    if (bytes <= link::kItemBytesMax) return offer(door, to, item);
+    if (!context_.peers.all_have(Feature::LargeMessages))
+        return settled(link::Offer::TooLarge, to, bytes);
+    link::LargeItem large{std::move(item)};
+    const link::Offer offered = door.offer_large(to, large);
+    if (offered == link::Offer::Full) item = std::move(large.head);
+    return settled(offered, to, bytes);
+}
+
+// While there is no link an item is dropped: everybody sends again when one begins.
+bool PostOffice::settled(link::Offer offered, NodeId to, std::size_t bytes) {
     if (offered == link::Offer::TooLarge) {
         // Sent again it is no smaller: whoever waits for its answer waits for ever.
         dropped_.fetch_add(1, std::memory_order_relaxed);
         if (context_.log != nullptr)
             context_.log->error({"link_batch_too_large",
                                  "batch dropped: it exceeds the size limit of cluster links"},
-                                {{"to", to.value()}, {"bytes", item.size()}});
+                                {{"to", to.value()}, {"bytes", bytes}});
     }
     return offered != link::Offer::Full;
 }
@@ -38,16 +52,39 @@ void PostOffice::post(NodeId to, std::string_view item) {
     const std::lock_guard lock(mutex_);
     const auto found = waiting_.find(to);
     if (found == waiting_.end() && offer(*door, to, item)) return;
+    hold(to, std::string(item));
+}
+
+void PostOffice::post_large(NodeId to, std::string&& item) {
+    ItemDoor* door = door_.load(std::memory_order_acquire);
+    if (door == nullptr) return;
+    context_.groups.expect_pause(item.size());
+    const std::lock_guard lock(mutex_);
+    if (!waiting_.contains(to) && offer_owned(*door, to, item)) return;
+    hold(to, std::move(item));
+}
+
+void PostOffice::hold(NodeId to, std::string item) {
     Waiting& waiting = waiting_[to];
     any_waiting_.store(true, std::memory_order_release);
-    if (waiting.lost || waiting.bytes + item.size() > kWaitingMax) {
+    const bool large = item.size() > link::kItemBytesMax;
+    std::size_t& bytes = large ? waiting.large_bytes : waiting.bytes;
+    if (waiting.lost || bytes + item.size() > (large ? link::kLargeItemBytesMax : kWaitingMax)) {
         // From here on the order is broken: nothing more before what is lost is sent again.
         waiting.lost = true;
         dropped_.fetch_add(1, std::memory_order_relaxed);
         return;
     }
-    waiting.items.emplace_back(item);
-    waiting.bytes += item.size();
+    bytes += item.size();
+    waiting.items.push_back(std::move(item));
+}
+
+bool PostOffice::admit_large(LargeUse use, std::size_t bytes) {
+    if (context_.free_memory && !gate_.admit(use, bytes, clock_.now(), context_.free_memory()))
+        return false;
+    // No worker takes part in that step.
+    if (use != LargeUse::Output) context_.groups.expect_pause(bytes);
+    return true;
 }
 
 void PostOffice::pump() {
@@ -79,8 +116,10 @@ void PostOffice::drain_all(ItemDoor& door) {
 }
 
 void PostOffice::drain(ItemDoor& door, NodeId to, Waiting& waiting) {
-    while (!waiting.items.empty() && offer(door, to, waiting.items.front())) {
-        waiting.bytes -= waiting.items.front().size();
+    while (!waiting.items.empty()) {
+        const std::size_t bytes = waiting.items.front().size();
+        if (!offer_owned(door, to, waiting.items.front())) return;
+        (bytes > link::kItemBytesMax ? waiting.large_bytes : waiting.bytes) -= bytes;
         waiting.items.pop_front();
     }
 }
@@ -104,7 +143,10 @@ void PostOffice::on_up(const link::StreamId& stream) noexcept {
     again(stream.peer.node);
 }
 
-void PostOffice::on_down(const link::StreamId& /*stream*/, LinkEnd /*end*/) noexcept {}
+void PostOffice::on_down(const link::StreamId& stream, LinkEnd /*end*/) noexcept {
+    const auto found = incoming_.find({stream.peer.node, stream.traffic});
+    if (found != incoming_.end() && found->second.stream == stream) incoming_.erase(found);
+}
 
 void PostOffice::on_batch(const link::StreamId& from, link::ReceivedBatch batch) noexcept {
     bool raft = false;
@@ -118,6 +160,42 @@ void PostOffice::on_batch(const link::StreamId& from, link::ReceivedBatch batch)
         }
     }
     if (raft) context_.groups.arrived(from.peer.node, batch);
+}
+
+bool PostOffice::take_fragment(const link::StreamId& from, std::string_view fragment) {
+    using Step = link::Reassembler::Step;
+    if (from.traffic == TrafficClass::Consensus) return false;
+    const NodeId node = from.peer.node;
+    const bool raft = from.traffic == TrafficClass::Bulk;
+    Incoming& incoming = incoming_[{node, from.traffic}];
+    if (incoming.stream != from) incoming = {from, {}};
+    const Step step = incoming.reassembler.add(fragment, [this, raft](std::size_t bytes) {
+        return admit_large(raft ? LargeUse::Append : LargeUse::Parcel, bytes);
+    });
+    if (step == Step::Skipped) {
+        dropped_.fetch_add(1, std::memory_order_relaxed);
+        if (context_.log != nullptr) {
+            context_.log->warn(
+                {"large_message_deferred",
+                 "large message from another node skipped: memory is short; it will be resent "
+                 "unless it has QoS 0"},
+                {{"from", node.value()}, {"limit", "limits.memory_high_water"}});
+        }
+        if (raft) return true;  // Raft resends by itself
+        again(node);
+        post(node, std::string(1, static_cast<char>(kSendAgain)));
+        pump();
+    }
+    if (step != Step::Complete) return step != Step::Malformed;
+    std::string item = incoming.reassembler.take();
+    if (kind_of(item) == link::kFragment) return false;
+    context_.groups.expect_pause(item.size());
+    if (raft) {
+        context_.groups.arrived_large(node, std::move(item));
+    } else {
+        take(from, item);
+    }
+    return true;
 }
 
 void PostOffice::take(const link::StreamId& from, std::string_view item) {
@@ -140,6 +218,13 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
         case kSendAgain:
             again(node);
             return;
+        case link::kFragment:
+            if (take_fragment(from, item)) return;
+            break;
+        case GracePeriod::kNotice:
+            if (const auto bytes = GracePeriod::decode_notice(item))
+                return context_.groups.pause_announced(*bytes);
+            break;
         case kAnnouncement:
             if (const auto led = decode_announcement(item)) {
                 for (const auto& [group, term] : *led)

@@ -3,12 +3,16 @@
 //
 //   1 Raft ─► GroupPost      2 parcel ─► Ingress      3 lease ─► the group's worker
 //   4 announcement ─► Leaders      5 send again        questions ─► who answers them
+//   6 fragment ─► Reassembler, then as 1 or 2          7 grace period ─► GroupPost
 //
 // What a full link refuses waits here, in order, up to kWaitingMax bytes a node; beyond that it is
 // dropped, and when the link has room again everybody sends again what is unanswered, as after a
 // break: here, and on the node that was to get it, since answers may be among it. When a link
 // begins, in either direction, that is so at once: what was under way is lost. The other end hears
 // of a stream first, and may be answered before this end knows that it is up; so that end is told.
+//
+// A parcel that needs fragments keeps its place, so the parcels behind it wait until it has crossed
+// the link. A parcel holds messages of many clients, and and G5 rely on their order.
 //
 // Thread: post: any; the handler's: the link's; the rest: whoever starts and stops. Owner: the
 // Cluster. Errors: items of unknown kinds, and parcels of incarnations that are down, are dropped
@@ -24,13 +28,16 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "cluster/exchange/ingress.h"
+#include "cluster/exchange/large_message_gate.h"
 #include "cluster/exchange/leaders.h"
 #include "cluster/exchange/peers.h"
 #include "cluster/exchange/remote_outbound.h"
 #include "cluster/group/group_post.h"
 #include "cluster/link/link.h"
+#include "proto/base/environment.h"
 #include "proto/base/ids.h"
 #include "proto/base/log.h"
 
@@ -42,6 +49,10 @@ class ItemDoor {
     virtual ~ItemDoor() = default;
     // What is taken may wait for flush().
     [[nodiscard]] virtual link::Offer offer(NodeId to, std::string_view item) = 0;
+    // Moves from `item` only if it is taken.
+    [[nodiscard]] virtual link::Offer offer_large(NodeId /*to*/, link::LargeItem& /*item*/) {
+        return link::Offer::TooLarge;
+    }
     virtual void flush() {}
 };
 
@@ -59,6 +70,8 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
         std::function<void(NodeId from, std::string item)> lease;
         std::function<void(const link::QuestionView& question, link::AnswerDoor answer)> question;
         const Log* log = nullptr;  // outlives the office
+        // How much more memory the process may use; any thread. Null: large messages never wait.
+        std::function<uint64_t()> free_memory{};
     };
     explicit PostOffice(Context context) : context_(std::move(context)) {}
 
@@ -73,6 +86,8 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     void open(Ingress& ingress) { ingress_.store(&ingress, std::memory_order_release); }
 
     void post(NodeId to, std::string_view item) override;
+    void post_large(NodeId to, std::string&& item) override;
+    [[nodiscard]] bool admit_large(LargeUse use, std::size_t bytes) override;
     void pump() override;
 
     void on_up(const link::StreamId& stream) noexcept override;
@@ -91,19 +106,34 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
         [[nodiscard]] link::Offer offer(NodeId to, std::string_view item) override {
             return links->gather({to, TrafficClass::Publishes}, as_bytes(item));
         }
+        [[nodiscard]] link::Offer offer_large(NodeId to, link::LargeItem& item) override {
+            return links->offer_large({to, TrafficClass::Publishes}, item);
+        }
         void flush() override { links->flush(); }
     };
     struct Waiting {
         std::deque<std::string> items;
         std::size_t bytes = 0;
-        bool lost = false;  // something that should be here was dropped
+        std::size_t large_bytes = 0;  // of items that need fragments, which are not in `bytes`
+        bool lost = false;            // something that should be here was dropped
+    };
+    struct Incoming {
+        link::StreamId stream;
+        link::Reassembler reassembler;
     };
     // False: the link is full.
     [[nodiscard]] bool offer(ItemDoor& door, NodeId to, std::string_view item);
+    // The same of an item of any size, which it may move from if the link is not full.
+    [[nodiscard]] bool offer_owned(ItemDoor& door, NodeId to, std::string& item);
+    [[nodiscard]] bool settled(link::Offer offered, NodeId to, std::size_t bytes);
+    // Requires: mutex_ is held.
+    void hold(NodeId to, std::string item);
     void drain_all(ItemDoor& door);
     void drain(ItemDoor& door, NodeId to, Waiting& waiting);
     void again(NodeId node);
     void take(const link::StreamId& from, std::string_view item);
+    // False: it is malformed.
+    [[nodiscard]] bool take_fragment(const link::StreamId& from, std::string_view fragment);
 
     Context context_;
     Links links_;
@@ -112,6 +142,9 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     std::mutex mutex_;
     std::map<NodeId, Waiting> waiting_;  // guarded by mutex_
     std::atomic<bool> any_waiting_{false};
+    std::map<std::pair<NodeId, TrafficClass>, Incoming> incoming_;  // of the link thread
+    SystemClock clock_;
+    LargeMessageGate gate_;
     std::atomic<uint64_t> refused_{0};
     std::atomic<uint64_t> dropped_{0};
 };

@@ -1,5 +1,7 @@
 #include "cluster/exchange/remote_outbound.h"
 
+#include <utility>
+
 #include "cluster/exchange/parcel_codec.h"
 
 namespace quorate::cluster {
@@ -11,7 +13,8 @@ void RemoteOutbound::encode_and_post(NodeId node, const ParcelAddress& address,
     RecordWriter out(item_);
     write_address(out, address);
     encode_parcel(item_, parcel);
-    office_.post(node, item_);
+    if (item_.size() <= kUnfragmentedPacketMax) return office_.post(node, item_);
+    office_.post_large(node, std::exchange(item_, {}));
 }
 
 void RemoteOutbound::send(NodeId node, WorkerParcel& parcel) {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "cluster/exchange/large_message.h"
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_meter.h"
 #include "cluster/exchange/traffic.h"
@@ -27,6 +28,10 @@ class RemoteOffice {
     // One item: address and parcel. Never waits; items of one thread for one node keep their order
     // unless the link breaks.
     virtual void post(NodeId to, std::string_view item) = 0;
+    // The same without a copy, for an item that may need fragments.
+    virtual void post_large(NodeId to, std::string&& item) { post(to, item); }
+    // Whether the node has memory for this step of a large message, which then has to follow.
+    [[nodiscard]] virtual bool admit_large(LargeUse /*use*/, std::size_t /*bytes*/) { return true; }
     // Sends what was posted, and what has waited for room. Called at the end of each turn of each
     // thread; cheap when nothing waits.
     virtual void pump() = 0;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "cluster/group/grace_period.h"
 #include "cluster/group/group_post.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/group/group_runner.h"
@@ -27,7 +28,9 @@ Status Group::propose(std::string_view command, Growth growth) {
     }
     // In the log it would be sent for ever, and nothing behind it would be committed.
     if (context_.messages != nullptr && command.size() > GroupPost::kLargestEntry) {
-        return refuse(ErrorCode::InvalidArgument, "the command is too large to replicate");
+        if (!context_.messages->carries_large() || command.size() > GroupPost::kLargestFragmented)
+            return refuse(ErrorCode::InvalidArgument, "the command is too large to replicate");
+        context_.messages->expect_pause(command.size());
     }
     const bool over = in_flight_bytes_ + command.size() > options_.in_flight_bytes_max ||
                       in_flight_commands_ >= options_.in_flight_commands_max;
@@ -104,17 +107,31 @@ void Group::touch() {
     touched_list_->push_back(this);
 }
 
+bool Group::in_grace_period() const {
+    if (context_.messages == nullptr) return false;
+    const std::chrono::nanoseconds until = context_.messages->grace_until();
+    return until.count() != 0 && context_.clock.now() < until;
+}
+
+std::function<void(std::size_t)> Group::pause_notifier() const {
+    return [sink = context_.messages](std::size_t bytes) {
+        if (sink != nullptr) sink->expect_pause(bytes);
+    };
+}
+
 void Group::tick() {
     if (health() != GroupHealth::Sound) return;
     if (disk_patience_ > 0) --disk_patience_;
     watch_incoming();
     if (health() != GroupHealth::Sound) return;
     leave_full_disk();
+    const uint32_t factor = in_grace_period() ? GracePeriod::kTimeoutFactor : 1;
     if (raft_->quiescent()) {
-        raft_->tick_quiescent([this](ReplicaId replica) {
-            return context_.heartbeats->unheard(options_.id, replica);
+        raft_->tick_quiescent([this, factor](ReplicaId replica) {
+            return context_.heartbeats->unheard(options_.id, replica) / factor;
         });
     } else {
+        if (factor > 1 && ++grace_ticks_ % factor != 0) raft_->defer_timeout();
         raft_->tick();
     }
     measure();
@@ -245,6 +262,7 @@ void Group::persisted() {
 
 Status Group::apply_entry(const raft::Entry& entry, storage::StateBatch& batch) {
     if (entry.kind != raft::EntryKind::Command) return {};
+    if (entry.data.size() >= GracePeriod::kBytesMin) pause_notifier()(entry.data.size());
     if (const auto agreed = decode_state_check(entry.data.text())) return check_state(*agreed);
     CommandReader commands(entry.data.text());
     if (commands.failed())

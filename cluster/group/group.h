@@ -165,6 +165,8 @@ class Group {
         return context_.pace == nullptr ? std::chrono::nanoseconds(0)
                                         : context_.pace->delay(context_.clock.now());
     }
+    // Announces work on a large record, as MessageSink::expect_pause. It may outlive the group.
+    [[nodiscard]] std::function<void(std::size_t)> pause_notifier() const;
     // Leads, and its own first entry of the term is applied. As a leader that has not heard of its
     // successor goes on to lead, one that was deposed by `step` does until its next turn: what it
     // proposes until then is lost, and no read is confirmed.
@@ -332,6 +334,7 @@ class Group {
     void answer_reads();
     void drop_reads();
     void leave_full_disk();
+    [[nodiscard]] bool in_grace_period() const;
     [[nodiscard]] bool refuse_append(const raft::Message& message);
     void seal_pending();
     void send(std::vector<raft::Message>& messages);
@@ -421,6 +424,7 @@ class Group {
     std::deque<raft::ReadState> confirmed_reads_;  // wait until they are applied
     uint32_t snapshot_patience_ = 0;               // ticks until a snapshot is taken again
     uint32_t disk_patience_ = 0;                   // ticks until leadership is offered again
+    uint32_t grace_ticks_ = 0;
     bool disk_full_ = false;
     uint32_t priority_;
 

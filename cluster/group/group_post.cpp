@@ -10,6 +10,7 @@
 #include "cluster/group/group_host.h"
 #include "cluster/raft/message_codec.h"
 #include "proto/base/bytes.h"
+#include "proto/base/hash.h"
 
 namespace quorate::cluster {
 namespace {
@@ -45,6 +46,29 @@ TrafficClass class_of(const raft::Message& message) {
                                                                        : TrafficClass::Consensus;
 }
 
+bool needs_fragments(const raft::Message& message) {
+    constexpr std::size_t kHeadBytesMax = 128;
+    constexpr std::size_t kEntryHeadBytesMax = 16;
+    const auto* append = std::get_if<raft::AppendEntries>(&message.body);
+    if (append == nullptr) return false;
+    std::size_t bytes = kHeadBytesMax;
+    for (const raft::Entry& entry : append->entries)
+        bytes += kEntryHeadBytesMax + entry.data.size();
+    return bytes > link::kItemBytesMax;
+}
+
+// Without the commit index, which is all that differs in a retransmission.
+uint64_t retransmission_key(GroupId group, const raft::Message& message) {
+    const auto& append = std::get<raft::AppendEntries>(message.body);
+    std::string fields = begin_item(group);
+    RecordWriter out(fields);
+    out.id(message.to);
+    out.id(message.term);
+    out.id(append.previous.index);
+    out.u64(append.entries.size());
+    return hash64(fields);
+}
+
 // Where GroupHost pins a group by default.
 WorkerId worker_of(GroupId group, uint32_t workers) {
     return WorkerId(static_cast<uint16_t>(group.value() % workers));
@@ -77,9 +101,30 @@ void GroupPost::offer(const link::Target& to, const std::string& item) {
 }
 
 void GroupPost::send(GroupId group, raft::Message message) {
+    if (needs_fragments(message) && carries_large()) return send_large(group, std::move(message));
     std::string bytes = begin_item(group);
     raft::encode_message(bytes, message);
     offer({node_of_(message.to), class_of(message)}, bytes);
+}
+
+void GroupPost::send_large(GroupId group, raft::Message message) {
+    link::LinkHost* links = links_.load(std::memory_order_acquire);
+    if (links == nullptr) return;
+    const link::Target to{node_of_(message.to), TrafficClass::Bulk};
+    link::LargeItem item{begin_item(group), {}, retransmission_key(group, message)};
+    item.tail = raft::encode_append_head(item.head, std::move(message));
+    const std::size_t bytes = item.size();
+    if (links->offer_large(to, item) == link::Offer::Taken) return expect_pause(bytes);
+    dropped_.fetch_add(1, std::memory_order_relaxed);
+}
+
+void GroupPost::expect_pause(std::size_t bytes) {
+    link::LinkHost* links = links_.load(std::memory_order_acquire);
+    if (links == nullptr || !carries_large() || !grace_.extend(clock_.now(), bytes)) return;
+    const std::string notice = GracePeriod::encode_notice(bytes);
+    // Not gathered: the caller's turn is about to take long. A lost one risks only an election.
+    for (const NodeId node : large_.nodes())
+        (void)links->offer({node, TrafficClass::Consensus}, as_bytes(notice));
 }
 
 void GroupPost::send_beats(NodeId to, const Beats& beats) {
@@ -123,6 +168,19 @@ void GroupPost::arrived(NodeId from, const link::ReceivedBatch& batch) {
     }
 }
 
+void GroupPost::arrived_large(NodeId from, std::string item) {
+    GroupHost* host = host_.load(std::memory_order_acquire);
+    if (host == nullptr) return;
+    const auto head = read_item(as_bytes(item));
+    if (!head || head->group == kBeats) return refuse();
+    Worker& worker = host->worker(worker_of(head->group, host->workers()));
+    Task task([this, &worker, from, held = std::move(item)] {
+        if (const auto read = read_item(as_bytes(held)))
+            step_encoded(worker, from, read->group, read->message);
+    });
+    if (!worker.post(task)) dropped_.fetch_add(1, std::memory_order_relaxed);
+}
+
 void GroupPost::step(WorkerId id, NodeId from, const link::ReceivedBatch& batch) {
     GroupHost* host = host_.load(std::memory_order_acquire);
     if (host == nullptr) return;
@@ -136,14 +194,15 @@ void GroupPost::step(WorkerId id, NodeId from, const link::ReceivedBatch& batch)
             continue;
         }
         if (worker_of(item->group, host->workers()) != id) continue;
-        if (worker.group(item->group) == nullptr) continue;
-        const auto message = raft::decode_message(item->message);
-        if (message.ok()) {
-            step_one(worker, from, item->group, *message);
-        } else {
-            refuse();
-        }
+        step_encoded(worker, from, item->group, item->message);
     }
+}
+
+void GroupPost::step_encoded(Worker& worker, NodeId from, GroupId group, std::string_view bytes) {
+    if (worker.group(group) == nullptr) return;
+    const auto message = raft::decode_message(bytes);
+    if (!message.ok()) return refuse();
+    step_one(worker, from, group, *message);
 }
 
 void GroupPost::step_beats(Worker& worker, NodeId from, std::string_view bytes) {

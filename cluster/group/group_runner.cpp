@@ -154,6 +154,7 @@ void GroupRunner::end_deferrals() {
 }
 
 void GroupRunner::write_log() {
+    if (context_.messages != nullptr) pace_.excuse(context_.messages->grace_until());
     // What other leaders send is written as it comes, so on a slow disk there is always some under
     // way: what is led here must not wait for that.
     const bool hold = proposing_ >= storage::kLogRequestsInFlight;

@@ -43,7 +43,8 @@ void Group::read_chunk(const raft::SnapshotRequest& request) {
         sources_.erase(request.transfer);
         source = sources_
                      .emplace(request.transfer,
-                              Source{std::move(*point), std::make_unique<SnapshotReader>(*state_)})
+                              Source{std::move(*point),
+                                     std::make_unique<SnapshotReader>(*state_, pause_notifier())})
                      .first;
     }
     if (source == sources_.end() || source->second.reader->offset() != request.offset) return;
@@ -62,11 +63,12 @@ void Group::keep_part(const raft::SnapshotPart& part) {
         last_generation_ = std::max(last_generation_, meta_.generation).next();
         if (mutated(RuleMutant::IngestIntoLivePrefix)) last_generation_ = meta_.generation;
         drop_incoming();
-        incoming_.emplace(
-            Incoming{part.snapshot, last_generation_,
-                     std::make_unique<SnapshotWriter>(
-                         context_.state, storage::state_prefix(options_.id, last_generation_)),
-                     context_.clock.now()});
+        incoming_.emplace(Incoming{
+            part.snapshot, last_generation_,
+            std::make_unique<SnapshotWriter>(context_.state,
+                                             storage::state_prefix(options_.id, last_generation_),
+                                             pause_notifier()),
+            context_.clock.now()});
     }
     if (!incoming_) return;
     count_bytes(context_.metrics, DirectionLabel::In, part.data);

@@ -11,6 +11,7 @@ namespace {
 constexpr uint32_t kEnd = UINT32_MAX;
 constexpr std::size_t kHeadBytes = 8;
 constexpr std::size_t kEndBytes = 12;
+constexpr std::size_t kLargeRecordBytes = std::size_t{4} << 20U;
 
 Error damaged() {
     return Error{ErrorCode::Corrupt, "the received snapshot is corrupt"};
@@ -19,10 +20,16 @@ Error damaged() {
 }  // namespace
 
 Status SnapshotReader::fill(std::size_t bytes) {
+    // Not with each chunk: that would move the rest of a large record a thousand times.
+    if (buffer_.size() - taken_ >= bytes) return {};
+    buffer_.erase(0, std::exchange(taken_, 0));
+    if (buffer_.capacity() > kLargeRecordBytes) buffer_.shrink_to_fit();
     while (buffer_.size() < bytes && !ended_) {
         const std::size_t begin = buffer_.size();
         RecordWriter writer(buffer_);
         if (cursor_->valid()) {
+            if (on_large_ && cursor_->value().size() > kLargeRecordBytes)
+                on_large_(cursor_->value().size());
             writer.u32(static_cast<uint32_t>(cursor_->key().size()));
             writer.u32(static_cast<uint32_t>(cursor_->value().size()));
             writer.raw(cursor_->key());
@@ -42,14 +49,16 @@ Status SnapshotReader::fill(std::size_t bytes) {
 
 Result<SharedBytes> SnapshotReader::next(std::size_t bytes_max) {
     if (Status filled = fill(bytes_max); !filled) return filled.error();
-    const std::string_view chunk = std::string_view(buffer_).substr(0, bytes_max);
+    const std::string_view chunk = std::string_view(buffer_).substr(taken_, bytes_max);
     SharedBytes bytes(as_bytes(chunk));
     offset_ += chunk.size();
-    buffer_.erase(0, chunk.size());
+    taken_ += chunk.size();
     return bytes;
 }
 
-SnapshotWriter::SnapshotWriter(storage::StateStore& store, std::string prefix) : store_(store) {
+SnapshotWriter::SnapshotWriter(storage::StateStore& store, std::string prefix,
+                               OnLargeRecord on_large)
+    : store_(store), on_large_(std::move(on_large)) {
     batch_.set_prefix(prefix);
     batch_.remove_range({}, {});
 }
@@ -72,13 +81,16 @@ Status SnapshotWriter::add(std::string_view bytes) {
         const uint32_t value_size = reader.u32();
         if (key_size > kKeyBytesMax || value_size > kValueBytesMax) return damaged();
         const std::size_t size = kHeadBytes + key_size + value_size;
+        if (on_large_ && size > kLargeRecordBytes) on_large_(size);
         if (rest.size() < size) break;
         batch_.put(rest.substr(kHeadBytes, key_size),
                    rest.substr(kHeadBytes + key_size, value_size));
         hash_ = hash64(rest.substr(0, size), hash_);
         rest.remove_prefix(size);
     }
-    buffer_.erase(0, buffer_.size() - rest.size());
+    const std::size_t used = buffer_.size() - rest.size();
+    buffer_.erase(0, used);
+    if (used > kLargeRecordBytes) buffer_.shrink_to_fit();
     Status written = store_.write(batch_);
     batch_.clear();
     return written;

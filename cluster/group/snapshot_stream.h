@@ -8,9 +8,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "proto/base/bytes.h"
 #include "proto/base/result.h"
@@ -18,22 +20,28 @@
 
 namespace quorate::cluster {
 
+// Called with the size of a large record before it is copied.
+using OnLargeRecord = std::function<void(std::size_t bytes)>;
+
 // Reads the state as it was when this was made. *Errors*: Corrupt and Io as the store's.
 class SnapshotReader {
   public:
-    explicit SnapshotReader(const storage::StateStore& state) : cursor_(state.cursor({}, {})) {}
+    explicit SnapshotReader(const storage::StateStore& state, OnLargeRecord on_large = {})
+        : cursor_(state.cursor({}, {})), on_large_(std::move(on_large)) {}
 
     // The next bytes, `bytes_max` of them except at the end.
     [[nodiscard]] Result<SharedBytes> next(std::size_t bytes_max);
     [[nodiscard]] uint64_t offset() const { return offset_; }
     // The last chunk was read.
-    [[nodiscard]] bool done() const { return ended_ && buffer_.empty(); }
+    [[nodiscard]] bool done() const { return ended_ && taken_ == buffer_.size(); }
 
   private:
     [[nodiscard]] Status fill(std::size_t bytes);
 
     std::unique_ptr<storage::StateCursor> cursor_;
+    OnLargeRecord on_large_;
     std::string buffer_;
+    std::size_t taken_ = 0;  // of buffer_
     uint64_t offset_ = 0;
     uint64_t hash_ = 0;
     bool ended_ = false;
@@ -48,7 +56,7 @@ class SnapshotWriter {
     static constexpr uint32_t kValueBytesMax = uint32_t{1} << 30;
 
     // Removes what an earlier attempt left under the prefix.
-    SnapshotWriter(storage::StateStore& store, std::string prefix);
+    SnapshotWriter(storage::StateStore& store, std::string prefix, OnLargeRecord on_large = {});
 
     [[nodiscard]] Status add(std::string_view bytes);
     // Nothing is missing, and everything is what was sent.
@@ -56,6 +64,7 @@ class SnapshotWriter {
 
   private:
     storage::StateStore& store_;
+    OnLargeRecord on_large_;
     storage::StateBatch batch_;
     std::string buffer_;  // of the record that is not complete
     uint64_t hash_ = 0;

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/exchange/large_message.h"
 #include "cluster/exchange/traffic.h"
 #include "cluster/meta/features.h"
 #include "cluster/routes/directory.h"
@@ -150,6 +151,8 @@ class LoopPort {
 
     // Whether every node of the cluster understands the feature. Once true it stays true.
     [[nodiscard]] virtual bool has(Feature /*feature*/) const { return true; }
+    // Whether this step of a message above kUnfragmentedPacketMax may be taken now.
+    [[nodiscard]] virtual bool admit_large(LargeUse /*use*/, std::size_t /*bytes*/) { return true; }
     [[nodiscard]] virtual uint16_t workers() const = 0;
     [[nodiscard]] virtual WorkerId worker_of(ShardId shard) const = 0;
     [[nodiscard]] virtual LoopId loop() const = 0;

@@ -36,6 +36,9 @@ class NodeLoopPort final : public PortBase {
     bool transferring(std::string_view topic) const override;
     bool owner_distributes() const override { return true; }
     bool has(Feature feature) const override { return others_.peers.all_have(feature); }
+    bool admit_large(LargeUse use, std::size_t bytes) override {
+        return others_.office.admit_large(use, bytes);
+    }
     bool may_accept() override { return may_act(); }
     void publisher_gone(uint64_t publisher) override;
     bool awaits_gone(uint64_t publisher) const override;

@@ -63,6 +63,8 @@ struct NodeOptions {
     // Called some times a second, on another thread, while open() or start() waits for other nodes,
     // with what for, for people. False ends the wait: Unavailable.
     std::function<bool(const std::string& waits_for)> waiting{};
+    // How much more memory the process may use; any thread. Null: large messages never wait.
+    std::function<uint64_t()> free_memory{};
 };
 
 struct ClusterOptions {

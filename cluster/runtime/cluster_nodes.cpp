@@ -89,7 +89,9 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log)
                [this](const link::QuestionView& question, link::AnswerDoor door) {
                    on_question(question, std::move(door));
                },
-               &log_}) {
+               &log_, options.node.free_memory}) {
+    group_post_.set_large_entries(
+        {[this] { return peers_.all_have(Feature::LargeMessages); }, [this] { return running(); }});
     meta_.set_leadership(
         [this](Term term) {
             if (meta_lease_ != nullptr && meta_.group() != nullptr)
@@ -318,6 +320,10 @@ NodeCondition ClusterNodes::condition() const {
     NodeCondition out;
     out.leaving = handing_over_.load();
     out.lease_age = std::max(meta_lease_->age(now), wildcards_lease_->age(now));
+    // Renewals wait behind large messages on every node, so another leader would be no better off.
+    if (now < group_post_.grace_until())
+        out.lease_age =
+            std::min<std::chrono::nanoseconds>(out.lease_age, FitnessTimes().lease_doubt);
     for (const auto& [node, peer] : peers_.all()) {
         if (node == others_->self || peer.running == Incarnation()) continue;
         const auto heard = links_->contact(node, peer.running);

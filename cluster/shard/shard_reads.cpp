@@ -93,7 +93,8 @@ SessionView view_of(const Session& session, const State& state) {
 
 Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_count,
                               uint64_t max_bytes, ClusterTime leader_now,
-                              const std::function<bool(const QueueEntryView&)>& visit) const {
+                              const std::function<bool(const QueueEntryView&)>& visit,
+                              const MayRead& may_read) const {
     ASSERT(impl_->store_ != nullptr, "read before load");
     const Session* session = impl_->sessions_.find(id);
     if (session == nullptr || !session->durable) return {};
@@ -106,6 +107,7 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
     uint32_t count = 0;
     durable.queue.for_each(from, [&](MessageNumber number, const QueuedMessage& entry) {
         if (count == max_count || (count > 0 && bytes + entry.bytes > max_bytes)) return false;
+        if (entry.bytes > max_bytes && may_read && !may_read(number, entry.bytes)) return false;
         ++count;
         bytes += entry.bytes;
         Result<std::string_view> value = entry.record.text();

@@ -292,9 +292,12 @@ class ShardState {
     // Sessions.
     // Open entries from `from` on, oldest first, until a limit or visit() answers false. The first
     // entry is given whatever its size. `leader_now` hides nothing but says what has expired.
+    // `may_read` is asked before an entry above `max_bytes` is read, and false ends the reading.
+    using MayRead = std::function<bool(MessageNumber number, uint64_t bytes)>;
     Status read_queue(SessionId session, MessageNumber from, uint32_t max_count, uint64_t max_bytes,
                       ClusterTime leader_now,
-                      const std::function<bool(const QueueEntryView&)>& visit) const;
+                      const std::function<bool(const QueueEntryView&)>& visit,
+                      const MayRead& may_read = {}) const;
     [[nodiscard]] std::optional<SessionView> session(SessionId id) const;
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.

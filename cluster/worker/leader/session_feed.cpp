@@ -1,6 +1,7 @@
 #include "cluster/worker/leader/session_feed.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "cluster/sessions/queue.h"
@@ -67,8 +68,25 @@ void SessionFeed::await_window(SessionId session, Feed& feed) {
     if (!std::exchange(feed.at_window, true)) at_window_.push_back(session);
 }
 
+bool SessionFeed::admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes) {
+    if (feed.sent >= feed.allowed || feed.credit == 0) return false;  // the loop asks again
+    if (!in_window) {
+        await_window(session, feed);
+        return false;
+    }
+    if (services_.context().others->office.admit_large(LargeUse::Delivery, bytes)) return true;
+    at_gate_.insert(session);
+    return false;
+}
+
 Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
                          std::vector<Expired>& expired) {
+    constexpr uint64_t kGateEvery_ms = 50;
+    if (!at_gate_.empty() && leader_now >= gate_due_) {
+        gate_due_ = ClusterTime(leader_now.value() + kGateEvery_ms);
+        for (const SessionId session : std::exchange(at_gate_, {}))
+            touch(session);
+    }
     Status result;
     std::vector<SessionId> sessions;
     sessions.swap(touched_);
@@ -108,8 +126,13 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     uint32_t read = 0;
     bool more = false;
     bool held = false;  // something waits that may not be sent yet
+    const auto may_read = [&](MessageNumber number, uint64_t bytes) {
+        return bytes <= kUnfragmentedPacketMax || services_.context().others == nullptr ||
+               admit_large(id, feed, number.value() < window_end, bytes);
+    };
     const Status status = state.read_queue(
-        id, feed.next, kPageEntries, kPageBytes, leader_now, [&](const QueueEntryView& entry) {
+        id, feed.next, kPageEntries, kPageBytes, leader_now,
+        [&](const QueueEntryView& entry) {
             if (feed.sent >= feed.allowed) return false;  // it asks again when it has room
             if (feed.credit == 0 || entry.number.value() >= window_end) {
                 held = true;
@@ -140,7 +163,8 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
             feed.next = entry.number.next();
             more = ++read == kPageEntries;
             return true;
-        });
+        },
+        std::cref(may_read));
     if (!status.ok()) return status;
     // With credit left nobody asks again: behind numbers that were dropped or have expired a
     // message may stand beyond the window although the window is not full.

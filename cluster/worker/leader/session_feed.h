@@ -15,6 +15,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "cluster/exchange/traffic.h"
@@ -35,10 +36,10 @@ class SessionFeed {
     void ended(SessionId session) { feeds_.erase(session); }
     // The committed window of some session moved: tries those that waited for it.
     void windows_moved();
-    void clear() { feeds_.clear(), touched_.clear(), at_window_.clear(); }
+    void clear() { feeds_.clear(), touched_.clear(), at_window_.clear(), at_gate_.clear(); }
 
     [[nodiscard]] std::size_t size() const { return feeds_.size(); }
-    [[nodiscard]] bool idle() const { return touched_.empty(); }
+    [[nodiscard]] bool idle() const { return touched_.empty() && at_gate_.empty(); }
     // Sends for all touched sessions; numbers of expired entries are added to `expired`, to be
     // settled by a command instead. Requires: the store holds what was applied.
     struct Expired {
@@ -66,6 +67,8 @@ class SessionFeed {
     static constexpr uint64_t kPageBytes = 1U << 20;
 
     void await_window(SessionId session, Feed& feed);
+    // Whether its next message, a large one, is to be read now. If not, it is tried again later.
+    [[nodiscard]] bool admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes);
     [[nodiscard]] Status send_one(const ShardState& state, SessionId id, Feed& feed,
                                   ClusterTime leader_now, std::vector<Expired>& expired);
 
@@ -73,6 +76,8 @@ class SessionFeed {
     std::map<SessionId, Feed> feeds_;
     std::vector<SessionId> touched_;
     std::vector<SessionId> at_window_;
+    std::set<SessionId> at_gate_;  // wait for memory for a large message
+    ClusterTime gate_due_;
 };
 
 }  // namespace quorate::cluster

@@ -75,7 +75,8 @@ struct Plan {
     Micros lazy_us = 100;  // until a thread that is told begins its turn
     Micros flush_every_us = 700'000;
     std::size_t queue_bytes = std::size_t{1} << 20U;  // of a link
-    uint32_t drift = 0;                               // of clocks, in thousandths
+    std::size_t fragment_bytes = 0;  // larger items cross a link in fragments; 0: none do
+    uint32_t drift = 0;              // of clocks, in thousandths
 
     uint32_t clients = 6;
     uint32_t topics = 4;

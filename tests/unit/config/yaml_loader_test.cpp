@@ -366,9 +366,7 @@ TEST_CASE("links leave the machine with TLS, or when that was said not to matter
 
 TEST_CASE("what only one node can do is refused in a cluster", "[config]") {
     const std::string cluster = "cluster: {seeds: [\"127.0.0.1:7400\"]}\n";
-    CHECK(bad(cluster + "mqtt: {max_packet_size: 4MiB}\n") ==
-          "quorate.yaml:2: mqtt.max_packet_size: expected at most 3MiB in a cluster");
-    CHECK(good(cluster + "mqtt: {max_packet_size: 3MiB}\n").mqtt.max_packet_size == mib(3));
+    CHECK(good(cluster + "mqtt: {max_packet_size: 4MiB}\n").mqtt.max_packet_size == mib(4));
     CHECK(bad(cluster + "storage: {sync: \"interval:1s\"}\n")
               .starts_with("quorate.yaml:2: storage.sync: expected always in a cluster"));
     CHECK(bad(cluster + "node: {name: \"a/b\"}\n")

@@ -112,8 +112,13 @@ link::Offer Links::offer(uint32_t from, uint32_t to, std::string_view item) {
         ++stage_.counts[Count::LinkFull];
         return link::Offer::Full;
     }
-    link::append_item(on.queue, as_bytes(item), {});
-    ++on.items;
+    if (const std::size_t most = stage_.plan.fragment_bytes; most != 0 && item.size() > most) {
+        for (link::Fragmenter large({std::string(item)}); !large.done(); ++on.items)
+            large.append_next(on.queue, most);
+    } else {
+        link::append_item(on.queue, as_bytes(item), {});
+        ++on.items;
+    }
     if (!std::exchange(on.flushing, true)) {
         stage_.after(1 + random_.below(stage_.plan.lazy_us), from,
                      [this, from, to] { flush(from, to); });
@@ -192,6 +197,14 @@ void Links::break_link(uint32_t from, uint32_t to) {
         Flight flight = std::move(on.under_way.front());
         on.under_way.pop_front();
         deliver(from, to, std::move(flight));
+    }
+    if (stage_.plan.fragment_bytes != 0 && !on.under_way.empty() && wires_.connected(from, to)) {
+        // The stream may end between two fragments of an item.
+        Flight half;
+        link::BatchReader items(on.under_way.front().batch);
+        for (; half.items < on.under_way.front().items / 2; ++half.items)
+            link::append_item(half.batch, items.next().value_or(ByteView()), {});
+        if (half.items > 0) deliver(from, to, std::move(half));
     }
     end(from, to);
     dial(from, to);

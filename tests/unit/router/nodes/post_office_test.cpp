@@ -29,6 +29,9 @@ struct Door final : ItemDoor {
         taken.emplace_back(item);
         return link::Offer::Taken;
     }
+    link::Offer offer_large(NodeId to, link::LargeItem& item) override {
+        return offer(to, item.head);
+    }
 };
 
 struct Office {
@@ -36,9 +39,11 @@ struct Office {
     Peers peers;
     GroupPost groups{[](ReplicaId) { return NodeId(); }};
     std::vector<std::string> leases;
+    uint64_t free_memory = UINT64_MAX;
     PostOffice office{{leaders, peers, groups,
                        [this](NodeId, std::string item) { leases.push_back(std::move(item)); },
-                       [](const link::QuestionView&, link::AnswerDoor) {}}};
+                       [](const link::QuestionView&, link::AnswerDoor) {}, nullptr,
+                       [this] { return free_memory; }}};
     Door door;
     Office() { office.connect(door); }
 
@@ -89,9 +94,10 @@ TEST_CASE("When too much waits both nodes send again what is unanswered", "[remo
     node.leaders.learn(GroupId(5), Term(1), kPeer);
     const auto place = node.leaders.at(GroupId(5));
     node.door.room = 0;
-    const std::string large(PostOffice::kWaitingMax / 2, 'x');
-    node.office.post(kPeer, large);
-    node.office.post(kPeer, large);
+    constexpr std::size_t kFit = 32;
+    const std::string large(PostOffice::kWaitingMax / kFit, 'x');
+    for (std::size_t i = 0; i < kFit; ++i)
+        node.office.post(kPeer, large);
     node.office.post(kPeer, "dropped");
     node.office.post(kPeer, "also");  // there would be room, but not in order
     CHECK(node.office.dropped() == 2);
@@ -99,7 +105,7 @@ TEST_CASE("When too much waits both nodes send again what is unanswered", "[remo
     node.door.room = SIZE_MAX;
     node.office.pump();
     const Items taken = node.taken();
-    REQUIRE(taken.size() == 3);
+    REQUIRE(taken.size() == kFit + 1);
     CHECK(taken.back() == std::string(1, static_cast<char>(PostOffice::kSendAgain)));
     CHECK(node.peers.all().at(kPeer).links == 1);
     CHECK(node.leaders.at(GroupId(5)) != place);
@@ -107,6 +113,75 @@ TEST_CASE("When too much waits both nodes send again what is unanswered", "[remo
     Office peer;
     peer.arrives(taken.back());
     CHECK(peer.peers.all().at(kPeer).links == 1);
+}
+
+TEST_CASE("A large item needs the feature level, and keeps its place", "[remote][R-2]") {
+    Office node;
+    const std::string large(link::kItemBytesMax + 1, 'x');
+    node.office.post_large(kPeer, std::string(large));
+    CHECK(node.taken().empty());
+    CHECK(node.office.dropped() == 1);
+
+    node.peers.learn_feature_level(kFeatureLevel);
+    node.door.room = 0;
+    node.office.post_large(kPeer, std::string(large));
+    node.office.post(kPeer, "b");
+    node.office.post_large(kPeer, large + "y");
+    node.office.pump();
+    node.door.room = SIZE_MAX;
+    node.office.pump();
+    CHECK((node.taken() == Items{large, "b", large + "y"}));
+}
+
+TEST_CASE("An item without memory is skipped, and both nodes send again", "[remote][R-9]") {
+    Office node;
+    const std::string item = std::string(1, static_cast<char>(kLeaseItem)) + "in fragments";
+    const auto send = [&] {
+        std::string batch;
+        for (link::Fragmenter large({item}); !large.done();)
+            large.append_next(batch, 4);
+        for (link::BatchReader items(batch); const auto each = items.next();)
+            node.arrives(as_text(*each));
+    };
+    REQUIRE(node.office.admit_large(LargeUse::Parcel, link::kLargeItemBytesMax));
+    node.free_memory = 0;
+    send();
+    CHECK(node.leases.empty());
+    CHECK(node.taken() == Items{std::string(1, static_cast<char>(PostOffice::kSendAgain))});
+    CHECK(node.peers.all().at(kPeer).links == 1);
+    node.free_memory = UINT64_MAX;
+    send();
+    CHECK(node.leases == Items{item});
+    CHECK(node.office.refused() == 0);
+}
+
+TEST_CASE("Large messages are admitted as memory allows", "[R-9]") {
+    using std::chrono::seconds;
+    constexpr uint64_t kBytes = uint64_t{32} << 20U;
+    constexpr uint64_t kNeeds = kBytes * kLargeMessageCopies;
+    LargeMessageGate gate;
+    CHECK_FALSE(gate.admit(LargeUse::Publish, kBytes, seconds(0), kNeeds - 1));
+    CHECK(gate.admit(LargeUse::Publish, kBytes, seconds(0), kNeeds));
+    CHECK_FALSE(gate.admit(LargeUse::Publish, kBytes, seconds(0), kNeeds));
+    CHECK(gate.admit(LargeUse::Publish, kBytes, seconds(1), kNeeds));
+    // What was accepted moves on without memory, one message at a time.
+    CHECK(gate.admit(LargeUse::Delivery, kBytes, seconds(1), 0));
+    CHECK_FALSE(gate.admit(LargeUse::Delivery, kBytes, seconds(1), 0));
+    CHECK(gate.admit(LargeUse::Delivery, 4 * kBytes, seconds(2), 0));
+    CHECK_FALSE(gate.admit(LargeUse::Delivery, kBytes, seconds(2), UINT64_MAX));
+}
+
+TEST_CASE("A notice starts a grace period that grows with the message", "[remote]") {
+    Office node;
+    node.arrives(GracePeriod::encode_notice(GracePeriod::kBytesMin - 1));
+    CHECK(node.groups.grace_until().count() == 0);
+    node.arrives(GracePeriod::encode_notice(GracePeriod::kBytesMin));
+    const auto first = node.groups.grace_until();
+    CHECK(first.count() > 0);
+    node.arrives(GracePeriod::encode_notice(SIZE_MAX));
+    CHECK(node.groups.grace_until() > first + std::chrono::seconds(7));
+    node.arrives(GracePeriod::encode_notice(1) + "x");
+    CHECK(node.office.refused() == 1);
 }
 
 TEST_CASE("A link that begins, in either direction, is a reason to send again", "[remote][R-3]") {

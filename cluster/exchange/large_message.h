@@ -1,0 +1,23 @@
+// What counts as a large message in a cluster, and the steps at which one needs memory.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace quorate::cluster {
+
+// A packet up to this size fits one item of a link. Larger ones need Feature::LargeMessages.
+inline constexpr std::size_t kUnfragmentedPacketMax = std::size_t{3} << 20U;
+// How many times a node may hold a message on its way from a publisher to a durable subscriber.
+inline constexpr uint64_t kLargeMessageCopies = 16;
+
+enum class LargeUse : uint8_t {
+    Publish,   // a loop takes it from a client; if refused, the client waits
+    Delivery,  // a leader reads it from a queue; if refused, the session waits
+    Output,    // a loop writes it to a memory session; if refused, that connection is closed
+    Parcel,    // it arrives from a node; if refused, it is skipped and sent again
+    Append,    // the same in a Raft entry
+};
+inline constexpr std::size_t kLargeUses = 5;
+
+}  // namespace quorate::cluster

@@ -1,0 +1,47 @@
+// The time in which a node expects workers and disks, its own or a peer's, to pause for a large
+// message.
+//
+// Copying, hashing and writing hundreds of megabytes takes longer than an election timeout. A node
+// that begins such work tells the others. Until the period ends, election timeouts are longer and
+// slow log writes do not count against the disk. Only failure detection depends on it, never
+// safety.
+//
+//     notice: [7 u8][size of the message u32]
+//
+// Thread: any; time is an argument. Owner: the GroupPost. Errors: none.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace quorate::cluster {
+
+class GracePeriod {
+  public:
+    using Time = std::chrono::nanoseconds;
+
+    static constexpr uint8_t kNotice = 7;  // the first byte of an item
+    // Smaller messages start no period.
+    static constexpr std::size_t kBytesMin = std::size_t{8} << 20U;
+    // Election timeouts are so many times as long.
+    static constexpr uint32_t kTimeoutFactor = 5;
+
+    // Extends the period for work on a message of this size that begins now. False: it has not
+    // grown by enough to tell the other nodes.
+    bool extend(Time now, std::size_t bytes);
+    // 0: there has been none.
+    [[nodiscard]] Time until() const { return until_.load(std::memory_order_relaxed); }
+
+    [[nodiscard]] static std::string encode_notice(std::size_t bytes);
+    [[nodiscard]] static std::optional<std::size_t> decode_notice(std::string_view item);
+
+  private:
+    std::atomic<Time> until_{Time(0)};
+};
+
+}  // namespace quorate::cluster

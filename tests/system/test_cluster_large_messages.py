@@ -1,0 +1,212 @@
+"""Messages that need fragments, on three nodes.
+
+QUORATE_LARGE sets the size in MiB of the message in `Largest` (default 20; 256 is the protocol's own
+limit). That test prints each node's peak memory and the longest wait of a bystander.
+"""
+
+import json
+import os
+import random
+import subprocess
+import sys
+import threading
+import time
+import unittest
+from pathlib import Path
+
+from lib import mqtt_wire as wire
+from lib.broker import Broker
+from lib.cluster_case import ClusterCase
+from lib.nodes import Nodes
+from lib.wait import wait_until
+
+MIB = 1 << 20
+SIZE = min(int(os.environ.get("QUORATE_LARGE", "20")) * MIB, 268_435_455 - 64)
+COPIES_MAX = 16
+OPTIONS = {"mqtt.max_packet_size": 268_435_460, "limits.memory_high_water": "8GiB",
+           "mqtt.publish_timeout": "60s", "cluster.shards": 4}
+
+
+def payload_of(size: int) -> bytes:
+    """Does not compress, and shows fragments in the wrong order."""
+    block = random.randbytes(1_000_003)
+    return (block * (size // len(block) + 1))[:size]
+
+
+LARGE = payload_of(5 * MIB)
+
+
+class LargeCase(ClusterCase):
+    options = OPTIONS
+
+    def raw(self, node, version=5):
+        client = super().raw(node, version)
+        client.deadline = 120
+        return client
+
+    def assert_receives(self, client, payload=LARGE):
+        got = client.message().payload
+        self.assertTrue(got == payload, f"got {len(got)} other bytes")
+
+
+class Paths(LargeCase):
+    def test_every_qos_reaches_both_kinds_of_session_in_order(self):
+        topic = self.topic()
+        readers = [self.client(self.nodes[1]), self.durable(self.nodes[2])]
+        for reader in readers:
+            reader.subscribe(topic, qos=2)
+        writer = self.durable(self.nodes[0])
+        for qos in (1, 2):
+            for payload in (b"before", LARGE, b"after"):
+                writer.publish(topic, payload, qos=qos)
+            for reader in readers:
+                for payload in (b"before", LARGE, b"after"):
+                    self.assert_receives(reader, payload)
+        writer.publish(topic, LARGE, qos=0)
+        for reader in readers:
+            self.assert_receives(reader)
+
+    def test_shared_groups(self):
+        topic = self.topic()
+        members = [self.client(self.nodes[1]), self.durable(self.nodes[2])]
+        for number, member in enumerate(members):
+            member.subscribe(f"$share/g{number}/{topic}", qos=1)
+        self.assertEqual(self.client(self.nodes[0]).publish(topic, LARGE, qos=1).code, 0)
+        for member in members:
+            self.assert_receives(member)
+
+    def test_a_retained_message(self):
+        topic = self.topic()
+        self.client(self.nodes[0]).publish(topic, LARGE, qos=1, retain=True)
+        for reader in (self.client(self.nodes[1]), self.durable(self.nodes[2])):
+            reader.subscribe(topic, qos=1)
+            self.assert_receives(reader)
+        code, _, complaint = self.nodes[1].ctl("retained", "get", topic)
+        self.assertNotEqual(code, 0)
+        self.assertIn("the payload is truncated after 3", complaint)
+
+
+class Largest(LargeCase):
+    own = True
+
+    def terms(self):
+        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+        return {each["name"]: (each["term"], each["leader"]) for each in groups}
+
+    def test_others_are_served_and_no_leader_changes(self):
+        self.nodes.await_balance()
+        reader, writer = self.durable(self.nodes[2]), self.client(self.nodes[0])
+        reader.subscribe("large", qos=1)
+        listener, talker = self.durable(self.nodes[1]), self.client(self.nodes[0])
+        listener.subscribe("small", qos=1)
+        payload = payload_of(SIZE)
+        packet = wire.publish("large", payload, qos=1, packet_id=7)
+        terms, base = self.terms(), [node.peak_bytes() for node in self.nodes]
+        received = []
+
+        def transfer():
+            writer.send(packet)
+            received.extend((writer.expect(wire.PUBACK).code, reader.message().payload))
+
+        thread = threading.Thread(target=transfer, daemon=True)
+        began, waits = time.monotonic(), []
+        thread.start()
+        while thread.is_alive():
+            sent = time.monotonic()
+            self.assertEqual(talker.publish("small", b"x", qos=1).code, 0)
+            listener.message()
+            waits.append(time.monotonic() - sent)
+        grown = [node.peak_bytes() - before for node, before in zip(self.nodes, base)]
+        print(f"{SIZE / MIB:.0f} MiB in {time.monotonic() - began:.1f} s; peak memory grew by "
+              f"{[each // MIB for each in grown]} MiB; longest of {len(waits)} bystander waits: "
+              f"{max(waits):.2f} s", file=sys.stderr)
+        self.assertTrue(received == [0, payload], "the message was refused or differs")
+        self.assertEqual(self.terms(), terms)
+        self.assertLess(max(grown), COPIES_MAX * SIZE + 64 * MIB)
+
+
+class Replicas(LargeCase):
+    own = True
+
+    def setUp(self):
+        """Each test starts its nodes."""
+
+    def make(self, options=None):
+        self.nodes = Nodes(3, {**OPTIONS, **(options or {})})
+        self.addCleanup(self.nodes.stop)
+        return self.nodes
+
+    def store(self, node):
+        reader = self.durable(node, "reader")
+        reader.subscribe("queued", qos=1)
+        reader.disconnect()
+        writer = self.client(node, "writer")
+        self.assertEqual(writer.publish("queued", LARGE, qos=1).code, 0)
+        self.assertEqual(writer.publish("retained", LARGE, qos=1, retain=True).code, 0)
+
+    def assert_stored(self, node):
+        reader = self.connect_when_possible(node, "reader")
+        self.assert_receives(reader)
+        reader.subscribe("retained", qos=1)
+        self.assert_receives(reader)
+
+    def backup(self, node):
+        folder = Path(node.home, "backups")
+        folder.mkdir()
+        subprocess.run([*self.nodes[0].ctl_command()[:-1], f"127.0.0.1:{node.admin_port}", "backup",
+                        "create", "--to", folder], capture_output=True, timeout=120, check=True)
+        return next(folder.iterdir())
+
+    def restore(self, node, backup):
+        subprocess.run([*node.command(), "--restore", backup], cwd=node.home, capture_output=True,
+                       timeout=120, check=True)
+
+    def test_a_restarted_node_catches_up(self):
+        nodes = self.make().start()
+        self.assertEqual(nodes[2].terminate(), 0)
+        self.store(nodes[0])
+        nodes[2].launch()
+        nodes.await_ready()
+        # Without the first node nothing commits unless the restarted one has every entry.
+        self.assertEqual(nodes[0].terminate(), 0)
+        self.assert_stored(nodes[2])
+
+    def test_backups_and_snapshots_carry_them(self):
+        alone = Broker(OPTIONS)
+        self.addCleanup(alone.stop)
+        self.store(alone.start())
+        nodes = self.make()
+        self.restore(nodes[0], self.backup(alone))
+        nodes.start()
+        code, _, complaint = nodes[0].ctl("cluster", "wait", "--for", "settled", "--timeout", "90s")
+        self.assertEqual(code, 0, complaint)
+        again = Broker(OPTIONS)
+        self.addCleanup(again.stop)
+        self.restore(again, self.backup(nodes[1]))
+        self.assert_stored(again.start())
+        self.assertEqual(nodes[0].terminate(), 0)
+        self.assert_stored(nodes[1])
+
+    def test_the_feature_level_and_the_memory_limit_lower_the_maximum(self):
+        nodes = self.make({"limits.memory_high_water": "1GiB"})
+        nodes[2].options["cluster.feature_level"] = 5
+        nodes.start()
+        client = self.client(nodes[0], "early")
+        self.assertEqual(client.connack.props["maximum_packet_size"], 3 * MIB)
+        client.send(wire.publish("t", LARGE)[:100])
+        self.assertEqual(client.expect(wire.DISCONNECT).code, 0x95)
+        self.assertIn("packets are limited to 32 MiB", nodes[0].output())
+        self.assertEqual(nodes[2].terminate(), 0)
+        del nodes[2].options["cluster.feature_level"]
+        nodes[2].launch()
+
+        def maximum():
+            with self.raw(nodes[0]) as late:
+                late.connect("")
+                return late.connack.props.get("maximum_packet_size")
+
+        wait_until(lambda: maximum() == 32 * MIB, "the maximum rises", 60)
+
+
+if __name__ == "__main__":
+    unittest.main()
