@@ -125,6 +125,11 @@ class LoopPort {
     // Answers tickets of a batch; `port` is the batch's sender.
     virtual void taken(PortRef port, const TakenBatch::Taken& taken) = 0;
 
+    // Sets `shards` to whether this turn sends publishes to the node that leads each of them, so
+    // that a command would cost no message of its own. False, and unchanged, when it sends none.
+    [[nodiscard]] virtual bool leaders_addressed(std::vector<bool>& /*shards*/) const {
+        return false;
+    }
     virtual void want(const Want& want) = 0;
     virtual void shared_ack(const SharedAck& ack) = 0;
     // Asks for one page of a scan; answered by on_retained.

@@ -155,6 +155,21 @@ void NodeLoopPort::send_streams() {
     }
 }
 
+bool NodeLoopPort::leaders_addressed(std::vector<bool>& shards) const {
+    if (staged_.empty()) return false;
+    std::vector<NodeId> nodes;
+    for (const ShardId shard : staged_) {
+        const NodeId node = others_.leaders.at(group_of(shard)).node;
+        if (std::ranges::find(nodes, node) == nodes.end()) nodes.push_back(node);
+    }
+    shards.resize(context_.layout.shards);
+    for (uint32_t at = 0; at < context_.layout.shards; ++at) {
+        const NodeId node = others_.leaders.at(group_of(ShardId(at))).node;
+        shards[at] = std::ranges::find(nodes, node) != nodes.end();
+    }
+    return true;
+}
+
 void NodeLoopPort::count_lost(const PublishStream::Output& unsent) {
     for (const StreamItem& item : unsent.items) {
         if (item.number == 0) context_.exchange.count_lost(messages_in(item.message.text()));

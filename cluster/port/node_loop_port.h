@@ -42,6 +42,7 @@ class NodeLoopPort final : public PortBase {
     bool may_accept() override { return may_act(); }
     void publisher_gone(uint64_t publisher) override;
     bool awaits_gone(uint64_t publisher) const override;
+    bool leaders_addressed(std::vector<bool>& shards) const override;
     void shared_ack(const SharedAck& ack) override;
     void receive() override;
     void flush() override;

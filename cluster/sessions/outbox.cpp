@@ -122,6 +122,13 @@ std::vector<OutboxTarget> Outbox::targets() const {
     return out;
 }
 
+bool Outbox::window_is_ample(const OutboxTarget& name) const {
+    const auto found = targets_.find(name);
+    if (found == targets_.end() || found->second.entries.empty()) return true;
+    const Target& target = found->second;
+    return target.next.value() - target.entries.begin()->first.value() <= limits_.window / 4;
+}
+
 std::vector<Incarnation> Outbox::nodes() const {
     std::vector<Incarnation> out;
     for (const auto& [name, target] : targets_) {

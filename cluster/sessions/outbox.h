@@ -80,6 +80,8 @@ class Outbox {
     // Targets with unfinished entries.
     [[nodiscard]] std::vector<OutboxTarget> targets() const;
     [[nodiscard]] std::vector<Incarnation> nodes() const;
+    // The target's unfinished entries span at most a quarter of its window.
+    [[nodiscard]] bool window_is_ample(const OutboxTarget& target) const;
 
     // The bodies of unfinished entries with that key, at most `max`.
     [[nodiscard]] std::vector<BodyId> awaited(AwaitKey key, std::size_t max) const;

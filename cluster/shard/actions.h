@@ -110,8 +110,8 @@ struct ReplayResult {
 
 struct EnqueueGroupResult {
     bool queued = false;
-    bool repeat = false;  // taken before. Neither: the group keeps nothing of it
-    MessageNumber number;
+    bool repeat = false;   // taken before. Neither: the group keeps nothing of it
+    MessageNumber number;  // in the group's queue; 0 when it went to the member that was named
 };
 
 struct AckResult {
@@ -227,10 +227,11 @@ struct Actions {
     std::vector<std::string> group_messages;  // groups with something to pick; may repeat
     std::vector<LimitAction> limited;
     std::vector<LongQueue> long_queues;
-    std::vector<SessionId> member_room;  // members whose shared entries changed; may repeat
-    uint32_t acknowledged = 0;           // messages that subscribers have settled
-    bool routes_wanted = false;          // wanted_routes() has more than before
-    bool outbox_ready = false;           // outbox_window() has more than before
+    std::vector<SessionId> member_room;        // members whose shared entries changed; may repeat
+    std::vector<OutboxTarget> outbox_targets;  // those that `outbox_ready` is about; may repeat
+    uint32_t acknowledged = 0;                 // messages that subscribers have settled
+    bool routes_wanted = false;                // wanted_routes() has more than before
+    bool outbox_ready = false;                 // outbox_window() has more than before
     bool work_left = false;  // a bounded step (Tick, NodeDown) has more to do: propose it again
     bool topics_changed = false;  // the exact route table changed
     bool retained_changed = false;

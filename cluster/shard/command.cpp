@@ -132,8 +132,10 @@ void write(RecordWriter& out, const Enqueue& body) {
 
 void write(RecordWriter& out, const EnqueueGroup& body) {
     out.text(body.group);
-    out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U) |
+                                (body.member ? 4U : 0U)));
     if (body.source) body.source->write(out);
+    if (body.member) body.member->write(out);
     out.text(body.message);
 }
 
@@ -360,9 +362,10 @@ EnqueueGroup read_enqueue_group(RecordReader& in) {
     EnqueueGroup body;
     body.group = in.text();
     const uint8_t flags = in.u8();
-    if (flags > 3) in.fail();
+    if (flags > 7) in.fail();
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
     body.drop_oldest = (flags & 2U) != 0;
+    if ((flags & 4U) != 0) body.member = Destination::read(in);
     body.message = in.text();
     return body;
 }
@@ -617,6 +620,19 @@ LaneClass lane_class_of(std::string_view in) {
 
 bool is_attach(std::string_view in) {
     return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Attach;
+}
+
+bool is_enqueue_group(std::string_view in) {
+    return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::EnqueueGroup;
+}
+
+std::optional<DeferrableAck> deferrable_ack(std::string_view in) {
+    if (in.size() < 2 || static_cast<Kind>(in[1]) != Kind::Ack) return std::nullopt;
+    RecordReader reader(in.substr(2));
+    const auto delay_ms = static_cast<uint8_t>(read_header(reader).token >> kAckDelayShift);
+    const auto session = reader.id<SessionId>();
+    if (delay_ms == 0 || reader.failed()) return std::nullopt;
+    return DeferrableAck{session, std::chrono::milliseconds(delay_ms)};
 }
 
 const char* command_name(const CommandBody& body) {

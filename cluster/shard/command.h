@@ -8,6 +8,7 @@
 // Spec: rules.
 #pragma once
 
+#include <chrono>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -52,6 +53,16 @@ struct CommandHeader {
     uint64_t token = 0;    // the asker's own, echoed in the answer
     std::optional<SourceFence> fence;
 };
+
+// The top byte of an Ack's token says for how many milliseconds the leader may defer its commit.
+// It is a hint: the state machine never reads it, and a leader may ignore it.
+inline constexpr unsigned kAckDelayShift = 56;
+[[nodiscard]] constexpr uint64_t with_ack_delay(uint64_t token, uint8_t delay_ms) {
+    return token | uint64_t{delay_ms} << kAckDelayShift;
+}
+[[nodiscard]] constexpr uint64_t without_ack_delay(uint64_t token) {
+    return token & ((uint64_t{1} << kAckDelayShift) - 1);
+}
 
 struct WillRequest {
     std::string_view message;  // flat
@@ -137,6 +148,9 @@ struct EnqueueGroup {
     std::optional<OutboxSource> source;
     // No member is connected: a full queue drops its oldest message. Needs Feature::FlowControl.
     bool drop_oldest = false;
+    // Picked already: the message goes to the outbox instead of the queue, if the member is still
+    // there and the outbox has room. Needs Feature::FewerCommands.
+    std::optional<Destination> member{};
 };
 
 enum class AckKind : uint8_t {
@@ -334,6 +348,13 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 // Of an encoded command, without decoding the rest; Control for bytes that are no command.
 [[nodiscard]] LaneClass lane_class_of(std::string_view in);
 [[nodiscard]] bool is_attach(std::string_view in);
+[[nodiscard]] bool is_enqueue_group(std::string_view in);
+struct DeferrableAck {
+    SessionId session;
+    std::chrono::milliseconds max_delay{0};
+};
+// Nothing for other commands, and for an Ack whose token allows no delay.
+[[nodiscard]] std::optional<DeferrableAck> deferrable_ack(std::string_view in);
 
 // Name of the body's alternative, for logs and scripts.
 [[nodiscard]] const char* command_name(const CommandBody& body);

@@ -355,7 +355,9 @@ std::vector<std::string_view> ShardState::shared_filters(SessionId id) const {
 ShardState::GroupQueue ShardState::group_queue(std::string_view name) const {
     const SharedGroup* found = impl_->groups_.find(name);
     if (found == nullptr) return {0, 0, impl_->limits_of(SharedGroup{}), 0};
-    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap};
+    const MessageNumber last =
+        found->messages.empty() ? MessageNumber() : found->messages.rbegin()->first;
+    return {found->messages.size(), found->bytes, impl_->limits_of(*found), found->cap, last};
 }
 
 QueueUsage ShardState::usage() const {

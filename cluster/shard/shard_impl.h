@@ -227,6 +227,9 @@ class ShardState::Impl {
 
     // In shard_outbox.cpp.
     void put_outbox(const OutboxTarget& target, OutboxEntry entry);
+    void note_outbox_moved(const OutboxTarget& target);
+    void put_picked(const SharedGroup& group, const GroupMessage& message,
+                    const Destination& member);
     void return_to_group(std::string_view share_filter, OutboxEntry entry);
     void push_group(SharedGroup& group, const GroupMessage& message);
     // An entry that its member did not take; it was admitted before, so no limit applies.

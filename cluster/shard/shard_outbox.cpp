@@ -19,7 +19,20 @@ bool holds(const CompactVector<uint16_t>& received, PacketId id) {
 
 void ShardState::Impl::put_outbox(const OutboxTarget& target, OutboxEntry entry) {
     outbox_.put(target, std::move(entry), *batch_);
+    note_outbox_moved(target);
+}
+
+void ShardState::Impl::note_outbox_moved(const OutboxTarget& target) {
     actions_->outbox_ready = true;
+    std::vector<OutboxTarget>& targets = actions_->outbox_targets;
+    if (targets.empty() || targets.back() != target) targets.push_back(target);
+}
+
+bool ShardState::outbox_done_may_wait(const OutboxTarget& target) const {
+    // The others end a delivery to a client, or return a message to its group.
+    const bool forwarded =
+        target.kind == OutboxTargetKind::Topic || target.kind == OutboxTargetKind::Session;
+    return forwarded && !impl_->outbox_.any_awaited() && impl_->outbox_.window_is_ample(target);
 }
 
 void ShardState::Impl::on(const OutboxPut& body) {
@@ -79,7 +92,7 @@ void ShardState::Impl::on(const OutboxDone& body) {
         if (entry) bodies_.release(entry->body);
     }
     // The window moved.
-    if (!body.numbers.empty()) actions_->outbox_ready = true;
+    if (!body.numbers.empty()) note_outbox_moved(body.target);
     answer(AnswerCode::Applied);
 }
 
@@ -173,9 +186,14 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
         return;
     }
     result.queued = true;
-    result.number = group->next;
-    push_group(*group, {bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
-                        expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)});
+    const GroupMessage message{bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
+                               expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)};
+    if (body.member && group->find(*body.member) != nullptr && !outbox_.full(bytes)) {
+        put_picked(*group, message, *body.member);
+    } else {
+        result.number = group->next;
+        push_group(*group, message);
+    }
     answer(AnswerCode::Applied, result);
 }
 
@@ -232,22 +250,26 @@ void ShardState::Impl::on(const GroupPick& body) {
         answer(AnswerCode::LimitExceeded);
         return;
     }
-    const GroupMessage message = *groups_.take(*group, body.number, *batch_);
+    put_picked(*group, *groups_.take(*group, body.number, *batch_), body.member);
+    answer(AnswerCode::Applied);
+}
+
+void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& message,
+                                  const Destination& member) {
     OutboxEntry entry;
     entry.body = message.body;
     entry.bytes = message.bytes;
     entry.expires_at = message.expires_at;
     entry.qos = message.qos;
-    entry.group = group->name;
-    entry.member = body.member;
+    entry.group = group.name;
+    entry.member = member;
     OutboxTarget target;
-    if (body.member.kind == DestinationKind::Session) {
-        target = {OutboxTargetKind::Session, body.member.shard, Incarnation()};
+    if (member.kind == DestinationKind::Session) {
+        target = {OutboxTargetKind::Session, member.shard, Incarnation()};
     } else {
-        target = {OutboxTargetKind::Node, ShardId(), body.member.node};
+        target = {OutboxTargetKind::Node, ShardId(), member.node};
     }
     put_outbox(target, std::move(entry));
-    answer(AnswerCode::Applied);
 }
 
 void ShardState::Impl::on(const OutboxReturn& body) {
@@ -259,7 +281,7 @@ void ShardState::Impl::on(const OutboxReturn& body) {
         const auto entry = outbox_.done(body.target, number, *batch_);
         if (entry) return_to_queue(*entry);
     }
-    if (!body.numbers.empty()) actions_->outbox_ready = true;
+    if (!body.numbers.empty()) note_outbox_moved(body.target);
     answer(AnswerCode::Applied);
 }
 

@@ -149,9 +149,10 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
 bool ShardState::may_refuse(const Command& command) const {
     // Its number was consumed: it changes nothing, and its refusal would contradict its answer.
     const Lane& lane = command.header.lane;
-    if (lane.lane_class == LaneClass::Leader) return false;
-    if (command.header.number < impl_->producers_.expected(lane)) return false;
+    const bool own = lane.lane_class == LaneClass::Leader;
+    if (!own && command.header.number < impl_->producers_.expected(lane)) return false;
     const CommandBody& body = command.body;
+    if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
     // Hand-overs of an outbox and replays were accepted elsewhere.
     if (const auto* enqueue = std::get_if<Enqueue>(&body)) {
         return !enqueue->source && !enqueue->only;

@@ -32,6 +32,7 @@ void Actions::clear() {
     limited.clear();
     long_queues.clear();
     member_room.clear();
+    outbox_targets.clear();
     acknowledged = 0;
     routes_wanted = outbox_ready = work_left = topics_changed = retained_changed = false;
 }

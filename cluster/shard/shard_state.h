@@ -274,6 +274,8 @@ class ShardState {
     // Route changes not yet made with serials above `after`, in order.
     [[nodiscard]] std::vector<WantedRoute> wanted_routes(RouteSerial after, uint32_t max) const;
     [[nodiscard]] std::vector<OutboxTarget> outbox_targets() const;
+    // Whether nobody would notice that finished entries of the target stay a little longer.
+    [[nodiscard]] bool outbox_done_may_wait(const OutboxTarget& target) const;
     // Whether the outbox holds a will of that client, or a retained QoS 2 message of it.
     [[nodiscard]] bool outbox_holds(uint64_t publisher, bool will) const;
     // Whether it holds a will of the client that has this session now.
@@ -354,7 +356,8 @@ class ShardState {
         uint64_t messages = 0;
         uint64_t bytes = 0;
         QueueLimits limits;
-        uint32_t cap = 0;  // see CapQueue
+        uint32_t cap = 0;      // see CapQueue
+        MessageNumber last{};  // the newest that is queued; 0: none
     };
     [[nodiscard]] GroupQueue group_queue(std::string_view group) const;
     [[nodiscard]] std::optional<GroupView> group(std::string_view group) const;

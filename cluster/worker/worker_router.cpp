@@ -16,6 +16,13 @@ WorkerRouter::WorkerRouter(const Context& context) : WorkerServices(context) {
     set_mode(*strategy_);
 }
 
+void WorkerRouter::add_runner(GroupId group, GroupRunnerBase& runner) {
+    runners_.all[group] = &runner;
+    in_order_.clear();
+    for (const auto& [id, each] : runners_.all)
+        in_order_.push_back(each);
+}
+
 void WorkerRouter::receive(const WorkerParcel& parcel) {
     strategy_->before_parcel();
     parcel.commands.for_each([this](GroupId group, std::string_view command) {
@@ -79,7 +86,7 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
 bool WorkerRouter::end_turn() {
     strategy_->look();  // before new commands: those follow what is sent again
     bool proposed = false;
-    for (auto& [group, runner] : runners_.all)
+    for (GroupRunnerBase* runner : in_order_)
         proposed = runner->end_turn() || proposed;
     proposed = strategy_->end_turn() || proposed;
     outbound().flush();

@@ -18,7 +18,7 @@ class WorkerRouter final : public WorkerServices {
   public:
     explicit WorkerRouter(const Context& context);
 
-    void add_runner(GroupId group, GroupRunnerBase& runner) { runners_.all[group] = &runner; }
+    void add_runner(GroupId group, GroupRunnerBase& runner);
 
     void receive(const WorkerParcel& parcel);
     // At the end of a turn: lets the runners send, then hands parcels over. True when something was
@@ -41,6 +41,7 @@ class WorkerRouter final : public WorkerServices {
     void on_answer(const GroupAnswer& routed);
 
     RunnerTable runners_;
+    std::vector<GroupRunnerBase*> in_order_;  // the same, flat: every turn visits them
     std::unique_ptr<WorkerMode> strategy_;
 };
 

@@ -20,6 +20,14 @@ void GroupRunnerBase::propose_now(std::string_view command) {
         return;
     }
     refused_.emplace_back(command);
+    schedule_work();
+}
+
+void GroupRunnerBase::propose_deferred(std::string_view command,
+                                       std::chrono::milliseconds max_delay) {
+    if (!refused_.empty() || group_ == nullptr || !group_->propose_deferred(command, max_delay))
+        return propose_now(command);
+    proposed_ = true;  // the next turn of the groups notes its deadline
 }
 
 bool GroupRunnerBase::try_propose(std::string_view command) {
@@ -51,22 +59,27 @@ bool GroupRunnerBase::propose_refusal(const CommandHeader& header) {
 }
 
 void GroupRunnerBase::propose_own(const CommandBody& body, uint64_t token) {
+    propose(encode_own(body, token));
+}
+
+std::string GroupRunnerBase::encode_own(const CommandBody& body, uint64_t token) const {
     std::string bytes;
     CommandHeader header;
     header.token = token;
     header.lane = {services_.incarnation(), services_.exchange().port_of(services_.id()).value(),
                    LaneClass::Leader};
     encode_command(bytes, header, body);
-    propose(bytes);
+    return bytes;
 }
 
 void GroupRunnerBase::damaged(const Error& found) {
     log_.error({"state_record_unreadable", "cannot read a state record; stopping this replica"},
                {{"group", group_id_.value()}, {"error", found.message}});
     if (damage_.empty()) damage_ = found.message;
+    schedule_work();
 }
 
-bool GroupRunnerBase::end_turn() {
+bool GroupRunnerBase::run_turn() {
     proposed_ = false;
     turn();
     if (leading()) work();
@@ -80,11 +93,13 @@ bool GroupRunnerBase::end_turn() {
         refused_.pop_front();
         proposed_ = true;
     }
+    work_due_ = transfer_ || !refused_.empty() || has_work();
     return proposed_;
 }
 
 void GroupRunnerBase::on_leader(Term term) {
     led_ = true;
+    schedule_work();
     term_ = term;
     if (started_) begin_leading();
 }
@@ -104,6 +119,7 @@ bool GroupRunnerBase::prepare_transfer(ReplicaId to) {
     const bool draining = transfer_ && !transfer_->begun;
     if (!draining && !services_.mode().begin_drain(*shard, term_)) return false;
     transfer_ = PlannedTransfer{*shard, to};
+    schedule_work();
     return true;
 }
 
@@ -131,6 +147,7 @@ bool GroupRunnerBase::confirm(std::function<void(bool)> done) {
 
 void GroupRunnerBase::start_serving() {
     started_ = true;
+    schedule_work();
     if (led_) begin_leading();
 }
 

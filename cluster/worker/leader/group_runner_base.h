@@ -4,6 +4,7 @@
 // Thread: the group's worker. Owner: the Cluster. Errors: see StateMachine.
 #pragma once
 
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -38,7 +39,7 @@ class GroupRunnerBase : public StateMachine {
     void propose(std::string_view command);
     // Once a turn, after what was applied was told. True when it proposed something: the groups
     // need another turn.
-    bool end_turn();
+    bool end_turn() { return work_due_ && run_turn(); }
 
     void on_leader(Term term) final;
     void on_follower(Term term) final;
@@ -99,12 +100,20 @@ class GroupRunnerBase : public StateMachine {
     // True when the runner keeps the command, to give it to propose_now() later.
     [[nodiscard]] virtual bool defers(std::string_view /*command*/) { return false; }
     void propose_now(std::string_view command);
-    // The leader's work at the end of each turn.
+    // The same for a command that nobody waits for; see Group::propose_deferred.
+    void propose_deferred(std::string_view command, std::chrono::milliseconds max_delay);
+    // Whatever gives turn() or work() something to do has to call this: most runners are idle in
+    // most turns, and are skipped.
+    void schedule_work() { work_due_ = true; }
+    // After turn() and work(): whether they are to run in the next turn too.
+    [[nodiscard]] virtual bool has_work() const { return true; }
+    // The leader's work at the end of a turn.
     virtual void work() {}
     // Every replica's.
     virtual void turn() {}
     // `token` comes back in the answer; 0 when nobody looks at it.
     void propose_own(const CommandBody& body, uint64_t token = 0);
+    [[nodiscard]] std::string encode_own(const CommandBody& body, uint64_t token = 0) const;
     // A record that this leader needs cannot be read: the replica stops when the turn ends, and
     // another one leads.
     void damaged(const Error& found);
@@ -121,6 +130,7 @@ class GroupRunnerBase : public StateMachine {
     Group* group_ = nullptr;
 
   private:
+    bool run_turn();
     [[nodiscard]] bool try_propose(std::string_view command);
     // In the place of a command, under its number.
     [[nodiscard]] bool propose_refusal(const CommandHeader& header);
@@ -135,6 +145,7 @@ class GroupRunnerBase : public StateMachine {
     std::optional<PlannedTransfer> transfer_;
     bool led_ = false;
     bool started_ = false;
+    bool work_due_ = true;
     Term term_;
     bool proposed_ = false;  // since the last end_turn()
     std::string damage_;     // what was found in this turn

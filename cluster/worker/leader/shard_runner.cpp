@@ -15,6 +15,7 @@ namespace {
 // A timer fires this much after the deadline, so that the leader's clock is past it for certain.
 constexpr std::chrono::milliseconds kTimerSlack{1};
 constexpr std::chrono::milliseconds kJudgeAgain{100};
+constexpr std::chrono::milliseconds kOutboxDoneDelay{100};
 constexpr uint64_t kStampEvery_ms = 10'000;
 
 // All shards of a node stamp the time when a period of its clock begins, so that they share a sync.
@@ -139,6 +140,7 @@ void ShardRunner::note_waiting_answers(std::string_view command, std::size_t fir
 
 void ShardRunner::applied(LogIndex) {
     if (leading()) {
+        schedule_work();
         if (!actions_.long_queues.empty() || !actions_.limited.empty() || supervisor_.active())
             supervisor_.applied(*state_, actions_, group_->time());
         gate_.acknowledged(actions_.acknowledged);
@@ -168,7 +170,7 @@ void ShardRunner::applied(LogIndex) {
         }
         routes_dirty_ = routes_dirty_ || actions_.routes_wanted;
         if (actions_.outbox_ready) {
-            outbox_dirty_ = true;
+            moved_targets_.insert(actions_.outbox_targets.begin(), actions_.outbox_targets.end());
             shared_.outbox_moved();
             outbox_watch_.outbox_moved(*state_);
         }
@@ -290,7 +292,7 @@ void ShardRunner::send_answers() {
         if (own && answer.token == kOrderToken) {
             if (order_done_) std::exchange(order_done_, nullptr)(answer.code);
         } else if (own && answer.token != 0) {
-            shared_.on_pick(answer.token, answer.code);
+            shared_.on_own_answer(answer, *state_);
         }
         if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
             attach->will_unfinished = state_->will_unfinished(attach->session) &&
@@ -354,6 +356,7 @@ void ShardRunner::begin_leading() {
 
 void ShardRunner::tables_shown(Term term) {
     GroupRunnerBase::tables_shown(term);
+    schedule_work();
     announced_ = announced_ || (leading() && term == this->term());
 }
 
@@ -376,6 +379,7 @@ void ShardRunner::end_leading() {
     outbox_watch_.clear();
     shared_.end();
     handed_over_.clear();
+    moved_targets_.clear();
     done_.clear();
     back_.clear();
     session_hand_overs_.clear();
@@ -394,9 +398,11 @@ void ShardRunner::moved(GroupId group) {
     });
     if (handed_over_.size() != before) outbox_dirty_ = true;
     presence_dirty_ = leading();
+    schedule_work();
 }
 
 void ShardRunner::peers_changed(const std::vector<NodeId>& linked) {
+    schedule_work();
     if (!leading()) return;
     owe_node_downs();
     std::erase_if(handed_over_, [this](const auto& entry) { return has_ended(entry.first); });
@@ -418,16 +424,29 @@ void ShardRunner::deal_with_others() {
         routes_dirty_ = false;
         routes_.drive(*state_);
     }
-    if (outbox_dirty_ && announced_) drive_outbox();
-    if (!done_.empty() || !back_.empty()) {
-        for (auto& [target, numbers] : done_)
-            propose_own(OutboxDone{target, std::move(numbers)});
-        for (auto& [target, numbers] : back_)
-            propose_own(OutboxReturn{target, std::move(numbers)});
-        done_.clear();
-        back_.clear();
-        outbox_dirty_ = true;  // its window has room again once that is applied
+    if (announced_ && (outbox_dirty_ || !moved_targets_.empty())) drive_outbox();
+    if (!done_.empty() || !back_.empty()) report_done();
+}
+
+// An entry that is handed over again because its OutboxDone was lost is recognised.
+void ShardRunner::report_done() {
+    for (auto& [target, numbers] : done_) {
+        const std::string command = encode_own(OutboxDone{target, std::move(numbers)});
+        if (state_->outbox_done_may_wait(target)) {
+            propose_deferred(command, kOutboxDoneDelay);
+        } else {
+            propose(command);
+        }
     }
+    for (auto& [target, numbers] : back_)
+        propose_own(OutboxReturn{target, std::move(numbers)});
+    done_.clear();
+    back_.clear();
+}
+
+bool ShardRunner::has_work() const {
+    return leading() && (!limits_final_ || !gate_.open() || !shared_.idle() || !feed_.idle() ||
+                         !done_.empty() || !back_.empty() || outbox_dirty_);
 }
 
 void ShardRunner::work() {
@@ -438,7 +457,7 @@ void ShardRunner::work() {
     if (!gate_.open()) open_gate();
     schedule_flow();
     if (!held_) deal_with_others();
-    if (shared_.idle() && feed_.idle()) return;  // most shards in most turns: not even the time
+    if (shared_.idle() && feed_.idle()) return;
     const ClusterTime now = group_->time();
     if (announced_ && !held_) {
         if (const Status worked = shared_.work(*state_, now); !worked.ok()) damaged(worked.error());
@@ -463,6 +482,7 @@ bool ShardRunner::order(const CommandBody& body, OrderDone done) {
 }
 
 void ShardRunner::want(const Want& want) {
+    schedule_work();
     if (!leading()) return;
     if (kept_qos0_.holds(want.session)) send_kept(want);
     feed_.want(want);
@@ -475,6 +495,7 @@ void ShardRunner::want(const Want& want) {
 }
 
 void ShardRunner::publish_live(const mqtt::MessageView& message) {
+    schedule_work();
     if (!leading()) return;
     SharedBytes flat;  // made for the first session that is away
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
@@ -504,14 +525,17 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
 }
 
 void ShardRunner::publish_group(const GroupPublish& publish) {
+    schedule_work();
     if (leading()) shared_.publish(publish, *state_);
 }
 
 void ShardRunner::shared_ack(const SharedAck& ack) {
+    schedule_work();
     if (leading()) shared_.ack(ack);
 }
 
 void ShardRunner::presence(const SharedPresence& presence) {
+    schedule_work();
     if (leading()) shared_.presence(presence, *state_);
 }
 
@@ -541,7 +565,24 @@ bool ShardRunner::defers(std::string_view command) {
         if (adopting) propose_now(*adopting);
         return adopting.has_value();
     }
-    return !gate_.open() && lane_class_of(command) == LaneClass::Publish && !gate_.admit(command);
+    if (defer_ack(command)) return true;
+    if (gate_.open()) return false;
+    const bool publishes =
+        lane_class_of(command) == LaneClass::Publish || is_enqueue_group(command);
+    return publishes && !gate_.admit(command);
+}
+
+// A new message for the session commits the Ack ahead of it. So only what is queued already can
+// wait for the window, or a shared group for the room that the Ack frees.
+bool ShardRunner::defer_ack(std::string_view command) {
+    const auto ack = leading() ? deferrable_ack(command) : std::nullopt;
+    const auto queue = ack ? state_->queue_status(ack->session) : std::nullopt;
+    if (!ack || !queue || queue->is_long || queue->messages > queue->receive_maximum / 2U ||
+        queue->shared > (SharedPresence::kFirstRoom + queue->acknowledged) / 2) {
+        return false;
+    }
+    propose_deferred(command, ack->max_delay);
+    return true;
 }
 
 void ShardRunner::open_gate() {
@@ -560,6 +601,7 @@ void ShardRunner::schedule_flow() {
                                        [this] {
                                            flow_scheduled_ = false;
                                            if (!serving()) return;
+                                           schedule_work();
                                            supervisor_.tick(*state_, group_->time());
                                            shared_.retry();
                                        })
@@ -619,10 +661,12 @@ bool ShardRunner::has_retained(std::string_view topic) const {
 }
 
 void ShardRunner::route_answered(uint32_t token) {
+    schedule_work();
     if (leading()) routes_.answered(token);
 }
 
 void ShardRunner::group_answered(uint32_t token, const Answer& answer) {
+    schedule_work();
     if (leading()) shared_.on_command(token, answer, *state_);
 }
 
@@ -682,8 +726,11 @@ bool ShardRunner::has_ended(const OutboxTarget& target) const {
 }
 
 void ShardRunner::drive_outbox() {
-    outbox_dirty_ = false;
-    for (const OutboxTarget& target : state_->outbox_targets()) {
+    if (std::exchange(outbox_dirty_, false)) {
+        const std::vector<OutboxTarget> all = state_->outbox_targets();
+        moved_targets_.insert(all.begin(), all.end());
+    }
+    for (const OutboxTarget& target : std::exchange(moved_targets_, {})) {
         if (has_ended(target)) continue;  // NodeDown takes its entries back
         auto found = handed_over_.find(target);
         if (found == handed_over_.end()) {
@@ -719,6 +766,7 @@ void ShardRunner::judge_later() {
                                         [this] {
                                             judge_scheduled_ = false;
                                             outbox_dirty_ = true;
+                                            schedule_work();
                                         })
                            .ok();
 }
@@ -781,6 +829,7 @@ void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& 
 }
 
 void ShardRunner::hand_over_answered(uint32_t token) {
+    schedule_work();
     const auto found = session_hand_overs_.find(token);
     if (found == session_hand_overs_.end()) return;
     done_[found->second.target].push_back(found->second.number);
@@ -789,6 +838,7 @@ void ShardRunner::hand_over_answered(uint32_t token) {
 }
 
 void ShardRunner::hand_over_done(const HandOverDone& done) {
+    schedule_work();
     if (!leading()) return;
     done_[done.target].push_back(done.number);
     if (done.hold_ms == 0 || done.target.kind != OutboxTargetKind::Topic) return;

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -75,7 +76,10 @@ class ShardRunner final : public GroupRunnerBase {
 
     // For a backup: while held it sends other shards nothing, and commits nothing of what they
     // answer. What follows from that waits in the state.
-    void hold(bool held) { held_ = held; }
+    void hold(bool held) {
+        held_ = held;
+        schedule_work();
+    }
 
     // Proposes what an administrator asks for. `done` is called once: when it is applied, or with
     // nothing when this leader ends before, and it may yet be. False: another one is under way.
@@ -119,8 +123,11 @@ class ShardRunner final : public GroupRunnerBase {
     void begin_leading() override;
     void end_leading() override;
     void work() override;
+    bool has_work() const override;
     bool may_refuse(const Command& command) const override { return state_->may_refuse(command); }
     bool defers(std::string_view command) override;
+    // True when the command is an Ack that may wait, and was proposed so.
+    [[nodiscard]] bool defer_ack(std::string_view command);
     // This node's limits, as far as the cluster's feature level allows them.
     void propose_limits();
     void report_usage(const QueueUsage& now);
@@ -140,6 +147,7 @@ class ShardRunner final : public GroupRunnerBase {
     // Whether the target is an incarnation that is down.
     [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
     void drive_outbox();
+    void report_done();
     void take_entry(const OutboxTarget& target, const OutboxEntryView& entry, HandingOver& to);
     // Drives the outbox again a little later, when the rights of somebody may be known.
     void judge_later();
@@ -177,6 +185,7 @@ class ShardRunner final : public GroupRunnerBase {
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
     std::map<OutboxTarget, HandingOver> handed_over_;
+    std::set<OutboxTarget> moved_targets_;  // to be driven; outbox_dirty_ stands for all
     uint32_t attempts_ = 0;
     std::map<OutboxTarget, std::vector<OutboxNumber>> done_;
     std::map<OutboxTarget, std::vector<OutboxNumber>> back_;  // for their groups' queues

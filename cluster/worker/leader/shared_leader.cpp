@@ -41,6 +41,8 @@ void SharedLeader::end() {
     }
     flights_.clear();
     asked_.clear();
+    proposed_.clear();
+    ahead_.clear();
     picks_.clear();
     touched_.clear();
     no_room_.clear();
@@ -146,7 +148,7 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     const bool may_come_again =
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
     if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
-        commit(to, publish);
+        commit(to, publish, state);
     } else {
         forward(to, publish, message, state);
     }
@@ -186,53 +188,107 @@ uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
     return is_short ? uint16_t{0} : supervisor_->pace_group(name, sample, clock_());
 }
 
-void SharedLeader::commit(const Group& group, const GroupPublish& publish) {
-    const uint32_t token = next_asked_++;
-    Asked& asked = asked_[token];
-    asked.publish = publish;
-    asked.from = publish.from;
-    asked.ticket = publish.ticket;
-    if (publish.to_outbox) {
-        asked.done = HandOverDone{publish.source->stream.source, publish.source->stream.target,
-                                  publish.source->number};
-    }
+// A command in the worker's lane, and its answer, each wait for a turn of this worker. The lane is
+// needed only for what nobody else would bring to the next leader.
+void SharedLeader::commit(Group& group, const GroupPublish& publish, const ShardState& state) {
+    const mqtt::MessageView message = view_of(publish.message);
     EnqueueGroup body;
     body.group = publish.group.group;
     body.message = publish.message.text();
     body.source = publish.source;
     body.drop_oldest =
         group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
-    services_.lanes().submit(group_of(shard_), LaneClass::Publish,
-                             lane_token(LaneUser::Group, shard_, token), std::nullopt, body);
+    const auto ahead = ahead_.find(message.publisher);
+    const bool own = (publish.ticket != 0 || publish.to_outbox) && group.dispatcher.bounded() &&
+                     (ahead == ahead_.end() || ahead->second.in_lane == 0) &&
+                     services_.mode().has(Feature::FewerCommands);
+    if (own && ahead == ahead_.end()) body.member = pick_early(group, message, state);
+    if (!body.member) ++ahead_[message.publisher].messages;
+    if (!own) {
+        ++ahead_[message.publisher].in_lane;
+        const uint32_t token = next_asked_++;
+        asked_[token] = {publish, message.publisher};
+        services_.lanes().submit(group_of(shard_), LaneClass::Publish,
+                                 lane_token(LaneUser::Group, shard_, token), std::nullopt, body);
+        return;
+    }
+    const uint64_t token = next_pick_++;
+    proposed_[token] = {publish, message.publisher};
+    if (body.member) {
+        picks_[token] = {&group, MessageNumber(), *body.member};
+        ++group.early_picks;
+    }
+    propose_(body, token);
+}
+
+std::optional<Destination> SharedLeader::pick_early(Group& group, const mqtt::MessageView& message,
+                                                    const ShardState& state) {
+    if (group.outbox_full || message.message_expiry_s == 0U ||
+        state.group_queue(group.name).last > group.picked) {
+        return std::nullopt;
+    }
+    const auto member = group.dispatcher.pick(seen(message, clock_()));
+    if (!member) return std::nullopt;
+    return member->member;
+}
+
+void SharedLeader::arrived_in_queue(uint64_t publisher, bool by_lane) {
+    const auto found = ahead_.find(publisher);
+    ASSERT(found != ahead_.end(), "a message that was not counted");
+    if (by_lane) --found->second.in_lane;
+    if (--found->second.messages == 0) ahead_.erase(found);
 }
 
 void SharedLeader::on_command(uint32_t token, const Answer& answer, const ShardState& state) {
-    const auto found = asked_.find(token);
-    if (found == asked_.end()) return;
-    const Asked asked = std::move(found->second);
-    asked_.erase(found);
+    const auto asked = asked_.extract(token);
+    if (!asked) return;
+    arrived_in_queue(asked.mapped().publisher, true);
+    committed(asked.mapped().publish, answer, state);
+}
+
+void SharedLeader::on_own_answer(const Answer& answer, const ShardState& state) {
+    const auto asked = proposed_.extract(answer.token);
+    if (!asked) return on_pick(answer.token, answer.code);
+    if (const auto pick = picks_.extract(answer.token)) {
+        Group& to = *pick.mapped().group;
+        const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
+        if (result != nullptr && result->queued && result->number == MessageNumber()) {
+            ++to.consumed;
+        } else {
+            to.dispatcher.unpick(pick.mapped().member);
+        }
+        --to.early_picks;
+        look_at(to);
+    } else {
+        arrived_in_queue(asked.mapped().publisher, false);
+    }
+    committed(asked.mapped().publish, answer, state);
+}
+
+void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
+                             const ShardState& state) {
     const auto* result = std::get_if<EnqueueGroupResult>(&answer.result);
     const bool applied = result != nullptr && answer.code == AnswerCode::Applied;
     if (applied && !result->queued && !result->repeat) {
         // The last durable member left meanwhile: the others get it without a commit, unless there
         // is a new one by now.
-        touch(asked.publish.group.group);
-        publish(asked.publish, state);
+        touch(publish.group.group);
+        this->publish(publish, state);
         return;
     }
     const bool taken = result != nullptr && (result->queued || result->repeat);
-    const uint16_t hold_ms = taken ? hold_of(asked.publish.group.group, state) : uint16_t{0};
-    if (asked.done) {
-        HandOverDone done = *asked.done;
-        done.hold_ms = hold_ms;
-        services_.mode().give(done);
+    const uint16_t hold_ms = taken ? hold_of(publish.group.group, state) : uint16_t{0};
+    if (publish.to_outbox && publish.source) {
+        const OutboxSource& from = *publish.source;
+        services_.mode().give(
+            HandOverDone{from.stream.source, from.stream.target, from.number, hold_ms});
         return;
     }
-    if (asked.ticket == 0) return;
+    if (publish.ticket == 0) return;
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
                                                                : mqtt::ReasonCode::Success;
     services_.mode().give(
-        std::pair(asked.from, TakenBatch::Taken{asked.ticket, taken ? 1U : 0U, code, hold_ms}));
+        std::pair(publish.from, TakenBatch::Taken{publish.ticket, taken ? 1U : 0U, code, hold_ms}));
 }
 
 // Nothing of it is in the log, and a later leader may know a durable member.
@@ -481,7 +537,7 @@ std::optional<WaitingShared> SharedLeader::take_waiting(Group& group) {
     return message;
 }
 
-void SharedLeader::commit_waiting(Group& group) {
+void SharedLeader::commit_waiting(Group& group, const ShardState& state) {
     for (uint32_t i = 0; i < kPickPage; ++i) {
         const auto message = take_waiting(group);
         if (!message) return;
@@ -489,14 +545,14 @@ void SharedLeader::commit_waiting(Group& group) {
         publish.from = local_port(services_.outbound().self());
         publish.group = {shard_, group.name};
         publish.message = message->message;
-        commit(group, publish);
+        commit(group, publish, state);
     }
     if (!group.waiting.empty()) look_at(group);
 }
 
-void SharedLeader::drain(Group& group) {
+void SharedLeader::drain(Group& group, const ShardState& state) {
     if (group.any_durable) {
-        commit_waiting(group);
+        commit_waiting(group, state);
         return;
     }
     if (group.dispatcher.members() == 0) {
@@ -524,9 +580,9 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
             load(*to, state);
         if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
-        drain(*to);
+        drain(*to, state);
         const bool over = to->dispatcher.members() == 0 && to->waiting.empty() &&
-                          to->picking.empty() && !to->touched;
+                          to->picking.empty() && to->early_picks == 0 && !to->touched;
         if (over && !flights_.any(*to)) groups_.erase(groups_.find(to->name));
     }
     return result;

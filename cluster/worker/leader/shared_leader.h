@@ -1,7 +1,8 @@
 // The leader's work for the shared groups of one shard.
 //
 // A group with a durable member commits: a message waits in the group's replicated queue, a pick
-// moves it through the shard's outbox into the member's queue, exactly once. A group of connections
+// moves it through the shard's outbox into the member's queue, exactly once. While the queue has no
+// backlog, the command that commits a message carries its pick. A group of connections
 // only forwards without a commit: the message is held here until the member has settled it, and
 // goes to another member when the one it was given to ends without having acknowledged it. When the
 // last member of a group has left, so has every session it was for: what waits is dropped.
@@ -71,6 +72,7 @@ struct LedSharedGroup {
     uint64_t waiting_bytes = 0;
     MessageNumber picked;             // of the replicated queue, up to here
     std::set<MessageNumber> picking;  // picks on their way through the log
+    uint32_t early_picks = 0;         // the same, of messages that are not in the queue
     bool more = false;                // picking goes on when one of them is through
     uint64_t consumed = 0;            // messages given to members
     bool outbox_full = false;         // picking goes on when the outbox moves
@@ -78,7 +80,7 @@ struct LedSharedGroup {
 
 class SharedLeader {
   public:
-    // The token comes back with on_pick().
+    // The token comes back with on_own_answer().
     using Propose = std::function<void(const CommandBody&, uint64_t token)>;
     using Done = std::function<void(const OutboxTarget&, OutboxNumber, HandedOver)>;
     using Clock = std::function<ClusterTime()>;
@@ -114,6 +116,8 @@ class SharedLeader {
     void publish(const GroupPublish& publish, const ShardState& state);
     void ack(const SharedAck& ack);
     void on_command(uint32_t token, const Answer& answer, const ShardState& state);
+    // A command that was given to Propose was applied.
+    void on_own_answer(const Answer& answer, const ShardState& state);
     // A proposed pick was applied. One that was refused left its message in the queue.
     void on_pick(uint64_t token, AnswerCode code);
     // The shard's outbox may have room again.
@@ -137,20 +141,29 @@ class SharedLeader {
     using Group = LedSharedGroup;
     struct Pick {
         Group* group = nullptr;
-        MessageNumber number;
+        MessageNumber number;  // 0: it travels with its message
         Destination member;
     };
     struct Asked {
-        PortRef from;
-        Ticket ticket = 0;
-        std::optional<HandOverDone> done;
         GroupPublish publish;  // to forward, when no durable member is left by then
+        uint64_t publisher = 0;
+    };
+    // Of one publisher, the messages on their way into a queue: later ones must not overtake them.
+    struct Ahead {
+        uint32_t messages = 0;
+        uint32_t in_lane = 0;  // of those
     };
 
     Group& group(std::string_view name);
     void look_at(Group& group);
     void load(Group& group, const ShardState& state);
-    void commit(const Group& group, const GroupPublish& publish);
+    void commit(Group& group, const GroupPublish& publish, const ShardState& state);
+    // Nothing while messages of the group's queue wait for a member.
+    [[nodiscard]] std::optional<Destination> pick_early(Group& group,
+                                                        const mqtt::MessageView& message,
+                                                        const ShardState& state);
+    void arrived_in_queue(uint64_t publisher, bool by_lane);
+    void committed(const GroupPublish& publish, const Answer& answer, const ShardState& state);
     // For a message that the group has just taken (G11).
     [[nodiscard]] uint16_t hold_of(std::string_view name, const ShardState& state);
     void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message,
@@ -168,11 +181,11 @@ class SharedLeader {
     static void wait_first(Group& group, WaitingShared message);
     // The first that has not expired; nothing when none waits.
     [[nodiscard]] std::optional<WaitingShared> take_waiting(Group& group);
-    void drain(Group& group);
+    void drain(Group& group, const ShardState& state);
     [[nodiscard]] Status pick(Group& group, const ShardState& state, ClusterTime leader_now);
     void propose_pick(Group& group, MessageNumber number, const GroupMember& member);
     // What waits in memory for a member goes to the replicated queue, now that there is one.
-    void commit_waiting(Group& group);
+    void commit_waiting(Group& group, const ShardState& state);
     // Messages a member has from the group, or that are on their way to it.
     [[nodiscard]] uint32_t under_way(const Group& group, const Destination& member) const;
     // Gives back the credits of a connection that had no room.
@@ -195,7 +208,9 @@ class SharedLeader {
     std::vector<Group*> touched_;
     SharedFlights flights_;
     std::map<ConnectionRef, std::vector<std::string>> no_room_;  // groups to give a credit back to
-    std::unordered_map<uint32_t, Asked> asked_;
+    std::unordered_map<uint32_t, Asked> asked_;                  // through the worker's lane
+    std::unordered_map<uint64_t, Asked> proposed_;               // as the leader's own commands
+    std::unordered_map<uint64_t, Ahead> ahead_;                  // by publisher
     uint32_t next_asked_ = 0;
     std::unordered_map<uint64_t, Pick> picks_;
     bool any_outbox_full_ = false;

@@ -55,7 +55,8 @@ class NoLinks final : public MessageSink {
 class LedShard {
   public:
     // With `among`: one of several nodes. The shard is number 0 of so many.
-    explicit LedShard(const OtherNodes* among = nullptr, uint32_t shards = 1)
+    explicit LedShard(const OtherNodes* among = nullptr, uint32_t shards = 1,
+                      const ShardOptions& shard_options = {})
         : node_({}, among, shards) {
         LogOptions options;
         options.level = LogLevel::Error;
@@ -67,7 +68,7 @@ class LedShard {
         MessageSink* links = among == nullptr ? nullptr : &links_;
         runner_ = std::make_unique<GroupRunner>(GroupContext{log_, state_, clock_, &disk_, links},
                                                 sink_, runner_options);
-        shard_ = std::make_unique<ShardRunner>(ShardId(0), ShardOptions{}, SharedLeaderOptions{},
+        shard_ = std::make_unique<ShardRunner>(ShardId(0), shard_options, SharedLeaderOptions{},
                                                node_.router, Log(*logger_, "test"));
         GroupOptions group;
         group.id = group_of(ShardId(0));
@@ -86,17 +87,23 @@ class LedShard {
         clock_.time += storage::DiskWatch::kPeriod * 2;
     }
 
+    void pass(std::chrono::milliseconds time) {
+        clock_.time += time;
+        settle();
+    }
+    [[nodiscard]] LogIndex last_index() const { return group_->last_index(); }
+
     // Proposes a loop's command; what it is answered is in `answers` once it is.
-    uint64_t ask(const CommandBody& body) {
+    uint64_t ask(const CommandBody& body, uint8_t ack_delay_ms = 0) {
         ++number_;
-        return ask_again(body);
+        return ask_again(body, ack_delay_ms);
     }
     // Under the number of the last one: its answer was lost.
-    uint64_t ask_again(const CommandBody& body) {
+    uint64_t ask_again(const CommandBody& body, uint8_t ack_delay_ms = 0) {
         CommandHeader header;
         header.lane = {Node::kIncarnation, 0, LaneClass::Control};
         header.number = CommandNumber(number_);
-        header.token = number_;
+        header.token = with_ack_delay(number_, ack_delay_ms);
         std::string bytes;
         encode_command(bytes, header, body);
         shard_->propose(bytes);
@@ -126,6 +133,7 @@ class LedShard {
             for (const GroupAnswer& answer : parcel->answers)
                 answers[answer.answer.number.value()] = answer.answer;
             pages.insert(pages.end(), parcel->retained.begin(), parcel->retained.end());
+            taken.insert(taken.end(), parcel->taken.taken.begin(), parcel->taken.taken.end());
         }
     }
 
@@ -157,6 +165,7 @@ class LedShard {
 
     std::map<uint64_t, Answer> answers;
     std::vector<RetainedPage> pages;
+    std::vector<TakenBatch::Taken> taken;
 
   private:
     std::unique_ptr<Logger> logger_;

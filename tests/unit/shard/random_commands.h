@@ -146,7 +146,8 @@ class RandomCommands {
                 return out;
             }
             case 9:
-                return EnqueueGroup{group(), message(), source()};
+                return EnqueueGroup{group(), message(), source(), false,
+                                    below_(2) == 0 ? std::optional(member()) : std::nullopt};
             case 10:
             case 11: {
                 Ack out{session(), epoch(), {}};
