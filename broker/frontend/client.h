@@ -121,6 +121,7 @@ class Client : public ChannelHost {
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
         uint64_t acks_sent = 0;  // to its shard, on this connection
+        LoopTime acks_since{0};  // of the oldest in `acks`
         LoopTime held_since{0};  // see RateState::held
     };
 

@@ -81,7 +81,7 @@ class ClusterMode final : public NodeMode {
     }
     // Among other nodes an Ack costs as much as the message did: an entry, and a sync on three
     // disks. Nobody waits for it while what it frees is a small part of window and queue. If this
-    // node dies meanwhile, messages of QoS 1 come again.
+    // node dies meanwhile, messages of QoS 1 and PUBRELs come again.
     bool acks_may_wait(Client& client) const override {
         if (!client.session.acks_staged || client.session.want_again) return false;
         const auto& limits = loop_.channels.limits;
@@ -96,7 +96,8 @@ class ClusterMode final : public NodeMode {
                          count * 2 <= cluster::SharedPresence::kFirstRoom + extras.acks_sent;
         return few && few_bytes &&
                std::ranges::all_of(extras.acks, [](const cluster::AckItem& item) {
-                   return item.kind == cluster::AckKind::Puback;
+                   return item.kind == cluster::AckKind::Puback ||
+                          item.kind == cluster::AckKind::Pubcomp;
                });
     }
 

@@ -7,6 +7,13 @@
 namespace quorate::broker {
 namespace {
 
+// G5 allows 100 ms from a subscriber's acknowledgement to its commit. The loop and the shard's
+// leader share this much of it, and the rest is for the commit itself.
+constexpr LoopTime kAckDelayMax{90};
+// So long acknowledgements gather, so that a busy subscriber's make few commands.
+constexpr LoopTime kAckGather{30};
+constexpr LoopTime kAckSearchEvery{3};
+
 cluster::AckKind ack_kind(AckKind kind) {
     switch (kind) {
         case AckKind::Puback:
@@ -131,6 +138,7 @@ void SessionDesk::want_moved() {
 }
 
 void SessionDesk::acknowledge(Client& client, MessageNumber number, AckKind kind) {
+    if (client.extras().acks.empty()) client.extras().acks_since = loop_.now;
     client.extras().acks.push_back({number, ack_kind(kind)});
     client.session.acks_staged = true;
     stage(client);
@@ -151,7 +159,7 @@ void SessionDesk::flush_acks(Client& client) {
     if (client.session.acks_staged) send_acks(client);
 }
 
-void SessionDesk::send_acks(Client& client) {
+void SessionDesk::send_acks(Client& client, bool may_wait) {
     cluster::Ack body;
     body.session = client.session.id;
     body.epoch = client.session.epoch;
@@ -161,7 +169,11 @@ void SessionDesk::send_acks(Client& client) {
         if (item.kind == cluster::AckKind::PubrecOk) acking.pubrecs.push_back(item.number);
     }
     const uint64_t token = begin(client, std::move(acking));
-    if (!loop_.port->command(client.session.shard, token, body)) {
+    const LoopTime left = kAckDelayMax - (loop_.now - client.extras().acks_since);
+    const auto delay_ms =
+        static_cast<uint8_t>(may_wait ? std::clamp(left, LoopTime(0), kAckDelayMax).count() : 0);
+    if (!loop_.port->command(client.session.shard, cluster::with_ack_delay(token, delay_ms),
+                             body)) {
         operations_.erase(token);
         return;  // kept; tried again at the end of the next turn
     }
@@ -170,21 +182,47 @@ void SessionDesk::send_acks(Client& client) {
     client.session.acks_staged = false;
 }
 
-void SessionDesk::send_staged(bool all) {
+void SessionDesk::send_gathered(Client& client, bool may_wait) {
+    if (client.session.acks_staged) {
+        send_acks(client, may_wait);
+        if (client.session.acks_staged) stage(client);
+    }
+    if (client.session.want_staged) send_want(client);
+}
+
+void SessionDesk::send_staged() {
     for (const ClientKey& entry : std::exchange(staged_, {})) {
         Client* client = loop_.find(entry);
-        if (client == nullptr) continue;
-        if (!client->session.attached) continue;
-        if (!all && loop_.mode->acks_may_wait(*client)) {
-            unhurried_.push_back(entry);
+        if (client == nullptr || !client->session.attached) continue;
+        if (!loop_.mode->acks_may_wait(*client)) {
+            send_gathered(*client, false);
             continue;
         }
-        if (client->session.acks_staged) {
-            send_acks(*client);
-            if (client->session.acks_staged) stage(*client);
-        }
-        if (client->session.want_staged) send_want(*client);
+        const LoopTime since = client->extras().acks_since;
+        const bool listed = !unhurried_.empty() && unhurried_.back().client == entry &&
+                            unhurried_.back().since == since;
+        if (!listed) unhurried_.push_back({entry, client->session.shard, since});
     }
+}
+
+void SessionDesk::send_unhurried(bool all) {
+    if (unhurried_.empty()) return;
+    const LoopTime gathered = loop_.now - kAckGather;
+    if (!all) {
+        if (unhurried_.front().since > gathered || loop_.now < next_unhurried_) return;
+        if (!loop_.port->leaders_addressed(addressed_)) return;
+        next_unhurried_ = loop_.now + kAckSearchEvery;
+    }
+    std::erase_if(unhurried_, [&](const Unhurried& entry) {
+        if (!all && (entry.since > gathered || !addressed_[entry.shard.value()])) return false;
+        Client* client = loop_.find(entry.client);
+        if (client == nullptr || !client->session.attached) return true;
+        // Those have left, and the later ones have an entry of their own.
+        if (!all && client->session.acks_staged && client->extras().acks_since != entry.since)
+            return true;
+        send_gathered(*client, loop_.mode->acks_may_wait(*client));
+        return true;
+    });
 }
 
 }  // namespace quorate::broker

@@ -247,9 +247,8 @@ void SessionDesk::nothing_under_way(const Client& client) {
 }
 
 void SessionDesk::tick(LoopTime now) {
-    staged_.insert(staged_.end(), unhurried_.begin(), unhurried_.end());
-    unhurried_.clear();
-    send_staged(true);
+    send_staged();
+    send_unhurried(true);
     std::erase_if(leaving_, [&](const auto& entry) {
         const Leaving& leaving = entry.second;
         const bool waits = leaving.under_way || loop_.port->awaits_gone(leaving.publisher);
@@ -326,12 +325,13 @@ void SessionDesk::end_turn() {
     if (!given_up_.empty()) loop_.mode->give_up(std::move(given_up_));
     given_up_.clear();
     if (any_moved_) want_moved();
-    send_staged(false);
+    send_staged();
+    send_unhurried(false);
 }
 
 bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
     if ((token & 1U) == 0) return false;
-    const auto found = operations_.find(token);
+    const auto found = operations_.find(cluster::without_ack_delay(token));
     if (found == operations_.end()) return true;
     const Operation operation = std::move(found->second);
     operations_.erase(found);

@@ -51,7 +51,7 @@ class SessionDesk {
 
     // Sends what this turn has gathered: one Ack and one Want per client.
     void end_turn();
-    // Ten times a second: sends the PUBACKs that could wait, and Detached for
+    // Ten times a second: sends the PUBACKs and PUBCOMPs that could wait, and Detached for
     // connections whose last publishes are answered now, or were waited for long enough.
     void tick(LoopTime now);
     // Attaches without an answer for longer than `limit` are refused (G10) and given up; a session
@@ -107,13 +107,24 @@ class SessionDesk {
     };
     static constexpr LoopTime kLeavingMax{2000};
 
-    void send_staged(bool all);
+    // A client whose acknowledgements wait for company.
+    struct Unhurried {
+        ClientKey client;
+        ShardId shard;
+        LoopTime since{0};  // see Client::Extras::acks_since
+    };
+
+    void send_staged();
+    // `all`, or those that have waited for a while and whose leader's node is written to anyway.
+    void send_unhurried(bool all);
+    // With `may_wait` the leader may use what is left of the time that acknowledgements have.
+    void send_gathered(Client& client, bool may_wait);
     [[nodiscard]] uint64_t begin(Client& client, decltype(Operation::kind) kind);
     void attached(Client& client, const cluster::Answer& answer);
     // Sends now, or behind what waits for the shard's lane already.
     template <typename Body>
     void send_or_defer(ShardId shard, uint64_t token, const Body& body);
-    void send_acks(Client& client);
+    void send_acks(Client& client, bool may_wait = false);
     void send_want(Client& client);
     void stage(Client& client);
     // Numbers below this one are missing: everything from the first of them on is sent again.
@@ -128,7 +139,9 @@ class SessionDesk {
     std::unordered_map<uint64_t, Operation> operations_;
     std::map<ShardId, std::deque<Deferred>> deferred_;  // in order for each shard
     std::vector<ClientKey> staged_;
-    std::vector<ClientKey> unhurried_;  // until the next tick
+    std::vector<Unhurried> unhurried_;  // until the next tick at the latest; the oldest first
+    std::vector<bool> addressed_;       // see LoopPort::leaders_addressed
+    LoopTime next_unhurried_{0};        // unhurried_ is not searched before
     std::map<std::pair<ShardId, SessionId>, Leaving> leaving_;
     std::vector<ClientKey> gaps_;  // asked again and had nothing since
     std::vector<bool> moved_;      // by shard, in this turn

@@ -527,6 +527,43 @@ TEST_CASE("A PUBACK waits for the next tick, a PUBREC for nothing", "[R-6]") {
     CHECK(std::get<cluster::Ack>(rig.port->commands.back().body()).items.size() == 2);
 }
 
+TEST_CASE("Loop and leader share the time that an acknowledgement may wait", "[G5]") {
+    Rig rig;
+    const auto client = rig.durable_client("c1");
+    SessionDesk& desk = rig.front_end.sessions();
+    auto& subscriber = *rig.front_end.client(0);
+    const auto waited = [&](AckKind kind, int ms) {
+        desk.acknowledge(subscriber, MessageNumber(1), kind);
+        subscriber.extras().acks_since -= LoopTime(ms);
+        desk.end_turn();
+    };
+    const auto leader_may_wait_ms = [&]() -> int64_t {
+        REQUIRE(rig.port->commands.size() == 1);
+        return static_cast<int64_t>(rig.port->commands[0].token >> cluster::kAckDelayShift);
+    };
+    SECTION("it leaves with publishes for its leader's node, once it has gathered others") {
+        rig.port->addressed = true;
+        waited(AckKind::Pubcomp, 0);
+        CHECK(rig.port->commands.empty());
+        desk.tick(rig.front_end.now());
+        CHECK(leader_may_wait_ms() == 90);
+        rig.port->commands.clear();
+        waited(AckKind::Puback, 40);
+        CHECK(leader_may_wait_ms() == 50);
+    }
+    SECTION("the tick sends it with what is left") {
+        rig.port->addressed = false;
+        waited(AckKind::Puback, 99);
+        CHECK(rig.port->commands.empty());
+        desk.tick(rig.front_end.now());
+        CHECK(leader_may_wait_ms() == 0);
+    }
+    SECTION("a PUBREC waits nowhere") {
+        waited(AckKind::Pubrec, 0);
+        CHECK(leader_may_wait_ms() == 0);
+    }
+}
+
 TEST_CASE("No PUBACK waits behind an UNSUBSCRIBE", "[R-6]") {
     Rig rig;
     const auto client = rig.durable_client("c1");

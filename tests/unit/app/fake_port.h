@@ -46,6 +46,7 @@ class FakePort final : public cluster::LoopPort {
     bool away = false;         // this node may have rules of before
     bool hold_routes = false;  // loop_route is not answered
     std::set<std::string> full_groups;
+    std::optional<bool> addressed;  // all leaders in this turn, or only other nodes
 
     std::vector<Sent> commands;
     std::vector<Publish> publishes;
@@ -100,6 +101,10 @@ class FakePort final : public cluster::LoopPort {
     void taken(cluster::PortRef, const cluster::TakenBatch::Taken& taken) override {
         taken_by_us.push_back(taken);
         if (works) works();
+    }
+    bool leaders_addressed(std::vector<bool>& shards) const override {
+        if (addressed) shards.assign(layout().shards, *addressed);
+        return addressed.has_value();
     }
     void want(const cluster::Want& want) override { wants.push_back(want); }
     void shared_ack(const cluster::SharedAck& ack) override { shared_acks.push_back(ack); }
