@@ -17,6 +17,7 @@ namespace {
 enum Kind : uint8_t { kStart, kRead, kFinish };
 
 constexpr std::chrono::milliseconds kConnectsWithin{500};
+constexpr std::chrono::milliseconds kPingGridMax{1000};
 
 uint64_t nanoseconds(CompletionLoop::TimePoint at) {
     return static_cast<uint64_t>(
@@ -208,9 +209,9 @@ OutgoingStream::TimePoint OutgoingStream::on_time(TimePoint now) {
                 return TimePoint::max();
             }
             if (now >= next_ping_) {
-                // At multiples of the interval, so that all streams ping in one wake-up.
-                next_ping_ =
-                    now + options.ping_interval - now.time_since_epoch() % options.ping_interval;
+                // On a common grid, so that all streams ping in one wake-up.
+                const auto grid = std::min(options.ping_interval, kPingGridMax);
+                next_ping_ = now + options.ping_interval - now.time_since_epoch() % grid;
                 writer_.ping();
                 pump();
             }
