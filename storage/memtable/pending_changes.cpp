@@ -4,13 +4,15 @@
 #include <iterator>
 #include <utility>
 
+#include <endian.h>
+
 #include "storage/keys.h"
 
 namespace quorate::storage {
 namespace {
 
 // A tree node, and what the allocator rounds up.
-constexpr std::size_t kNodeBytes = 112;
+constexpr std::size_t kNodeBytes = 128;
 
 std::string key_and_value(const StateChange& change) {
     std::string bytes;
@@ -21,6 +23,12 @@ std::string key_and_value(const StateChange& change) {
 
 }  // namespace
 
+PendingChanges::SearchKey::SearchKey(std::string_view text) : whole(text) {
+    text.copy(reinterpret_cast<char*>(head.data()), sizeof(head));
+    for (uint64_t& word : head)
+        word = be64toh(word);
+}
+
 void PendingChanges::apply(const StateChange& change) {
     if (change.op != StateOp::RemoveRange) return change_key(change);
     if (change.key >= change.value) return;
@@ -29,11 +37,13 @@ void PendingChanges::apply(const StateChange& change) {
 
 void PendingChanges::change_key(const StateChange& change) {
     const bool removed = change.op == StateOp::Remove;
-    const auto at = records_.lower_bound(change.key);
+    const SearchKey search(change.key);
+    const auto at = records_.lower_bound(search);
     const std::size_t size = change.key.size() + change.value.size();
-    if (at == records_.end() || at->key() != change.key) {
+    if (at == records_.end() || ByKey()(search, *at)) {
         const auto key_size = static_cast<uint32_t>(change.key.size());
-        records_.insert(at, Record{key_and_value(change), key_size, removed, change.is_new});
+        records_.insert(
+            at, Record{search.head, key_and_value(change), key_size, removed, change.is_new});
         bytes_ += kNodeBytes + size;
         new_keys_ += change.is_new ? 1 : 0;
         return;
@@ -60,8 +70,8 @@ PendingChanges::Records::iterator PendingChanges::erase(Records::iterator at) {
 
 bool PendingChanges::remove_singly(const StateChange& range) {
     const KeyRun run = *range.run;
-    const auto first = records_.lower_bound(range.key);
-    const auto end = records_.lower_bound(range.value);
+    const auto first = records_.lower_bound(SearchKey(range.key));
+    const auto end = records_.lower_bound(SearchKey(range.value));
     const auto only_here =
         static_cast<uint64_t>(std::count_if(first, end, [](const Record& r) { return r.is_new; }));
     if (run.count > only_here + kSingleRemovalsMax) return false;
@@ -81,7 +91,7 @@ bool PendingChanges::remove_singly(const StateChange& range) {
 }
 
 void PendingChanges::remove_range(std::string_view from, std::string_view to) {
-    for (auto at = records_.lower_bound(from); at != records_.end() && at->key() < to;)
+    for (auto at = records_.lower_bound(SearchKey(from)); at != records_.end() && at->key() < to;)
         at = erase(at);
     std::string begin(from);
     std::string end(to);
@@ -104,7 +114,7 @@ void PendingChanges::clear() {
 }
 
 Lookup PendingChanges::find(std::string_view key, std::string& value) const {
-    if (const auto at = records_.find(key); at != records_.end()) {
+    if (const auto at = records_.find(SearchKey(key)); at != records_.end()) {
         if (at->removed) return Lookup::Removed;
         value.assign(at->value());
         return Lookup::Found;
@@ -115,7 +125,7 @@ Lookup PendingChanges::find(std::string_view key, std::string& value) const {
 }
 
 bool PendingChanges::overlaps(std::string_view from, std::string_view to) const {
-    const auto record = records_.lower_bound(from);
+    const auto record = records_.lower_bound(SearchKey(from));
     if (record != records_.end() && (to.empty() || record->key() < to)) return true;
     const auto after = to.empty() ? ranges_.end() : ranges_.lower_bound(to);
     return after != ranges_.begin() && from < std::prev(after)->second;

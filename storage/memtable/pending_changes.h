@@ -7,6 +7,7 @@
 // Thread: one at a time. Owner: WriteBackBuffer. Errors: none.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,7 +47,18 @@ class PendingChanges {
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
   private:
+    // A key's first bytes as big-endian words, padded with zeros. It decides most comparisons
+    // without a look at memory outside the tree's nodes.
+    using Head = std::array<uint64_t, 4>;
+    struct SearchKey {
+        explicit SearchKey(std::string_view text);
+        [[nodiscard]] std::string_view key() const { return whole; }
+
+        Head head{};
+        std::string_view whole;
+    };
     struct Record {
+        Head head{};
         mutable std::string bytes;  // the key, which never changes, then the value
         uint32_t key_size = 0;
         mutable bool removed = false;
@@ -59,9 +71,13 @@ class PendingChanges {
     };
     struct ByKey {
         using is_transparent = void;
-        bool operator()(const Record& a, const Record& b) const { return a.key() < b.key(); }
-        bool operator()(const Record& a, std::string_view b) const { return a.key() < b; }
-        bool operator()(std::string_view a, const Record& b) const { return a < b.key(); }
+        template <typename A, typename B>
+        bool operator()(const A& a, const B& b) const {
+            for (std::size_t i = 0; i < a.head.size(); ++i) {
+                if (a.head[i] != b.head[i]) return a.head[i] < b.head[i];
+            }
+            return a.key() < b.key();
+        }
     };
     using Records = std::set<Record, ByKey>;
 

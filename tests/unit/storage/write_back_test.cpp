@@ -69,7 +69,10 @@ class Workload {
         uint64_t next = 1;
     };
 
-    std::string plain_key() { return "p" + std::to_string(random_.below(30)); }
+    std::string plain_key() {
+        const std::string stem(random_.below(2) == 0 ? 1 : 40, 'p');
+        return stem + std::to_string(random_.below(15));
+    }
     std::string value() {
         const uint64_t size = random_.below(400) == 0 ? 20'000 : random_.below(4) * 20;
         std::string text(size, static_cast<char>('a' + random_.below(26)));
