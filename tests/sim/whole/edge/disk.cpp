@@ -60,6 +60,7 @@ void NodeDisk::crash(bool power) {
 }
 
 void NodeDisk::flush() {
+    if (state_.false_hints() != 0) stage_.violate("a batch of the state had a false hint");
     ASSERT(state_.flush().ok(), "memory does not fail");
     ASSERT(log_.write_durable_mark().ok(), "memory does not fail");
 }
