@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "cluster/group/group_ids.h"
@@ -39,7 +40,13 @@ NodeId least_loaded(const LedGroup& group, const Loads& loads) {
 
 // Hands one group from `from` on, along a chain of groups that each change their leader, to a node
 // that leads at least two fewer. False: there is no such chain.
-bool relieve(std::vector<LedGroup>& groups, Loads& loads, NodeId from) {
+// `hopeless` holds the nodes that are known to have none, so that a balanced cluster takes a few
+// searches and not one for each node.
+bool relieve(std::vector<LedGroup>& groups, Loads& loads, NodeId from, std::set<NodeId>& hopeless) {
+    if (hopeless.contains(from)) return false;
+    std::map<NodeId, std::vector<LedGroup*>> led_by;
+    for (LedGroup& group : groups)
+        led_by[group.leader].push_back(&group);
     std::map<NodeId, LedGroup*> reached_by;  // the group through which a node was reached
     std::deque<NodeId> open{from};
     reached_by[from] = nullptr;
@@ -53,16 +60,20 @@ bool relieve(std::vector<LedGroup>& groups, Loads& loads, NodeId from) {
                 LedGroup* group = reached_by.at(to);
                 to = std::exchange(group->leader, to);
             }
+            hopeless.clear();
             return true;
         }
-        for (LedGroup& group : groups) {
-            if (group.leader != at) continue;
-            for (const NodeId voter : group.voters) {
+        for (LedGroup* group : led_by[at]) {
+            for (const NodeId voter : group->voters) {
                 if (!loads.contains(voter) || reached_by.contains(voter)) continue;
-                reached_by[voter] = &group;
+                reached_by[voter] = group;
                 open.push_back(voter);
             }
         }
+    }
+    // A chain from any of these would stay among them, where nobody leads few enough.
+    for (const auto& [node, group] : reached_by) {
+        if (loads.at(node) <= loads.at(from)) hopeless.insert(node);
     }
     return false;
 }
@@ -121,11 +132,12 @@ void balance_leaders(std::vector<LedGroup>& groups, std::span<const NodeId> may_
             group->leader = ranked(group->group, group->voters).front();
         }
     }
+    std::set<NodeId> hopeless;
     // Each step makes the loads more equal, so this ends.
     for (bool better = true; better;) {
         better = false;
         for (const NodeId node : may_lead)
-            better = relieve(groups, loads, node) || better;
+            better = relieve(groups, loads, node, hopeless) || better;
     }
 }
 

@@ -92,6 +92,7 @@ Planner::Nodes Planner::wanted_of_shard(GroupId id, const Nodes& base) const {
     Nodes wanted = owners(id, able, count);
     std::erase_if(wanted, [&](NodeId node) { return !ready(node); });
     const auto fill = [&](const Nodes& from, const auto& fits) {
+        if (wanted.size() >= count) return;
         for (const NodeId node : ranked(id, from)) {
             if (wanted.size() < count && !has(wanted, node) && fits(node)) wanted.push_back(node);
         }
