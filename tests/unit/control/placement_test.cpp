@@ -37,6 +37,23 @@ TEST_CASE("Voters are the largest odd number that neither nodes nor replication 
     CHECK(voters_for(1, 9) == 1);
 }
 
+TEST_CASE("In a large cluster no node leads two more than another voter of one of its shards") {
+    for (const uint32_t shards : {64U, 512U}) {
+        for (const uint32_t count : {30U, 100U}) {
+            INFO(shards << " shards on " << count << " nodes");
+            std::vector<FoundingGroup> groups = founding_groups(count, 3, shards);
+            std::erase_if(groups, [](const auto& each) { return !shard_of_group(each.group); });
+            std::map<NodeId, uint32_t> led;
+            for (const FoundingGroup& group : groups)
+                ++led[group.voters.front()];
+            for (const FoundingGroup& group : groups) {
+                for (const NodeId voter : group.voters)
+                    CHECK(led[group.voters.front()] <= led[voter] + 1);
+            }
+        }
+    }
+}
+
 TEST_CASE("Every node owns about its share, and leads its share to within one") {
     for (const uint32_t shards : {64U, 512U}) {
         for (uint32_t count = 1; count <= 9; ++count) {
