@@ -42,13 +42,14 @@ class CompactVector {
 
     void push_back(T value) { insert(end(), std::move(value)); }
     T* insert(const T* before, T value) {
-        const std::ptrdiff_t index = before - begin();
-        // 1, 3, 7, ...: with the head these fit the allocator's size classes.
         if (empty()) {
             head_ = allocate(1);
-        } else if (head_->size == head_->capacity) {
-            reallocate(head_->capacity * 2 + 1);
+            head_->size = 1;
+            return std::construct_at(items(head_), std::move(value));
         }
+        const std::ptrdiff_t index = before - items(head_);
+        // 1, 3, 7, ...: with the head these fit the allocator's size classes.
+        if (head_->size == head_->capacity) reallocate(head_->capacity * 2 + 1);
         T* const at = items(head_) + index;
         T* const last = items(head_) + head_->size;
         ++head_->size;
