@@ -19,6 +19,8 @@ enum Kind : uint8_t { kArrival, kClosing, kRead, kWrite };
 
 // Receipts are sent in steps of this part of the window.
 constexpr uint64_t kReceiptsPerWindow = 8;
+// gRPC's window updates leave after so many received bytes: half of the smallest HTTP/2 window.
+constexpr uint64_t kWindowUpdateBytes = 32U << 10U;
 
 }  // namespace
 
@@ -69,6 +71,7 @@ void IncomingStream::on_completion(uint8_t kind, bool ok) noexcept {
             break;
         case kWrite:
             if (!ok) end(LinkEnd::Closed);
+            flush_socket();
             pump();
             break;
     }
@@ -107,6 +110,7 @@ void IncomingStream::on_read(bool ok) {
     }
     if (state_ != State::Up) return;
     wire_->stream.Read(&wire_->in, read_.tag());
+    if (received_bytes_ - flushed_bytes_ >= kWindowUpdateBytes) flush_socket();
     pump();
 }
 
@@ -128,6 +132,8 @@ void IncomingStream::on_greeting() {
         refuse(verdict, hello);
         return;
     }
+    if (hello.traffic != TrafficClass::Bulk)
+        cork_.emplace(core_.transport().port().duplicate(wire_->context.peer()));
     core_.transport().port().vouch_for(wire_->context.peer());
     id_ = {hello.peer, hello.traffic, Direction::In, hello.epoch};
     const std::size_t window = core_.window_bytes(hello.traffic);
@@ -231,6 +237,11 @@ IncomingStream::TimePoint IncomingStream::on_time(TimePoint now) {
     return TimePoint::max();
 }
 
+void IncomingStream::flush_socket() {
+    flushed_bytes_ = received_bytes_;
+    if (cork_) cork_->flush();
+}
+
 void IncomingStream::cancel() {
     if (closed_ || cancelled_) return;
     cancelled_ = true;
@@ -241,6 +252,7 @@ void IncomingStream::end(LinkEnd reason) {
     if (state_ == State::Ending || state_ == State::Offered) return;
     const bool was_up = state_ == State::Up;
     state_ = State::Ending;
+    cork_.reset();
     cancel();
     if (was_up) core_.incoming_ended(*this, reason);
 }

@@ -9,9 +9,11 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "cluster/link/completion.h"
 #include "cluster/link/receipts.h"
+#include "cluster/link/system/corked_socket.h"
 #include "cluster/link/wire/handshake.h"
 #include "cluster/link/wire/peer.h"
 
@@ -58,6 +60,7 @@ class IncomingStream final : public Completion {
     [[nodiscard]] bool on_message();
     void refuse(const Verdict& verdict, const Hello& hello);
     void cancel();
+    void flush_socket();
 
     LinkCore& core_;
     const std::unique_ptr<Wire> wire_;
@@ -72,6 +75,8 @@ class IncomingStream final : public Completion {
     uint64_t told_bytes_ = 0;
     uint64_t pong_ = 0;
     uint64_t receipt_step_ = 0;
+    std::optional<CorkedSocket> cork_;
+    uint64_t flushed_bytes_ = 0;  // received_bytes_ at the last flush of cork_
     TimePoint since_{};
     TimePoint heard_{};
     Operation arrival_;

@@ -113,6 +113,13 @@ void BoundedPort::vouch_for(std::string_view peer) {
     std::erase_if(strangers_, [&](const Stranger& each) { return each.peer == name; });
 }
 
+int BoundedPort::duplicate(std::string_view peer) {
+    const std::string name = plain_name(peer);
+    const std::lock_guard lock(mutex_);
+    const auto found = std::ranges::find(strangers_, name, &Stranger::peer);
+    return found == strangers_.end() ? -1 : ::fcntl(found->socket, F_DUPFD_CLOEXEC, 0);
+}
+
 void BoundedPort::heard(std::string_view peer) {
     const std::string name = plain_name(peer);
     const std::lock_guard lock(mutex_);

@@ -51,6 +51,9 @@ class BoundedPort {
     [[nodiscard]] uint16_t port() const;
     // `peer`: the far end of a connection, as gRPC names it. Thread: any.
     void vouch_for(std::string_view peer);
+    // A new descriptor of that connection, for the caller to close; negative: none. Requires: it
+    // was not vouched for yet. Thread: any.
+    [[nodiscard]] int duplicate(std::string_view peer);
     // It speaks the protocol, whoever it is. As vouch_for() otherwise.
     void heard(std::string_view peer);
     // The numeric host of `peer`.
