@@ -9,6 +9,7 @@
 #include <pthread.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/inline_runner.h"
 
 namespace quorate::storage {
 namespace {
@@ -90,11 +91,19 @@ class LogWriter::Impl {
             }
             round.requests = end - begin;
             if (!write(round)) return false;
+            // With nothing else to write, this thread runs the workers that it would wake.
+            if (end == taken.size() && idle()) runner_.open();
             for (; begin < end; ++begin) {
                 if (taken[begin].done) taken[begin].done();
             }
+            runner_.run();
         }
         return true;
+    }
+
+    bool idle() {
+        const std::lock_guard lock(mutex_);
+        return waiting_.empty();
     }
 
     bool write(LogRound& round) {
@@ -134,6 +143,8 @@ class LogWriter::Impl {
     std::thread thread_;
 
     // Of the thread.
+    const SystemClock clock_{};
+    InlineRunner runner_{clock_};
     std::vector<LogBatch> batches_;
     bool unsynced_ = false;
     SteadyClock::time_point sync_due_;

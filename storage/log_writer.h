@@ -1,4 +1,4 @@
-// The thread that waits for the disk, and only that: it takes what all workers want to append,
+// The thread that waits for the disk: it takes what all workers want to append,
 // writes one batch, syncs once, and tells each worker.
 //
 // Batching is natural: whatever gathered while the last sync was under way is the next batch.

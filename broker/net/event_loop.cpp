@@ -10,6 +10,8 @@
 
 #include "broker/net/connection_set.h"
 #include "broker/net/guest_loops.h"
+#include "broker/net/input_linger.h"
+#include "broker/net/loop_pause.h"
 #include "broker/net/turn.h"
 #include "proto/base/assert.h"
 
@@ -43,7 +45,7 @@ uv_handle_t* as_handle(Handle* handle) {
 
 }  // namespace
 
-struct EventLoop::Impl {
+struct EventLoop::Impl final : InlineWork {
     Impl(LoopId loop_id, const Clock& clock_in, EventLoopOptions options_in)
         : id(loop_id), clock(clock_in), options(options_in), now(clock_in.now()) {
         last_turn.store(now.count(), std::memory_order_relaxed);
@@ -85,6 +87,15 @@ struct EventLoop::Impl {
         return done;
     }
     void wake_owner() { uv_async_send(&wake); }
+    // Both for mail that was announced while nobody held the turn.
+    void run_inline() noexcept override {
+        // Else it woke up by itself and looks after its mail.
+        if (turn.take_with_mail()) run_borrowed();
+    }
+    void wake_thread() noexcept override {
+        if (options.linger.count() == 0 || !polled_by.load()->pause.offer(*this)) wake_owner();
+    }
+    void linger_before_poll();
     // Before each call of libuv but uv_async_send.
     void check_own_thread() const {
         DASSERT(!borrowed, "libuv's handles belong to the loop's own thread");
@@ -140,6 +151,10 @@ struct EventLoop::Impl {
     uint32_t share = 0;                  // thousandths of a thread, between the last two ticks
     GuestLoops* host = nullptr;
     std::unique_ptr<GuestLoops> guests;  // null: nobody's host
+    Impl* host_loop = nullptr;
+    std::atomic<Impl*> polled_by{this};  // the host while it is a guest
+    InputLinger linger{options.linger};  // also of its guests' sockets
+    LoopPause pause;
     std::atomic<bool> stopping{false};
     std::atomic<int64_t> last_turn{0};
 };
@@ -157,6 +172,15 @@ void EventLoop::Impl::on_prepare(uv_prepare_t* handle) noexcept {
     // The last run of a guest has ended its turn already, and nothing has begun one since.
     if (impl.guest && impl.settled && !impl.in_turn) return;
     impl.end_turn();
+    if (!impl.guest && !impl.holds_turn) impl.linger_before_poll();
+}
+
+void EventLoop::Impl::linger_before_poll() {
+    if (linger.wait_until().count() == 0) return;
+    const std::chrono::nanoseconds left = linger.wait_until() - clock.now();
+    if (left.count() <= 0) return;
+    pause.wait(left);
+    uv_update_time(&loop);
 }
 
 // Before the loop may sleep.
@@ -197,15 +221,13 @@ void EventLoop::Impl::announce_from(Impl& from) {
     if (errand) {
         from.errands.push_back(this);
     } else {
-        wake_owner();
+        wake_thread();
     }
 }
 
 void EventLoop::Impl::run_errands() {
-    for (Impl* other : errands) {
-        // Else it woke up by itself and looks after its mail.
-        if (other->turn.take_with_mail()) other->run_borrowed();
-    }
+    for (Impl* other : errands)
+        other->run_inline();
     errands.clear();
 }
 
@@ -247,6 +269,10 @@ void EventLoop::Impl::on_tick(uv_timer_t* handle) noexcept {
     impl.connections->tick(impl.now);
     if (impl.hooks != nullptr) impl.hooks->on_tick(impl.now);
     impl.weigh();
+    if (impl.options.linger.count() > 0) {
+        const auto time_of_day = std::chrono::system_clock::now().time_since_epoch();
+        impl.linger.tick(impl.now, time_of_day - impl.clock.now());
+    }
     if (impl.now - impl.last_trim > std::chrono::seconds(10)) {
         impl.last_trim = impl.now;
         impl.connections->pool().trim(kIdlePoolBytes);
@@ -274,6 +300,7 @@ void EventLoop::Impl::stay_with_host(EventLoop& self) {
     end_turn();
     guest = true;
     host->stay(self, share);
+    polled_by.store(this);
     guest = false;
 }
 
@@ -331,6 +358,7 @@ void EventLoop::set_host(EventLoop& host) {
     ASSERT(host.impl_->host == nullptr && !impl_->guests, "a guest has no guests");
     if (!host.impl_->guests) host.impl_->guests = std::make_unique<GuestLoops>(host);
     impl_->host = host.impl_->guests.get();
+    impl_->host_loop = host.impl_.get();
 }
 
 void EventLoop::run() {
@@ -349,6 +377,7 @@ int EventLoop::poll_descriptor() const {
 
 std::chrono::nanoseconds EventLoop::run_for_host() {
     const std::chrono::nanoseconds begun = impl_->clock.now();
+    impl_->polled_by.store(impl_->host_loop, std::memory_order_relaxed);
     // A watch that is new takes effect with the next poll: uv_backend_timeout() is zero until then.
     bool waits = false;
     for (int round = 0; round < kGuestRounds && !waits && !stopping(); ++round) {
@@ -393,7 +422,11 @@ void EventLoop::wakeup() noexcept {
 }
 
 void EventLoop::mail() noexcept {
-    if (impl_->turn.announce()) impl_->wake_owner();
+    if (!impl_->turn.announce()) return;
+    const bool light =
+        InlineRunner::active() &&
+        impl_->clock.now().count() >= impl_->not_borrowed_until.load(std::memory_order_relaxed);
+    if (!light || !InlineRunner::defer(*impl_)) impl_->wake_thread();
 }
 
 void EventLoop::mail(EventLoop& from) noexcept {
@@ -479,12 +512,18 @@ struct PollHandle::Impl {
     uv_poll_t handle{};
     EventLoop::Impl* loop = nullptr;
     Target* target = nullptr;
-    unsigned events = kNone;
+    uint8_t events = kNone;
+    bool lingers = false;
+    InputLinger::Socket activity;
 
     static void ready(uv_poll_t* handle, int status, int uv_events) noexcept {
         auto* impl = static_cast<Impl*>(handle->data);
         impl->loop->begin_turn();
         impl->loop->events += 1;
+        if (impl->lingers) {
+            EventLoop::Impl* poller = impl->loop->polled_by.load(std::memory_order_relaxed);
+            poller->linger.on_ready(impl->activity, impl->loop->now);
+        }
         if (status < 0) {
             // libuv stops a handle that has an error: reading or writing will tell which.
             impl->events = kNone;
@@ -501,11 +540,12 @@ struct PollHandle::Impl {
     }
 };
 
-PollHandle::PollHandle(EventLoop& loop, int fd, Target& target) {
+PollHandle::PollHandle(EventLoop& loop, int fd, Target& target, bool is_socket) {
     loop.impl().check_own_thread();
     auto impl = std::make_unique<Impl>();
     impl->loop = &loop.impl();
     impl->target = &target;
+    impl->lingers = is_socket && loop.options().linger.count() > 0;
     if (uv_poll_init(&loop.impl().loop, &impl->handle, fd) != 0) return;
     impl->handle.data = impl.get();
     impl_ = impl.release();
@@ -514,7 +554,7 @@ PollHandle::PollHandle(EventLoop& loop, int fd, Target& target) {
 void PollHandle::watch(unsigned events) {
     if (impl_ == nullptr || impl_->events == events) return;
     impl_->loop->check_own_thread();
-    impl_->events = events;
+    impl_->events = static_cast<uint8_t>(events);
     if (events == kNone) {
         uv_poll_stop(&impl_->handle);
         return;

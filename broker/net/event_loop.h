@@ -50,6 +50,7 @@ struct EventLoopOptions {
     std::chrono::milliseconds last_words_timeout{30'000};  // see ConnectionHandler::will_consume
     uint32_t handshakes_per_turn = 4;    // TLS handshake steps a turn: others wait for the next one
     uint32_t handshakes_open_max = 500;  // TLS listeners of this loop pause accepting above it
+    std::chrono::nanoseconds linger{0};  // see InputLinger
 };
 
 // How busy a loop is. `busy` counts time outside the poll; the longest turn is how late a ready
@@ -92,7 +93,7 @@ class EventLoop {
     void wakeup() noexcept;
 
     // Makes on_mail() run soon: at once or at the end of the turn when the loop is awake, else by
-    // waking it. Thread: any.
+    // waking it, or on the caller's thread if that is an InlineRunner. Thread: any.
     void mail() noexcept;
     // The same, said by who holds the turn of `from`: when this loop sleeps and `from` has little
     // else to do, the thread of `from` does this loop's work itself at the end of its turn.
@@ -163,7 +164,8 @@ class PollHandle {
     };
 
     // Requires: `target` outlives this object; the descriptor stays open until close() or after.
-    PollHandle(EventLoop& loop, int fd, Target& target);
+    // `is_socket` false: its events are not input of a client (InputLinger).
+    PollHandle(EventLoop& loop, int fd, Target& target, bool is_socket = true);
     ~PollHandle() { close(); }
     PollHandle(const PollHandle&) = delete;
     PollHandle& operator=(const PollHandle&) = delete;

@@ -21,7 +21,7 @@ class GuestLoops::Guest final : public PollHandle::Target {
     Guest(GuestLoops& hosts, Visit& visit)
         : visit_(visit),
           hosts_(hosts),
-          sockets_(hosts.host_, visit.guest.poll_descriptor(), *this),
+          sockets_(hosts.host_, visit.guest.poll_descriptor(), *this, /*is_socket=*/false),
           timer_(hosts.host_, [this] {
               timer_due_.reset();
               run();

@@ -270,6 +270,7 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     const auto workers = config.cluster.clustered() ? (cores() + 1) / 2 : cores();
     options.host.workers =
         config.node.workers != 0 ? config.node.workers : std::min(workers, kWorkersMax);
+    if (config.cluster.clustered()) options.host.linger = config.cluster.linger;
     options.loops = loops;
     options.node = node_options(config);
     options.layout = {config.cluster.shards, config.cluster.topic_hash_levels};
@@ -308,6 +309,7 @@ EventLoopOptions event_loop_options(const Config& config) {
                               131'072;
     options.write_stall_timeout = bounded(config.limits.slow_reader_timeout);
     options.handshakes_open_max = handshakes_open_max(config, loop_count(config));
+    if (config.cluster.clustered()) options.linger = config.cluster.linger;
     return options;
 }
 

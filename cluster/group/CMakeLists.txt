@@ -1,5 +1,6 @@
 quorate_library(quorate_group
-    SOURCES command_batch.cpp group.cpp group_check.cpp group_host.cpp group_post.cpp
+    SOURCES alarm.cpp append_scheduler.cpp
+            command_batch.cpp group.cpp group_check.cpp group_host.cpp group_post.cpp
             group_recovery.cpp group_requests.cpp group_runner.cpp group_snapshot.cpp heartbeats.cpp housekeeper.cpp
             grace_period.cpp snapshot_stream.cpp worker.cpp
     DEPS quorate_base quorate_raft quorate_storage quorate_link)

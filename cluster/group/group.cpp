@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "cluster/group/append_scheduler.h"
 #include "cluster/group/grace_period.h"
 #include "cluster/group/group_post.h"
 #include "cluster/group/group_reader.h"
@@ -91,6 +92,9 @@ void Group::step(const raft::Message& message) {
     if (const auto* state = std::get_if<StateDigest>(&message.body)) {
         return hear_state(message, *state);
     }
+    const auto* reply = std::get_if<raft::AppendEntriesReply>(&message.body);
+    if (reply != nullptr && schedules_appends())
+        context_.appends->answered(options_.id, message.from, *reply, context_.clock.now());
     raft_->step(message);
     touch();
 }
@@ -238,12 +242,26 @@ void Group::seal_pending() {
     note_oldest();
 }
 
+bool Group::schedules_appends() const {
+    return options_.late_appends && context_.appends != nullptr &&
+           context_.messages->node_of(meta_.replica) != NodeId();
+}
+
 void Group::send(std::vector<raft::Message>& messages) {
+    const bool scheduled = schedules_appends();
+    const auto now =
+        scheduled && !messages.empty() ? context_.clock.now() : std::chrono::nanoseconds();
     for (raft::Message& message : messages) {
         ASSERT(context_.messages != nullptr, "a lone voter has nobody to write to");
-        context_.messages->send(options_.id, std::move(message));
+        if (scheduled && std::holds_alternative<raft::AppendEntries>(message.body)) {
+            context_.appends->send(options_.id, std::move(message), *raft_, now);
+        } else {
+            context_.messages->send(options_.id, std::move(message));
+        }
     }
     messages.clear();
+    // The successor needs every entry.
+    if (scheduled && raft_->transferring()) context_.appends->release(context_.clock.now());
 }
 
 void Group::persisted() {

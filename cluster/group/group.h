@@ -38,6 +38,7 @@ class MetricsShard;
 
 namespace quorate::cluster {
 
+class AppendScheduler;
 struct GroupCounters;
 
 // Whether a command leaves more state behind than before. Those that free pass when the disk is
@@ -63,6 +64,7 @@ struct GroupOptions {
         id = group;
         tell_commits = followers_are_read(group);
         narrow_rounds = !followers_are_read(group);
+        late_appends = !followers_are_read(group);
         if (!followers_are_read(group)) return;
         election_ticks = kTableElectionTicks;
         quiesce_rounds = 0;  // asked for leases all the time
@@ -85,6 +87,7 @@ struct GroupOptions {
     uint32_t quiesce_rounds = 3;
     bool tell_commits = true;  // both: see RaftOptions
     bool narrow_rounds = false;
+    bool late_appends = false;  // see AppendScheduler
     // A longer log is cut although a replica still needs it: it then gets a snapshot.
     uint64_t log_bytes_max = uint64_t{256} << 20;
     raft::SnapshotLimits snapshot;
@@ -105,6 +108,7 @@ struct GroupContext {
     // The runner's own.
     const storage::LogPace* pace = nullptr;
     Heartbeats* heartbeats = nullptr;
+    AppendScheduler* appends = nullptr;
     MetricsShard* metrics = nullptr;  // of its worker, for what is rare; null: nobody counts
 };
 
@@ -338,6 +342,7 @@ class Group {
     [[nodiscard]] bool refuse_append(const raft::Message& message);
     void seal_pending();
     void send(std::vector<raft::Message>& messages);
+    [[nodiscard]] bool schedules_appends() const;
     void update_role();
     void count_role();
     void note_commits(std::chrono::nanoseconds now);

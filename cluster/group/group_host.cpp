@@ -138,6 +138,7 @@ void GroupHost::Impl::make_workers() {
         context.flusher = flushers_.back().get();
         worker.mailbox_tasks_max = options_.mailbox_tasks_max;
         worker.metrics = options_.metrics;
+        worker.linger = options_.linger;
         worker.on_failure = [this](const Error& error) { failed(error); };
         workers_.push_back(std::make_unique<Worker>(std::move(worker), context, *writer_));
     }

@@ -28,6 +28,7 @@ GroupRunner::GroupRunner(GroupContext context, storage::LogSink& sink, GroupRunn
     heartbeats_.emplace(*context_.messages, options_.worker, options_.workers, life);
     context_.messages = &*heartbeats_;
     context_.heartbeats = &*heartbeats_;
+    context_.appends = &appends_.emplace(*heartbeats_);
 }
 
 GroupRunner::~GroupRunner() = default;
@@ -110,8 +111,16 @@ bool GroupRunner::turn() {
             if (group->leading()) group->wake();
         }
     }
+    const bool hold = holds_proposals();
+    if (!hold) {
+        for (Group* group : std::exchange(held_, {}))
+            group->touch();
+    }
     turn_.swap(touched_);
-    write_log();
+    write_log(hold);
+    if (const auto late = appends_ ? appends_->deadline() : std::nullopt) {
+        if (const auto now = context_.clock.now(); now >= *late) appends_->release(now);
+    }
     if (heartbeats_) heartbeats_->flush();
     apply();
     if (heartbeats_) heartbeats_->flush();
@@ -127,6 +136,7 @@ void GroupRunner::run_ticks() {
     for (const auto& task : std::exchange(tick_tasks_, {}))
         task();
     if (heartbeats_) heartbeats_->tick();
+    if (appends_) appends_->tick(now);
     for (auto& [id, group] : groups_) {
         if (group->needs_ticks()) group->tick();
     }
@@ -153,11 +163,21 @@ void GroupRunner::end_deferrals() {
         group->end_deferral();
 }
 
-void GroupRunner::write_log() {
-    if (context_.messages != nullptr) pace_.excuse(context_.messages->grace_until());
+bool GroupRunner::holds_proposals() {
     // What other leaders send is written as it comes, so on a slow disk there is always some under
     // way: what is led here must not wait for that.
-    const bool hold = proposing_ >= storage::kLogRequestsInFlight;
+    if (proposing_ >= storage::kLogRequestsInFlight) return true;
+    if (uncommitted_.empty()) return false;
+    const bool over = context_.clock.now() >= linger_until_;
+    std::erase_if(uncommitted_, [&](const auto& proposed) {
+        const Group* group = over ? nullptr : find(proposed.first);
+        return group == nullptr || group->committed() >= proposed.second;
+    });
+    return !uncommitted_.empty();
+}
+
+void GroupRunner::write_log(bool hold) {
+    if (context_.messages != nullptr) pace_.excuse(context_.messages->grace_until());
     storage::LogRequest request;
     std::vector<Group*> writers;
     bool proposes = false;
@@ -169,7 +189,11 @@ void GroupRunner::write_log() {
         if (group->collect(request.batch, hold)) writers.push_back(group);
         if (const raft::ReadId begun = group->narrow_round(); begun > round)
             narrow_rounds_.push_back({group->id(), begun, context_.clock.now() + kNarrowRound});
-        proposes = proposes || (pending && !group->has_pending());
+        if (pending && !group->has_pending()) {
+            proposes = true;
+            if (options_.linger.count() > 0)
+                uncommitted_.emplace_back(group->id(), group->last_index());
+        }
         if (hold && group->has_pending() &&
             std::find(held_.begin(), held_.end(), group) == held_.end()) {
             held_.push_back(group);
@@ -184,7 +208,10 @@ void GroupRunner::write_log() {
     if (writers.empty() && request.batch.empty()) return;
     figures_.entries_written = request.batch.entries();
     requests_.push_back(Request{std::move(writers), std::exchange(to_remove_, {}), proposes});
-    if (proposes) ++proposing_;
+    if (proposes) {
+        ++proposing_;
+        linger_until_ = context_.clock.now() + options_.linger;
+    }
     request.done = options_.post_log_done;
     pace_.began(context_.clock.now());
     sink_.submit(std::move(request));
@@ -201,9 +228,6 @@ void GroupRunner::log_done() {
     }
     for (const GroupId id : request.removed) {
         remove_state(id);
-    }
-    for (Group* group : std::exchange(held_, {})) {
-        group->touch();
     }
 }
 
@@ -241,10 +265,16 @@ bool GroupRunner::any_needs_ticks() const {
 }
 
 std::optional<std::chrono::nanoseconds> GroupRunner::next_tick() const {
-    if (tick_tasks_.empty() && !any_needs_ticks()) return deferred_until_;
-    const std::chrono::nanoseconds next =
-        std::min(next_tick_, deferred_until_.value_or(next_tick_));
-    return narrow_rounds_.empty() ? next : std::min(next, narrow_rounds_.front().until);
+    std::optional<std::chrono::nanoseconds> next = deferred_until_;
+    const auto by = [&next](std::chrono::nanoseconds at) {
+        next = std::min(at, next.value_or(at));
+    };
+    if (!held_.empty() && proposing_ < storage::kLogRequestsInFlight) by(linger_until_);
+    if (tick_tasks_.empty() && !any_needs_ticks()) return next;
+    by(next_tick_);
+    if (!narrow_rounds_.empty()) by(narrow_rounds_.front().until);
+    if (const auto late = appends_ ? appends_->deadline() : std::nullopt) by(*late);
+    return next;
 }
 
 }  // namespace quorate::cluster

@@ -17,6 +17,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/group/append_scheduler.h"
 #include "cluster/group/group.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
@@ -54,6 +55,8 @@ struct GroupRunnerOptions {
     std::function<void()> post_log_done;
     // A state batch that could not be written: the process must stop. Default: fatal.
     std::function<void(const Error&)> on_failure;
+    // New commands wait up to so long for the commit of the previous ones, and then share one.
+    std::chrono::nanoseconds linger{0};
 };
 
 // *Thread*: one at a time. *Owner*: a Worker or a simulation. Stores, sink and clock outlive it.
@@ -106,7 +109,8 @@ class GroupRunner {
     void run_ticks();
     void widen_rounds();
     void end_deferrals();
-    void write_log();
+    [[nodiscard]] bool holds_proposals();
+    void write_log(bool hold);
     [[nodiscard]] bool any_needs_ticks() const;
     void apply();
     void remove_state(GroupId id);
@@ -128,7 +132,8 @@ class GroupRunner {
 
     storage::LogPace pace_;
     std::optional<Heartbeats> heartbeats_;  // none: nobody to talk to
-    GroupContext context_;                  // names both
+    std::optional<AppendScheduler> appends_;
+    GroupContext context_;  // names them
     storage::LogSink& sink_;
     GroupRunnerOptions options_;
     std::map<GroupId, std::unique_ptr<Group>> groups_;
@@ -144,6 +149,8 @@ class GroupRunner {
     std::vector<GroupId> to_remove_;         // with the next write
     std::deque<NarrowRound> narrow_rounds_;  // of the last milliseconds, the oldest first
     std::optional<std::chrono::nanoseconds> deferred_until_;  // the earliest of all groups
+    std::vector<std::pair<GroupId, LogIndex>> uncommitted_;   // of the last request that proposed
+    std::chrono::nanoseconds linger_until_{};
     storage::StateBatch state_batch_;
     TurnFigures figures_;
     GroupCounters counters_;

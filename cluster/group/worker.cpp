@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -14,11 +13,17 @@
 
 #include <pthread.h>
 
+#include "cluster/group/alarm.h"
 #include "proto/base/assert.h"
+#include "proto/base/inline_runner.h"
 #include "proto/base/mailbox.h"
 
 namespace quorate::cluster {
 namespace {
+
+// A worker whose turns take longer than this on average has enough work for a thread of its own.
+constexpr std::chrono::microseconds kInlineTurnMax{300};
+constexpr int kInlineTurns = 3;
 
 GroupContext counting(GroupContext context, MetricsShard* metrics) {
     context.metrics = metrics;
@@ -27,18 +32,19 @@ GroupContext counting(GroupContext context, MetricsShard* metrics) {
 
 }  // namespace
 
-class Worker::Impl {
+class Worker::Impl final : InlineWork {
   public:
     Impl(WorkerOptions options, GroupContext context, storage::LogSink& sink)
         : options_(std::move(options)),
           clock_(context.clock),
           metrics_(options_.metrics == nullptr ? nullptr : &options_.metrics->make_shard()),
           mailbox_(options_.mailbox_tasks_max, [this] { wake(); }),
-          runner_(
-              counting(context, metrics_), sink,
-              GroupRunnerOptions{options_.tick, options_.id, options_.workers,
-                                 [this] { mailbox_.push_reserved([this] { runner_.log_done(); }); },
-                                 options_.on_failure}) {}
+          runner_(counting(context, metrics_), sink,
+                  GroupRunnerOptions{options_.tick, options_.id, options_.workers,
+                                     [this] { post_reserved([this] { runner_.log_done(); }); },
+                                     options_.on_failure, options_.linger}) {
+        if (!options_.awake) alarm_.emplace();
+    }
     ~Impl() { ASSERT(!thread_.joinable(), "a worker is stopped before it is destroyed"); }
 
     void start() {
@@ -51,13 +57,21 @@ class Worker::Impl {
         {
             const std::lock_guard lock(mutex_);
             stopping_ = true;
+            signalled_ = true;
         }
-        wake();
+        alarm_->ring();
         thread_.join();
     }
 
-    bool post(Task& task) { return mailbox_.try_push(task); }
-    void post_reserved(Task task) { mailbox_.push_reserved(std::move(task)); }
+    bool post(Task& task) {
+        Posted posted{std::move(task), InlineRunner::active()};
+        if (mailbox_.try_push(posted)) return true;
+        task = std::move(posted.task);
+        return false;
+    }
+    void post_reserved(Task task) {
+        mailbox_.push_reserved({std::move(task), InlineRunner::active()});
+    }
 
     Result<TimerId> call_later(std::chrono::nanoseconds delay, Task task) {
         if (timers_.size() >= options_.timers_max) {
@@ -85,12 +99,12 @@ class Worker::Impl {
     GroupRunner& runner() { return runner_; }
     [[nodiscard]] WorkerId id() const { return options_.id; }
     [[nodiscard]] const Clock& clock() const { return clock_; }
-    [[nodiscard]] bool in_thread() const { return std::this_thread::get_id() == thread_.get_id(); }
+    [[nodiscard]] bool in_thread() const { return std::this_thread::get_id() == holder_.load(); }
     [[nodiscard]] uint64_t heartbeat() const { return turns_.load(std::memory_order_relaxed); }
 
     bool driven_turn() {
         ASSERT(options_.awake, "a worker's own thread runs its turns");
-        turns_.fetch_add(1, std::memory_order_relaxed);
+        mailbox_.take(tasks_);
         return turn();
     }
     [[nodiscard]] std::optional<std::chrono::nanoseconds> next_turn() const {
@@ -103,33 +117,102 @@ class Worker::Impl {
     }
 
   private:
+    struct Posted {
+        Task task;
+        // Tasks of other threads may wait for long, and so run on the worker's own thread only.
+        bool may_run_inline = false;
+    };
+
     void wake() {
         if (options_.awake) return options_.awake();
+        bool light = false;
         {
             const std::lock_guard lock(mutex_);
             signalled_ = true;
+            if (running_) return;
+            light = !stopping_ && usual_turn_ <= kInlineTurnMax;
         }
-        wake_.notify_one();
+        if (!light || !InlineRunner::defer(*this)) alarm_->ring();
     }
 
     void run() noexcept {
         const std::string name = "worker-" + std::to_string(options_.id.value());
         ::pthread_setname_np(::pthread_self(), name.c_str());
+        holder_.store(std::this_thread::get_id());
         for (;;) {
-            turns_.fetch_add(1, std::memory_order_relaxed);
-            const bool more = turn();
-            if (more) continue;
+            if (tasks_.empty()) mailbox_.take(tasks_);
+            // Tasks that an inline turn left here may have later ones behind them.
+            if (timed_turn() || std::exchange(left_over_, false)) continue;
             if (finished()) return;
-            wait();
+            if (!release(true)) continue;
+            do {
+                alarm_->wait();
+            } while (!acquire(true));
         }
     }
 
-    // True when there is more to do at once.
+    void run_inline() noexcept override {
+        if (!acquire(false)) return;
+        for (int turns = 0; turns < kInlineTurns; ++turns) {
+            mailbox_.take(tasks_);
+            left_over_ = !std::ranges::all_of(tasks_, &Posted::may_run_inline);
+            if (left_over_) break;
+            if (!timed_turn() && release(false)) return;
+        }
+        hand_back();
+    }
+    void wake_thread() noexcept override { alarm_->ring(); }
+
+    // False: another thread runs the worker, and looks again before it releases it.
+    bool acquire(bool own_thread) {
+        const std::lock_guard lock(mutex_);
+        if (running_) {
+            signalled_ = true;
+            return false;
+        }
+        if (!own_thread && (stopping_ || left_over_ || !signalled_)) return false;
+        running_ = true;
+        signalled_ = false;
+        holder_.store(std::this_thread::get_id());
+        return true;
+    }
+
+    // False: there is more to do, and the caller still runs the worker.
+    bool release(bool own_thread) {
+        alarm_->set(next_turn(), clock_.now());
+        const std::lock_guard lock(mutex_);
+        if (std::exchange(signalled_, false)) return false;
+        if (stopping_ && !own_thread) return false;
+        running_ = false;
+        holder_.store({});
+        return true;
+    }
+
+    void hand_back() {
+        {
+            const std::lock_guard lock(mutex_);
+            running_ = false;
+            holder_.store({});
+        }
+        alarm_->ring();
+    }
+
+    bool timed_turn() {
+        const std::chrono::nanoseconds began = clock_.now();
+        const bool more = turn();
+        // One long turn, as after a pre-emption, says little about the next.
+        const auto took =
+            std::min<std::chrono::nanoseconds>(clock_.now() - began, 4 * kInlineTurnMax);
+        usual_turn_ += (took - usual_turn_) / 8;
+        return more;
+    }
+
+    // Runs `tasks_`. True when there is more to do at once.
     bool turn() {
-        mailbox_.take(tasks_);
+        turns_.fetch_add(1, std::memory_order_relaxed);
         taken_ = tasks_.size();
-        for (Task& task : tasks_) {
-            task();
+        for (Posted& posted : tasks_) {
+            posted.task();
         }
         tasks_.clear();
         run_timers();
@@ -215,32 +298,24 @@ class Worker::Impl {
         return stopping_ && runner_.requests_in_flight() == 0 && mailbox_.size() == 0;
     }
 
-    void wait() {
-        const std::optional<std::chrono::nanoseconds> deadline = next_turn();
-        std::unique_lock lock(mutex_);
-        const auto ready = [this] { return signalled_; };
-        if (deadline) {
-            wake_.wait_for(lock, *deadline - clock_.now(), ready);
-        } else {
-            wake_.wait(lock, ready);
-        }
-        signalled_ = false;
-    }
-
     const WorkerOptions options_;
     const Clock& clock_;
     MetricsShard* const metrics_;  // null: nobody counts
     std::mutex mutex_;
-    std::condition_variable wake_;
+    std::optional<Alarm> alarm_;  // none: it has no thread
+    bool running_ = true;         // some thread runs the turns; its own at first and after the stop
     bool signalled_ = false;
     bool stopping_ = false;
-    Mailbox<Task> mailbox_;
+    Mailbox<Posted> mailbox_;
     std::thread thread_;
     std::atomic<uint64_t> turns_{0};
+    std::atomic<std::thread::id> holder_{std::thread::id()};
 
-    // Of the thread.
+    // Of the thread that runs the turns.
     GroupRunner runner_;
-    std::vector<Task> tasks_;
+    std::vector<Posted> tasks_;
+    bool left_over_ = false;
+    std::chrono::nanoseconds usual_turn_{};
     std::size_t taken_ = 0;  // tasks of this turn
     std::map<std::pair<std::chrono::nanoseconds, TimerId>, Task> timers_;
     std::unordered_map<TimerId, std::chrono::nanoseconds> due_of_;

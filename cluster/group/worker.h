@@ -3,6 +3,10 @@
 //
 // Turn: take all posted tasks, run them, run due timers, run the groups (GroupRunner), call the
 // turn-end hooks. No waiting inside a turn; between turns until there is a task or a deadline.
+//
+// While its turns are short, the link thread and the log writer run those that they cause
+// themselves (InlineRunner). "The worker's thread" is whichever runs the turn: always one at a
+// time.
 #pragma once
 
 #include <chrono>
@@ -33,6 +37,7 @@ struct WorkerOptions {
     std::chrono::milliseconds tick{100};
     Metrics* metrics = nullptr;                    // null: none
     std::function<void(const Error&)> on_failure;  // see GroupRunnerOptions
+    std::chrono::nanoseconds linger{0};            // likewise
     // Set, it has no thread: whoever is told, from any thread, sees to it that `turn` runs soon. It
     // is never started or stopped. Simulations have such workers.
     std::function<void()> awake;

@@ -1,5 +1,6 @@
 #include "cluster/link/completion.h"
 
+#include <condition_variable>
 #include <mutex>
 #include <utility>
 #include <vector>
@@ -87,6 +88,30 @@ struct CompletionLoop::Impl {
     TimePoint next_time = TimePoint::max();
     bool finishing = false;
     std::vector<Task> tasks{};
+    bool started = false;
+
+    std::mutex mutex;  // guards the rest
+    std::condition_variable ended;
+    bool taken = false;  // a thread has the loop, and with it all of the above
+    bool over = false;
+
+    // Stands by until no other thread has the loop. False: the loop has ended.
+    bool take() {
+        std::unique_lock lock(mutex);
+        while (taken && !over)
+            ended.wait_for(lock, kStandbyInterval);
+        taken = true;
+        return !over;
+    }
+    void release() {
+        const std::lock_guard lock(mutex);
+        taken = false;
+    }
+    void end() {
+        const std::lock_guard lock(mutex);
+        over = true;
+        ended.notify_all();
+    }
 };
 
 CompletionLoop::CompletionLoop(std::unique_ptr<grpc::ServerCompletionQueue> queue)
@@ -164,40 +189,56 @@ void CompletionLoop::run_tasks() {
     impl_->tasks.clear();
 }
 
-void CompletionLoop::run(Hooks hooks) noexcept {
+void CompletionLoop::set_hooks(Hooks hooks) {
     impl_->hooks = std::move(hooks);
-    for (;;) {
-        void* tag = nullptr;
-        bool ok = false;
-        const TimePoint until = impl_->next_time;
-        grpc::CompletionQueue::NextStatus status = grpc::CompletionQueue::GOT_EVENT;
-        if (impl_->finishing || until == TimePoint::max()) {
-            if (!impl_->queue->Next(&tag, &ok)) return;
-        } else {
-            // gRPC takes wall-clock deadlines; how far away it is is what counts.
-            const auto wait = until - std::chrono::steady_clock::now();
-            const auto deadline =
-                std::chrono::system_clock::now() +
-                std::chrono::duration_cast<std::chrono::system_clock::duration>(wait);
-            status = impl_->queue->AsyncNext(&tag, &ok, deadline);
-        }
-        if (status == grpc::CompletionQueue::SHUTDOWN) return;
-        if (status == grpc::CompletionQueue::GOT_EVENT) {
-            if (tag != nullptr) {
-                static_cast<Operation*>(tag)->complete(ok);
-            } else {
-                door_.room_->armed.store(false);
-                run_tasks();
-                if (!impl_->finishing) impl_->hooks.on_wake();
-            }
-        }
-        const TimePoint now = std::chrono::steady_clock::now();
-        if (now >= impl_->next_time && !impl_->finishing) {
-            impl_->next_time = TimePoint::max();
-            impl_->hooks.on_time(now);
-        }
-        impl_->hooks.on_turn_end();
+}
+
+void CompletionLoop::run() noexcept {
+    const SystemClock clock;
+    InlineRunner runner(clock);
+    if (!impl_->take()) return;
+    if (!std::exchange(impl_->started, true)) impl_->hooks.on_start();
+    while (turn(runner)) {
+        const bool away = runner.has_work();
+        if (away) impl_->release();
+        runner.run();
+        if (away && !impl_->take()) return;
     }
+    impl_->end();
+}
+
+bool CompletionLoop::turn(InlineRunner& runner) {
+    void* tag = nullptr;
+    bool ok = false;
+    const TimePoint until = impl_->next_time;
+    grpc::CompletionQueue::NextStatus status = grpc::CompletionQueue::GOT_EVENT;
+    if (impl_->finishing || until == TimePoint::max()) {
+        if (!impl_->queue->Next(&tag, &ok)) return false;
+    } else {
+        // gRPC takes wall-clock deadlines; how far away it is is what counts.
+        const auto wait = until - std::chrono::steady_clock::now();
+        const auto deadline = std::chrono::system_clock::now() +
+                              std::chrono::duration_cast<std::chrono::system_clock::duration>(wait);
+        status = impl_->queue->AsyncNext(&tag, &ok, deadline);
+    }
+    if (status == grpc::CompletionQueue::SHUTDOWN) return false;
+    if (status == grpc::CompletionQueue::GOT_EVENT) {
+        if (tag != nullptr) {
+            runner.open();
+            static_cast<Operation*>(tag)->complete(ok);
+        } else {
+            door_.room_->armed.store(false);
+            run_tasks();
+            if (!impl_->finishing) impl_->hooks.on_wake();
+        }
+    }
+    const TimePoint now = std::chrono::steady_clock::now();
+    if (now >= impl_->next_time && !impl_->finishing) {
+        impl_->next_time = TimePoint::max();
+        impl_->hooks.on_time(now);
+    }
+    impl_->hooks.on_turn_end();
+    return true;
 }
 
 }  // namespace quorate::link

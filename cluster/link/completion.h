@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "proto/base/inline_runner.h"
 #include "proto/base/task.h"
 
 namespace grpc {
@@ -72,13 +73,20 @@ class LoopDoor {
 
 // One thread's loop over one completion queue, for both servers and clients.
 //
-// *Thread*: run() is the link thread; door() and its copies any. *Owner*: LinkHost.
+// After an event the thread runs the workers and event loops that it would have to wake
+// (InlineRunner). A worker can wait for the disk, and pings must not: so two threads call run(),
+// and the one that stands by takes the loop over when it finds the other away.
+//
+// *Thread*: "the link thread" is whichever has the loop; door() and its copies any. *Owner*:
+// LinkHost.
 // An alarm in the past is what wakes gRPC's queue; one is armed at a time.
 class CompletionLoop {
   public:
     using TimePoint = std::chrono::steady_clock::time_point;
 
     struct Hooks {
+        // Once, before all others.
+        std::function<void()> on_start;
         // After an alarm and after every round of tasks: something may have been offered.
         std::function<void()> on_wake;
         // When the time of schedule() has come.
@@ -95,8 +103,12 @@ class CompletionLoop {
     [[nodiscard]] grpc::ServerCompletionQueue& queue();
     [[nodiscard]] const LoopDoor& door() const { return door_; }
 
+    static constexpr std::chrono::milliseconds kStandbyInterval{200};
+
+    // Before run().
+    void set_hooks(Hooks hooks);
     // Until finish() was called and all operations have completed.
-    void run(Hooks hooks) noexcept;
+    void run() noexcept;
     // Link thread. Requires: no operation will be started any more.
     void finish();
     // Link thread: on_time is called at or soon after `at`, if no earlier call is due.
@@ -110,6 +122,8 @@ class CompletionLoop {
   private:
     struct Impl;
     void run_tasks();
+    // Waits for one event and handles it. False: the queue has shut down.
+    [[nodiscard]] bool turn(InlineRunner& runner);
     LoopDoor door_;
     std::unique_ptr<Impl> impl_;
 };

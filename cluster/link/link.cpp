@@ -47,14 +47,15 @@ class LinkHost::Impl {
           transport(std::move(made)),
           port(listening.port),
           loop(std::move(listening.queue)),
-          core({options, handler, metrics.make_shard(), Log(logger, "link"), *transport, loop}) {}
+          core({options, handler, metrics.make_shard(), Log(logger, "link"), *transport, loop}) {
+        loop.set_hooks({[this] { core.start(); }, [this] { core.on_wake(); },
+                        [this](CompletionLoop::TimePoint now) { core.on_time(now); },
+                        [this] { core.on_turn_end(); }});
+    }
 
     void run() noexcept {
         pthread_setname_np(pthread_self(), "link");
-        core.start();
-        loop.run({[this] { core.on_wake(); },
-                  [this](CompletionLoop::TimePoint now) { core.on_time(now); },
-                  [this] { core.on_turn_end(); }});
+        loop.run();
     }
 
     const LinkOptions options;
@@ -63,8 +64,8 @@ class LinkHost::Impl {
     CompletionLoop loop;
     LinkCore core;
     std::atomic<uint32_t> asked{0};
-    std::mutex stop_mutex;  // one stop at a time
-    std::thread thread;
+    std::mutex stop_mutex;               // one stop at a time
+    std::array<std::thread, 2> threads;  // one stands by
 };
 
 LinkHost::LinkHost(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -80,7 +81,8 @@ Result<std::unique_ptr<LinkHost>> LinkHost::start(const LinkOptions& options, Li
     if (!listening) return listening.error();
     auto impl = std::make_unique<Impl>(options, handler, metrics, logger,
                                        std::move(transport).value(), std::move(listening).value());
-    impl->thread = std::thread([raw = impl.get()] { raw->run(); });
+    for (std::thread& thread : impl->threads)
+        thread = std::thread([raw = impl.get()] { raw->run(); });
     return std::make_unique<LinkHost>(std::move(impl));
 }
 
@@ -172,7 +174,7 @@ std::optional<LinkContact> LinkHost::contact(NodeId node, Incarnation incarnatio
 
 void LinkHost::stop() {
     const std::lock_guard lock(impl_->stop_mutex);
-    if (!impl_->thread.joinable()) return;
+    if (!impl_->threads.front().joinable()) return;
     // No call may be requested while the server shuts down: gRPC need never complete it.
     std::promise<void> stopping;
     const std::future<void> stopped = stopping.get_future();
@@ -183,7 +185,8 @@ void LinkHost::stop() {
     stopped.wait();
     impl_->transport->close();
     impl_->loop.door().post_reserved([core = &impl_->core] { core->server_closed(); });
-    impl_->thread.join();
+    for (std::thread& thread : impl_->threads)
+        thread.join();
 }
 
 }  // namespace quorate::link

@@ -175,6 +175,10 @@ void RaftNode::on_request_vote(const Message& message, const RequestVote& reques
         const bool granted = message.term > term_ && log_.up_to_date(request.last);
         // A grant carries the term asked for, a refusal our own, which may be news.
         send(message.from, granted ? message.term : term_, RequestVoteReply{true, granted});
+        // Both miss the leader, and only this one can win: its own timeout would delay that.
+        const bool leader_lost = role_ == Role::Follower && leader_.value() != 0 &&
+                                 elapsed_ticks_ >= options_.election_ticks;
+        if (message.term > term_ && !granted && leader_lost) campaign();
         return;
     }
     const bool free_vote =

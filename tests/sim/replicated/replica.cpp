@@ -84,6 +84,7 @@ void Replica::start() {
     appends_refused_ = 0;
     machine_ = std::make_unique<Machine>(stage_, checkers_, index_, life_);
     cluster::GroupRunnerOptions options;
+    options.linger = std::chrono::milliseconds(stage_.plan.seed % 4 == 0 ? 2 : 0);
     options.post_log_done = [this] {
         ++completions_;
         wake();
@@ -105,6 +106,7 @@ void Replica::start() {
     group.quiesce_rounds = plan.quiesce_rounds;
     group.tell_commits = plan.seed % 3 != 0;
     group.narrow_rounds = !group.tell_commits;
+    group.late_appends = !group.tell_commits;
     group.seed = stage_.random.next();
     const Result<cluster::Group*> added = runner_->add(group, *machine_);
     ASSERT(added.ok(), "memory does not fail");

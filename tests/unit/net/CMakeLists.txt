@@ -10,5 +10,5 @@ quorate_test(net_stages_test
 quorate_test(net_test
     SOURCES connect_limiter_test.cpp connection_test.cpp cost_test.cpp event_loop_test.cpp
             gather_test.cpp guest_loops_test.cpp last_words_test.cpp listener_test.cpp pace_test.cpp
-            transport_test.cpp turn_test.cpp
+            input_linger_test.cpp transport_test.cpp turn_test.cpp
     DEPS quorate_net quorate_net_support OpenSSL::SSL)

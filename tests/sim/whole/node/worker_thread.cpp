@@ -13,6 +13,7 @@ WorkerThread::WorkerThread(const Place& place, uint32_t number, uint32_t workers
               cluster::WorkerOptions options;
               options.id = WorkerId(static_cast<uint16_t>(number));
               options.workers = static_cast<uint16_t>(workers);
+              options.linger = std::chrono::milliseconds(place_.stage.plan.seed % 3 == 0 ? 0 : 2);
               options.awake = [this] { tell(); };
               return options;
           }(),

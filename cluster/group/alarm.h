@@ -1,0 +1,34 @@
+// What a sleeping worker waits for. Unlike the timeout of a condition variable, the deadline can be
+// moved by another thread without waking the sleeper.
+//
+// Thread: wait() one; ring() any; set() one at a time. Owner: the Worker. Errors: a process that is
+// out of descriptors at its start ends.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <optional>
+
+#include "storage/files/durable_file.h"
+
+namespace quorate::cluster {
+
+class Alarm {
+  public:
+    Alarm();
+
+    // Returns after a ring(), also one from before the call, or at the deadline.
+    void wait();
+    void ring();
+    // Replaces the deadline. Both times are of the same clock, whichever that is.
+    void set(std::optional<std::chrono::nanoseconds> deadline, std::chrono::nanoseconds now);
+
+  private:
+    const storage::Descriptor poll_;
+    const storage::Descriptor bell_;
+    const storage::Descriptor timer_;
+    std::optional<std::chrono::nanoseconds> deadline_;
+    std::atomic<bool> expired_{false};
+};
+
+}  // namespace quorate::cluster
