@@ -44,7 +44,8 @@ void SysPublisher::supervise(bool enabled) {
         if (wanted) give_to_loops(std::make_shared<const SysValues>());
         return;
     }
-    if (node_.metrics.total(Metric::SysSubscribers) == 0) interval_began_ = now;
+    if (interval_began_.count() == 0 || node_.metrics.total(Metric::SysSubscribers) == 0)
+        interval_began_ = now;
     const bool due = now - interval_began_ >= node_.config.mqtt.sys_interval;
     if (due) interval_began_ = now;
     if (due || wanted) begin_round(due);
@@ -83,6 +84,7 @@ void SysPublisher::finish_round(const Round& round) {
     }
     if (nodes.empty()) return;  // loops that wait ask again
     SysValues values = broker_topics(nodes, node_.build.version, node_.clock.wall());
+    node_topics_omitted_ = node_topics_stored();
     if (unstored_) add_node_topics(answers, values);
     auto shared = std::make_shared<const SysValues>(std::move(values));
     wanted_.store(false);
@@ -99,7 +101,8 @@ void SysPublisher::follow_feature_level() {
     if (!unstored_) return;
     clearings_left_ = kClearings;
     next_clearing_ = {};
-    interval_began_ = node_.clock.now() - node_.config.mqtt.sys_interval;  // subscribers may wait
+    // A subscriber may have come before any were stored, and would wait for a whole interval.
+    if (node_topics_omitted_) interval_began_ = node_.clock.now() - node_.config.mqtt.sys_interval;
 }
 
 // A node that does not answer keeps the values that were last heard here, marked as stale.

@@ -57,6 +57,7 @@ class SysPublisher {
     std::shared_ptr<Round> round_;  // under way; shared with the replies
     std::chrono::nanoseconds interval_began_{0};
     bool unstored_ = false;                        // the cluster has Feature::UnstoredSysTopics
+    bool node_topics_omitted_ = false;             // by the last round
     std::map<std::string, SysValues> last_heard_;  // by name, of the nodes that `meta` lists
     int clearings_left_ = kClearings;
     std::chrono::nanoseconds next_clearing_{0};
