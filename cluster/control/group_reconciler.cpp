@@ -33,7 +33,8 @@ class Reconciler {
         if (view_.transferring) return NothingToDo{};
         if (const auto to = must_hand_over()) return TransferLeadership{*to};
         if (!view_.committed || now().joint()) return NothingToDo{};
-        const bool reported = group_.configured_index >= view_.configuration_index;
+        const bool reported =
+            group_.configured_index >= view_.configuration_index || only_report_since();
         if (!reported && !mutated(ControlMutant::ChangeUnreported)) {
             return ReportConfigured{view_.configuration_index, now()};
         }
@@ -47,6 +48,13 @@ class Reconciler {
 
   private:
     [[nodiscard]] const raft::Configuration& now() const { return view_.configuration; }
+    // A cut moves the configuration's index to the base of the log. In `meta` the report of that is
+    // itself an entry, whose cut would be reported in turn: an idle cluster would write for ever.
+    [[nodiscard]] bool only_report_since() const {
+        return view_.group == kMetaGroup && group_.configured_index.value() != 0 &&
+               view_.configuration_index == group_.configured_index.next() &&
+               group_.configured == now();
+    }
     [[nodiscard]] bool could_take_over(ReplicaId replica) const {
         return replica != view_.self && now().votes(replica) &&
                sorted_has(view_.caught_up, replica) && !sorted_has(view_.unwilling, replica);
