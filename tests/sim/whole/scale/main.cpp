@@ -29,11 +29,9 @@ void print_row(std::string_view name, const LinkRates& rates, double divisor) {
     fmt::print("{:>11.3f}{:>11.3f}\n", rates.mean_handled(), rates.most_handled());
 }
 
-void print_survey(const SurveySize& size, const Survey& found) {
-    const auto seconds = [](uint64_t micros) { return static_cast<double>(micros) / kSecond_us; };
-    fmt::print("{} nodes, {} shards, {} publishes a second: start {:.2f} s, failover {:.2f} s\n",
-               size.nodes, size.shards, 2 * size.clients, seconds(found.start_us),
-               seconds(found.failover_us));
+void print_idle(const SurveySize& size, const Survey& found) {
+    fmt::print("{} nodes, {} shards, {} publishes a second\n", size.nodes, size.shards,
+               2 * size.clients);
     fmt::print("{:<30}{:^18}{:^40}{:>22}\n", "", "sent", "messages sent for", "sent and received");
     fmt::print("{:<30}{:>9}{:>9}{:>10}{:>10}{:>10}{:>10}{:>11}{:>11}\n", "", "messages", "items",
                "publishes", "shards", "tables", "leases", "mean node", "busiest");
@@ -41,9 +39,14 @@ void print_survey(const SurveySize& size, const Survey& found) {
     const double pings = pings_and_pongs_sent(size.nodes);
     fmt::print("{:<30}{:>9.2f}{:>60.3f}{:>11.3f}\n", "and pings (calculated)", pings, 2 * pings,
                2 * pings);
-    for (const Survey::Load& load : found.loads)
-        print_row(load.name, load.each, 1);
-    fmt::print("\n");
+}
+
+void print_latest(const SurveySize& size, const Survey& found) {
+    if (found.loads.empty()) {
+        print_idle(size, found);
+    } else {
+        print_row(found.loads.back().name, found.loads.back().each, 1);
+    }
     (void)std::fflush(stdout);
 }
 
@@ -73,8 +76,10 @@ int main(int argc, char** argv) {
     raise_file_limit();
     for (const uint32_t nodes : sizes) {
         const SurveySize size{.nodes = nodes, .shards = shards_for(nodes)};
-        const Survey found = survey(size);
-        print_survey(size, found);
+        const Survey found =
+            survey(size, [&size](const Survey& so_far) { print_latest(size, so_far); });
+        fmt::print("serves {} ms after the start, and {} ms after the leader of meta is killed\n\n",
+                   found.start_us / 1000, found.failover_us / 1000);
         if (found.failure.empty()) continue;
         fmt::print(stderr, "{} nodes: {}\n", nodes, found.failure);
         return 1;

@@ -24,14 +24,18 @@ constexpr uint32_t kSubscriptions = 5;
 
 class Surveyor {
   public:
-    explicit Surveyor(const SurveySize& size)
-        : size_(size), fleet_(size.nodes, size.shards), random_(fleet_.stage().random("survey")) {}
+    Surveyor(const SurveySize& size, SurveyProgress progress)
+        : size_(size),
+          progress_(std::move(progress)),
+          fleet_(size.nodes, size.shards),
+          random_(fleet_.stage().random("survey")) {}
 
     [[nodiscard]] Survey run() {
         result_.start_us = fleet_.pass_until("the start", [this] { return fleet_.serves(); });
         fleet_.pass_until_calm();
         result_.idle = fleet_.measure([this] { fleet_.pass(kIdleSpan_us); });
-        for (const auto step : {&Surveyor::clean, &Surveyor::durable, &Surveyor::fail_over}) {
+        if (progress_) progress_(result_);
+        for (const auto step : {&Surveyor::durable, &Surveyor::clean, &Surveyor::fail_over}) {
             if (!fleet_.stage().broken()) (this->*step)();
         }
         result_.failure = fleet_.stage().violation();
@@ -111,6 +115,7 @@ class Surveyor {
         const double per_second =
             static_cast<double>(acts * kSecond_us) / static_cast<double>(span);
         result_.loads.push_back({name, rates.per_operation(result_.idle, per_second)});
+        if (progress_) progress_(result_);
     }
 
     // The clients take turns, at even intervals.
@@ -135,6 +140,7 @@ class Surveyor {
     }
 
     const SurveySize size_;
+    const SurveyProgress progress_;
     Fleet fleet_;
     Random random_;
     std::vector<std::unique_ptr<Guest>> guests_;
@@ -147,8 +153,8 @@ uint32_t shards_for(uint32_t nodes) {
     return std::clamp(std::bit_ceil(6 * nodes), 64U, 512U);
 }
 
-Survey survey(const SurveySize& size) {
-    return Surveyor(size).run();
+Survey survey(const SurveySize& size, const SurveyProgress& progress) {
+    return Surveyor(size, progress).run();
 }
 
 }  // namespace quorate::sim::whole

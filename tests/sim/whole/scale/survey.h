@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,8 @@ struct Survey {
 
 // As docs/sizing.md advises.
 [[nodiscard]] uint32_t shards_for(uint32_t nodes);
-[[nodiscard]] Survey survey(const SurveySize& size);
+// `progress` is called after the idle traffic and after each load.
+using SurveyProgress = std::function<void(const Survey& so_far)>;
+[[nodiscard]] Survey survey(const SurveySize& size, const SurveyProgress& progress = {});
 
 }  // namespace quorate::sim::whole
