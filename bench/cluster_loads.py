@@ -33,6 +33,7 @@ class Load:
     peers: bool = True  # NATS 2.9 and RabbitMQ 3.10 can run it
     nodes: int = 0  # not 0: runs on a cluster of its own with this size
     once: bool = False  # takes long, runs on a cluster of its own and needs no second run
+    settings: tuple[tuple[str, str], ...] = ()  # broker options, for a cluster of its own
 
     @property
     def paced(self) -> bool:
@@ -59,7 +60,9 @@ TABLE = {
     "F": Load("50 durable pairs, window 20", WINDOW_20),
     "H": Load("50 durable pairs, window 20, 4 KiB", f"{WINDOW_20} --payload 4096"),
     "F7": Load("F on seven nodes", WINDOW_20, peers=False, nodes=7),
-    "offline": Load("offline sessions", "offline", peers=False, once=True),
+    # Write buffers have a fixed size, which at the default would count as 1 KiB per session.
+    "offline": Load("offline sessions", "offline", peers=False, once=True,
+                    settings=(("storage.write_buffer", "4MiB"),)),
     "visits": Load("visiting devices", "visits", peers=False, once=True),
 }
 # The default set, which is judged against the peers.

@@ -249,7 +249,8 @@ class Quorate(Cluster):
                    for number in sorted(self.processes)]
             if led != last:
                 last, moved_at = led, time.monotonic()
-            calm = len(led) == 1 or time.monotonic() > moved_at + CALM_SECONDS
+            even = max(led) - min(led) <= 2  # the two groups that are not shards can be anywhere
+            calm = len(led) == 1 or time.monotonic() > moved_at + (1 if even else CALM_SECONDS)
             return calm and min(led) >= int(0.8 * sum(led) / len(led)) and sum(led) > 0
 
         self.until(balanced, "the leaders to be balanced", seconds)
@@ -323,7 +324,7 @@ class RabbitMq(Cluster):
 
     def configure(self, n: int) -> None:
         members = "\n".join(f"cluster_formation.classic_config.nodes.{m + 1} = r{m}@localhost"
-                            for m in range(self.nodes))
+                            for m in range(n + 1))  # it would wait for those that start later
         base = Path(self.home, f"r{n}")
         base.mkdir()
         (base / "plugins").write_text("[rabbitmq_mqtt].", encoding="ascii")

@@ -20,7 +20,7 @@ import sys
 import time
 
 import cluster_tables
-from cluster_loads import BASIC, LOADS, TABLE, Figures, Meter
+from cluster_loads import BASIC, LOADS, TABLE, Figures, Load, Meter
 from cluster_targets import Results, Verdict, judge
 from clusters import BIN, Cluster, Nats, Quorate, RabbitMq, running
 
@@ -68,20 +68,20 @@ class Comparison:
             self.results.notes[name, broker] = "not supported"
         return load.peers and run < self.chosen.peer_runs
 
-    def make_cluster(self, broker: str, nodes: int) -> Cluster:
+    def make_cluster(self, broker: str, load: Load) -> Cluster:
+        nodes, settings = load.nodes or self.chosen.nodes, [*SETTINGS, *load.settings]
         if broker in PEERS:
             return PEERS[broker](nodes)
         if broker == "baseline":
-            return Quorate(self.chosen.baseline, nodes, dict(SETTINGS + self.chosen.set_baseline))
+            return Quorate(self.chosen.baseline, nodes, dict(settings + self.chosen.set_baseline))
         return Quorate(self.chosen.quorate, 1 if broker == "quorate-alone" else nodes,
-                       dict(SETTINGS + self.chosen.set))
+                       dict(settings + self.chosen.set))
 
     def run_cluster(self, broker: str, loads: list[str], run: int) -> None:
         """Takes loads off the list until one fails, since that can spoil the cluster."""
         started = False
         try:
-            nodes = LOADS[loads[0]].nodes or self.chosen.nodes
-            with running(self.make_cluster(broker, nodes)) as cluster:
+            with running(self.make_cluster(broker, LOADS[loads[0]])) as cluster:
                 started = True
                 while loads:
                     figures = self.measure(cluster, broker, loads[0])
@@ -125,7 +125,8 @@ def make_parser() -> argparse.ArgumentParser:
         epilog="loads:\n" + "\n".join(f"  {name:9} {LOADS[name].what}" for name in sorted(LOADS)))
     add = parser.add_argument
     add("--only", default=",".join(BASIC), metavar="LOAD,...",
-        help="loads; all: A to J, F7, idle, offline and visits (default %(default)s)")
+        help="loads; speed: A to J, F7 and idle; all: also offline and visits "
+             "(default %(default)s)")
     add("--brokers", metavar="NAME,...", help=f"of {', '.join(BROKERS)} (default all that apply)")
     add("--quorate", default=os.path.join(BIN, "quorate"), type=os.path.abspath, metavar="BIN",
         help="the build to judge")
@@ -159,8 +160,10 @@ def parse_arguments() -> argparse.Namespace:
     chosen.peer_runs = chosen.peer_runs or chosen.runs
     chosen.idle_seconds = chosen.idle_seconds or chosen.seconds
     loads = set(chosen.only.split(","))
-    if "all" in loads:
-        loads = loads - {"all"} | {name for name in TABLE if chosen.nodes == 3 or name != "F7"}
+    for group in loads & {"all", "speed"}:
+        loads.remove(group)
+        loads.update(name for name, load in TABLE.items()
+                     if (group == "all" or not load.once) and (chosen.nodes == 3 or not load.nodes))
     if "F7" in loads:
         loads.add("F")
     brokers = set(chosen.brokers.split(",") if chosen.brokers else BROKERS)

@@ -252,6 +252,17 @@ class Checker(unittest.TestCase):
             self.assertFalse(report["verify"]["ok"])
             self.assertGreater(len(report["notes"]), 0, "a finding is explained in words")
 
+    def test_faults_during_visits(self):
+        for fault, finding in (("lose", "lost"), ("corrupt", "corrupted"),
+                               ("wrong_topic", "misrouted"), ("wrong_retain", "misrouted")):
+            with self.subTest(fault=fault), FakeBroker(fault) as broker:
+                done = subprocess.run(
+                    [BENCH, "visits", "--clients", "20", "--window", "20", "--drain", "0.5",
+                     "--host", f"127.0.0.1:{broker.port}", "--verify", "--json"],
+                    timeout=180, capture_output=True, text=True, check=False)
+                self.assertEqual(done.returncode, 1)
+                self.assertGreater(json.loads(done.stdout)["verify"][finding], 0)
+
     def test_an_honest_broker_gives_no_finding(self):
         for arguments in (PAIRS, [*PAIRS, "--qos", "1"], [*PAIRS, "--qos", "2"], FANIN, FANOUT,
                           [*FANOUT, "--qos", "1"], SHARED, SESSIONS, RETAINED,

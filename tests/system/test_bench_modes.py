@@ -132,6 +132,17 @@ class Modes(unittest.TestCase):
                 self.assertEqual(report["delivered"], 150)
                 self.assertEqual(report["sent"], 150)
 
+    def test_visits(self):
+        for version in (4, 5):
+            report = self.run_bench("visits", "--clients", 25, "--v", version, seconds=300)
+            self.assertEqual((report["devices"], report["delivered"]), (25, 25))
+            self.assertEqual(len(report["broker"]["cpu_us_by_slice"]), 3)
+
+    def test_offline(self):
+        report = self.run_bench("offline", "--clients", 25, "--window", 10, seconds=300)
+        self.assertEqual((report["devices"], report["delivered"]), (25, 0))
+        self.assertIn("rss_bytes_per_session", report)
+
 
 if __name__ == "__main__":
     unittest.main()
