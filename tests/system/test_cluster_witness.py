@@ -32,7 +32,8 @@ class Witnesses(CtlCase):
             self.assertEqual(self.payloads([reader.message()]), [str(number)])
         rounds = self.rounds() - before
         leases = LEASE_ROUNDS_A_SECOND * (time.monotonic() - began)
-        self.assertLess(rounds, leases + MESSAGES / 8)
+        # Each subscription reads retained messages under a round.
+        self.assertLess(rounds, leases + len(topics) + MESSAGES / 8)
 
 
 if __name__ == "__main__":
