@@ -24,6 +24,7 @@ QUORATE_EXTRA_SECONDS = 120
 PEER_EXTRA_SECONDS = 40
 START_SLICES = 3
 NOTES_SHOWN = 3
+SETTLE_SECONDS_MAX = 5
 
 
 @dataclass(frozen=True)
@@ -164,6 +165,8 @@ class Meter:
 
     def idle(self, cluster: Cluster) -> Figures:
         """Per second instead of per message."""
+        if isinstance(cluster, Quorate):  # the start is followed by a few writes
+            time.sleep(min(self.idle_seconds / 2, SETTLE_SECONDS_MAX))
         began = time.monotonic()
         first = cluster.scrape_all() if isinstance(cluster, Quorate) else {}
         before = Sample(cluster.pids())
@@ -178,9 +181,12 @@ class Meter:
     def offline(self, cluster: Cluster) -> Figures:
         """Growth of resident memory, for each replica of a session."""
         assert isinstance(cluster, Quorate)
-        before = cluster.scrape_all()
-        report = self.run_bench(cluster, ["offline", "--clients", self.scaled(self.sessions)],
-                                self.sessions / 100)
+        # The first fifth also pays for what a broker allocates only once.
+        first = self.sessions // 5
+        for count in (first, self.sessions - first):
+            before = cluster.scrape_all()
+            report = self.run_bench(cluster, ["offline", "--clients", self.scaled(count)],
+                                    count / 100)
         after = cluster.scrape_all()
         factor = min(cluster.nodes, int(cluster.settings.get("cluster.replication_factor", 3)))
         replicas = factor - 1 + factor % 2

@@ -112,6 +112,10 @@ class Comparison:
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", file=sys.stderr)
 
 
+def absolute(path: str) -> str:
+    return os.path.abspath(path)
+
+
 def setting(text: str) -> tuple[str, str]:
     key, equals, value = text.partition("=")
     if not equals:
@@ -128,10 +132,10 @@ def make_parser() -> argparse.ArgumentParser:
         help="loads; speed: A to J, F7 and idle; all: also offline and visits "
              "(default %(default)s)")
     add("--brokers", metavar="NAME,...", help=f"of {', '.join(BROKERS)} (default all that apply)")
-    add("--quorate", default=os.path.join(BIN, "quorate"), type=os.path.abspath, metavar="BIN",
+    add("--quorate", default=os.path.join(BIN, "quorate"), type=absolute, metavar="BIN",
         help="the build to judge")
-    add("--baseline", type=os.path.abspath, metavar="BIN", help="a build to compare with")
-    add("--bench", default=os.path.join(BIN, "quorate-bench"), type=os.path.abspath,
+    add("--baseline", type=absolute, metavar="BIN", help="a build to compare with")
+    add("--bench", default=os.path.join(BIN, "quorate-bench"), type=absolute,
         metavar="BIN", help="the load generator")
     add("--nodes", type=int, default=3, help="nodes of each cluster (default 3)")
     for flag, build in (("--set", "the judged build"), ("--set-baseline", "the baseline")):
@@ -141,7 +145,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--peer-runs", type=int, metavar="RUNS", help="fewer runs for NATS and RabbitMQ")
     add("--seconds", type=float, default=3, help="measured time of a load (default 3)")
     add("--warmup", type=float, default=1, metavar="SECONDS", help="time before it (default 1)")
-    add("--idle-seconds", type=float, metavar="SECONDS", help="for idle (default --seconds)")
+    add("--idle-seconds", type=float, default=10, metavar="SECONDS", help="for idle (default 10)")
     add("--sessions", type=int, default=100_000, help="for offline (default 100000)")
     add("--visits", type=int, default=100_000, help="for visits (default 100000)")
     add("--scale", type=float, default=1, help="factor for clients and rates (default 1)")
@@ -158,7 +162,6 @@ def parse_arguments() -> argparse.Namespace:
         if getattr(chosen, name) is not None and getattr(chosen, name) <= 0:
             parser.error(f"--{name.replace('_', '-')} must be greater than 0")
     chosen.peer_runs = chosen.peer_runs or chosen.runs
-    chosen.idle_seconds = chosen.idle_seconds or chosen.seconds
     loads = set(chosen.only.split(","))
     for group in loads & {"all", "speed"}:
         loads.remove(group)

@@ -27,7 +27,8 @@ def compare(*arguments: str) -> tuple[subprocess.CompletedProcess[str], Rows]:
             done = subprocess.run(
                 [sys.executable, os.path.join(ROOT, "bench", "compare_cluster.py"), "--quorate",
                  BINARY, "--bench", BENCH, "--brokers", "quorate", "--runs", "1", "--scale", "0.02",
-                 "--seconds", seconds, "--warmup", "0", "--json", results.name, *arguments],
+                 "--seconds", seconds, "--idle-seconds", seconds, "--warmup", "0",
+                 "--json", results.name, *arguments],
                 capture_output=True, text=True, timeout=600, check=False)
             if "no message was delivered" not in done.stderr:
                 break
@@ -44,7 +45,7 @@ class Runs(unittest.TestCase):
         figures = {load: row["runs"][0] for (load, _), row in rows.items()}
         self.assertEqual(set(figures), set(TABLE) - {"F7"})
         self.assertEqual([name for run in figures.values() for name in run if "found" in name], [])
-        self.assertEqual((figures["offline"]["devices"], figures["visits"]["devices"]), (40, 40))
+        self.assertEqual((figures["offline"]["devices"], figures["visits"]["devices"]), (32, 40))
         self.assertRegex(done.stdout, r"\| F +\| quorate \| loop ")
 
     def test_counts_per_message_on_three_nodes(self) -> None:
