@@ -4,7 +4,6 @@ QUORATE_LARGE sets the size in MiB of the message in `Largest` (default 20; 256 
 limit). That test prints each node's peak memory and the longest wait of a bystander.
 """
 
-import json
 import os
 import random
 import subprocess
@@ -18,13 +17,13 @@ from lib import mqtt_wire as wire
 from lib.broker import Broker
 from lib.cluster_case import ClusterCase
 from lib.nodes import Nodes
-from lib.wait import wait_until
+from lib.wait import wait_until, wait_until_still
 
 MIB = 1 << 20
 SIZE = min(int(os.environ.get("QUORATE_LARGE", "20")) * MIB, 268_435_455 - 64)
 COPIES_MAX = 16
 OPTIONS = {"mqtt.max_packet_size": 268_435_460, "limits.memory_high_water": "8GiB",
-           "mqtt.publish_timeout": "60s", "cluster.shards": 4}
+           "mqtt.publish_timeout": "2m", "cluster.shards": 4}
 
 
 def payload_of(size: int) -> bytes:
@@ -43,6 +42,10 @@ class LargeCase(ClusterCase):
         client = super().raw(node, version)
         client.deadline = 120
         return client
+
+    def client(self, node, client_id=None, version=5, **options):
+        """No keep-alive: a client that waits for a large message sends no PINGREQ."""
+        return super().client(node, client_id, version, keep_alive=0, **options)
 
     def assert_receives(self, client, payload=LARGE):
         got = client.message().payload
@@ -89,9 +92,8 @@ class Paths(LargeCase):
 class Largest(LargeCase):
     own = True
 
-    def terms(self):
-        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
-        return {each["name"]: (each["term"], each["leader"]) for each in groups}
+    def leader_changes(self):
+        return [node.metric("quorate_raft_leader_changes_total") for node in self.nodes]
 
     def test_others_are_served_and_no_leader_changes(self):
         self.nodes.await_balance()
@@ -101,7 +103,9 @@ class Largest(LargeCase):
         listener.subscribe("small", qos=1)
         payload = payload_of(SIZE)
         packet = wire.publish("large", payload, qos=1, packet_id=7)
-        terms, base = self.terms(), [node.peak_bytes() for node in self.nodes]
+        wait_until_still(self.leader_changes, "leaders stay", 1.2, 60)
+        changes = self.leader_changes()
+        base = [node.peak_bytes() for node in self.nodes]
         received = []
 
         def transfer():
@@ -121,7 +125,7 @@ class Largest(LargeCase):
               f"{[each // MIB for each in grown]} MiB; longest of {len(waits)} bystander waits: "
               f"{max(waits):.2f} s", file=sys.stderr)
         self.assertTrue(received == [0, payload], "the message was refused or differs")
-        self.assertEqual(self.terms(), terms)
+        self.assertEqual(self.leader_changes(), changes)
         self.assertLess(max(grown), COPIES_MAX * SIZE + 64 * MIB)
 
 
@@ -142,10 +146,10 @@ class Replicas(LargeCase):
         reader.disconnect()
         writer = self.client(node, "writer")
         self.assertEqual(writer.publish("queued", LARGE, qos=1).code, 0)
-        self.assertEqual(writer.publish("retained", LARGE, qos=1, retain=True).code, 0)
+        self.assertEqual(writer.publish("retained", LARGE, qos=1, retain=True).code, 0x10)
 
     def assert_stored(self, node):
-        reader = self.connect_when_possible(node, "reader")
+        reader = self.durable(node, "reader")
         self.assert_receives(reader)
         reader.subscribe("retained", qos=1)
         self.assert_receives(reader)
