@@ -43,7 +43,9 @@ void visit_as_device(Node& node, uint32_t number) {
 }
 
 TEST_CASE("An offline session with one subscription takes less than 1 KiB") {
-    constexpr uint32_t kSessions = 1000;
+    // They fill the last slab of filter texts, whose untouched rest would count without being
+    // resident.
+    constexpr uint32_t kSessions = 1600;
     Node node;
     for (uint32_t i = 0; i < kSessions; ++i)
         visit_as_device(node, i);
