@@ -207,7 +207,7 @@ TEST_CASE("the space of what is dropped comes back with the next flush, and noth
     rocksdb::DB* db = nullptr;
     REQUIRE(rocksdb::DB::Open(options, dir.path(), &db).ok());
     StorageCounts counts;
-    RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts);
+    RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts, 1U << 20U);
     const std::string dropped = state_prefix(GroupId(16), Generation(1));
     const std::string kept = state_prefix(GroupId(16), Generation(2));
     StateBatch batch;
@@ -259,7 +259,7 @@ TEST_CASE("the space of consumed records comes back when compaction is asked for
     rocksdb::DB* db = nullptr;
     REQUIRE(rocksdb::DB::Open(options, dir.path(), &db).ok());
     StorageCounts counts;
-    RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts);
+    RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts, 1U << 20U);
     const auto bytes = [db] {
         uint64_t size = 0;
         REQUIRE(db->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &size));
@@ -290,7 +290,7 @@ TEST_CASE("a stored record that fails its checksum is not handed out, and counte
     REQUIRE(rocksdb::DB::Open(options, dir.path(), &db).ok());
     REQUIRE(db->Put(rocksdb::WriteOptions(), "a", "no frame").ok());
     StorageCounts counts;
-    const RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts);
+    const RocksStateStore store(std::unique_ptr<rocksdb::DB>(db), counts, 1U << 20U);
     std::string value;
     CHECK(store.get("a", value).error().code == ErrorCode::Corrupt);
     CHECK(counts.corrupt_records() == 1);
