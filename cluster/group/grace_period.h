@@ -29,7 +29,7 @@ class GracePeriod {
     // Smaller messages start no period.
     static constexpr std::size_t kBytesMin = std::size_t{8} << 20U;
     // Election timeouts are so many times as long.
-    static constexpr uint32_t kTimeoutFactor = 5;
+    static constexpr uint32_t kTimeoutFactor = 10;
 
     // Extends the period for work on a message of this size that begins now. False: it has not
     // grown by enough to tell the other nodes.

@@ -48,14 +48,15 @@ bool NodeLoopPort::publish_to_owner(Ticket ticket, const mqtt::MessageView& mess
         stage(shard, stream);
         return true;
     }
-    std::string large;
-    std::string& flat = mqtt::encoded_message_size(message) < kRunBytes ? flat_ : large;
-    flat.clear();
-    mqtt::encode_message(flat, message);
-    if (stream.items.full() || !in_streams_.take(flat.size())) {
+    const std::size_t bytes = mqtt::encoded_message_size(message);
+    if (stream.items.full() || !in_streams_.take(PublishStream::charge(bytes))) {
         refused_ = true;
         return false;
     }
+    std::string large;
+    std::string& flat = bytes < kRunBytes ? flat_ : large;
+    flat.clear();
+    mqtt::encode_message(flat, message);
     PublishStream::Publish publish;
     publish.connection = message.publisher;
     publish.ticket = ticket;

@@ -18,7 +18,7 @@ uint64_t PublishStream::first_unanswered() const {
 std::optional<uint64_t> PublishStream::add(Publish publish) {
     if (full()) return std::nullopt;
     const uint64_t number = next_++;
-    bytes_ += publish.message.size();
+    bytes_ += charge(publish.message.size());
     owed_[publish.connection].push_back({number, publish.silent, std::nullopt});
     Item& item = items_[number];
     item.publish = std::move(publish);
@@ -106,7 +106,7 @@ void PublishStream::release(std::deque<Answer>& answers) {
 }
 
 void PublishStream::forget(std::map<uint64_t, Item>::iterator at) {
-    bytes_ -= at->second.publish.message.size();
+    bytes_ -= charge(at->second.publish.message.size());
     const uint64_t connection = at->second.publish.connection;
     if (at->second.gone && --gone_[connection] == 0) gone_.erase(connection);
     items_.erase(at);

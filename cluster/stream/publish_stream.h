@@ -33,7 +33,7 @@ namespace quorate::cluster {
 
 struct StreamWindow {
     uint32_t items_max = 16'384;
-    uint64_t bytes_max = 64ULL << 20;  // one message may be larger when it is alone
+    uint64_t bytes_max = 64ULL << 20;  // see PublishStream::charge
 };
 
 class PublishStream {
@@ -94,6 +94,13 @@ class PublishStream {
     [[nodiscard]] bool open() const { return open_; }
     [[nodiscard]] bool full() const;
     [[nodiscard]] std::size_t unanswered() const { return items_.size(); }
+    // What a message counts against windows and credit. At its full size, a large one would have
+    // to be alone: it would wait for a pause in all other publishing, and then stop it.
+    [[nodiscard]] static constexpr uint64_t charge(uint64_t message_bytes) {
+        constexpr uint64_t kChargeMax = uint64_t{24} << 20U;
+        return message_bytes < kChargeMax ? message_bytes : kChargeMax;
+    }
+    // Of the unanswered messages, as charged.
     [[nodiscard]] uint64_t bytes() const { return bytes_; }
     // The number the next message gets.
     [[nodiscard]] uint64_t next() const { return next_; }

@@ -435,5 +435,14 @@ TEST_CASE("Retained QoS 0 does not overtake QoS 0 that waits for the lease", "[G
     CHECK(setup.host.payloads == Payloads{"plain", "retained"});
 }
 
+TEST_CASE("A message above the window of its stream leaves room for others", "[R-9]") {
+    PublishStream stream;
+    PublishStream::Publish publish;
+    publish.message = SharedBytes(as_bytes(std::string(StreamWindow().bytes_max + 1, 'x')));
+    REQUIRE(stream.add(std::move(publish)).has_value());
+    CHECK_FALSE(stream.full());
+    CHECK(stream.bytes() < StreamWindow().bytes_max / 2);
+}
+
 }  // namespace
 }  // namespace quorate::cluster
