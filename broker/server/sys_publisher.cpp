@@ -10,7 +10,6 @@
 #include <quorate/v1/inspect.pb.h>
 #include <unistd.h>
 
-#include "cluster/meta/features.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
