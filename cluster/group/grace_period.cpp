@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/link/wire/fragment.h"
+#include "cluster/link/link.h"
 #include "proto/base/bytes.h"
 
 namespace quorate::cluster {

@@ -1,6 +1,6 @@
 """Messages that need fragments, on three nodes.
 
-QUORATE_LARGE sets the size in MiB of the message in `Largest` (default 20; 256 is the protocol's own
+QUORATE_LARGE sets the size in MiB of the message in `Largest` (default 20; 256 is the protocol's
 limit). That test prints each node's peak memory and the longest wait of a bystander.
 """
 

@@ -69,6 +69,7 @@ void SessionFeed::await_window(SessionId session, Feed& feed) {
 }
 
 bool SessionFeed::admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes) {
+    if (bytes <= kUnfragmentedPacketMax || services_.context().others == nullptr) return true;
     if (feed.sent >= feed.allowed || feed.credit == 0) return false;  // the loop asks again
     if (!in_window) {
         await_window(session, feed);
@@ -100,6 +101,18 @@ Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
     return result;
 }
 
+DeliveryView SessionFeed::next_delivery(SessionId session, const ConnectionRef& connection,
+                                        const QueueEntryView& entry, Feed& feed) {
+    DeliveryView delivery = delivery_of(entry);
+    delivery.connection = connection;
+    delivery.session = session;
+    delivery.epoch = feed.epoch;
+    delivery.from = std::exchange(feed.told, entry.number.next());
+    feed.sent += delivery_bytes(delivery);
+    --feed.credit;
+    return delivery;
+}
+
 Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
                              ClusterTime leader_now, std::vector<Expired>& expired) {
     const auto session = state.queue_status(id);
@@ -127,8 +140,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     bool more = false;
     bool held = false;  // something waits that may not be sent yet
     const auto may_read = [&](MessageNumber number, uint64_t bytes) {
-        return bytes <= kUnfragmentedPacketMax || services_.context().others == nullptr ||
-               admit_large(id, feed, number.value() < window_end, bytes);
+        return admit_large(id, feed, number.value() < window_end, bytes);
     };
     const Status status = state.read_queue(
         id, feed.next, kPageEntries, kPageBytes, leader_now,
@@ -151,14 +163,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
             if (entry.expired) {
                 expired.push_back({id, feed.epoch, entry.number});
             } else {
-                DeliveryView delivery = delivery_of(entry);
-                delivery.connection = *session->connection;
-                delivery.session = id;
-                delivery.epoch = feed.epoch;
-                delivery.from = std::exchange(feed.told, entry.number.next());
-                feed.sent += delivery_bytes(delivery);
-                --feed.credit;
-                batch.add(delivery);
+                batch.add(next_delivery(id, *session->connection, entry, feed));
             }
             feed.next = entry.number.next();
             more = ++read == kPageEntries;

@@ -69,6 +69,10 @@ class SessionFeed {
     void await_window(SessionId session, Feed& feed);
     // Whether its next message, a large one, is to be read now. If not, it is tried again later.
     [[nodiscard]] bool admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes);
+    // Counts the entry as sent.
+    [[nodiscard]] static DeliveryView next_delivery(SessionId session,
+                                                    const ConnectionRef& connection,
+                                                    const QueueEntryView& entry, Feed& feed);
     [[nodiscard]] Status send_one(const ShardState& state, SessionId id, Feed& feed,
                                   ClusterTime leader_now, std::vector<Expired>& expired);
 
