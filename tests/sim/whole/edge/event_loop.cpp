@@ -215,7 +215,7 @@ Timer::~Timer() = default;
 void Timer::start(std::chrono::milliseconds /*delay*/, std::chrono::milliseconds /*repeat*/) {}
 void Timer::stop() {}
 
-PollHandle::PollHandle(EventLoop& loop, int fd, Target& target) {
+PollHandle::PollHandle(EventLoop& loop, int fd, Target& target, bool /*is_socket*/) {
     auto impl = std::make_unique<Impl>();
     impl->loop = &loop.impl();
     impl->watched.target = &target;
