@@ -28,6 +28,10 @@ SharedMessage seen(const mqtt::MessageView& message, ClusterTime now = ClusterTi
     return {message.publisher, hash64(message.topic), message.qos, now.value()};
 }
 
+bool is_returned(const GroupPublish& publish) {
+    return publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
+}
+
 }  // namespace
 
 LedSharedGroup::LedSharedGroup(std::string_view text, SharedStrategy strategy)
@@ -143,8 +147,7 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
         return;
     }
     // What a member gave back may be in the replicated queue already: only the log knows.
-    const bool returned =
-        publish.source && publish.source->stream.target.kind == OutboxTargetKind::Group;
+    const bool returned = is_returned(publish);
     const bool may_come_again =
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
     if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
@@ -202,7 +205,9 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     const bool own = (publish.ticket != 0 || publish.to_outbox) && group.dispatcher.bounded() &&
                      (ahead == ahead_.end() || ahead->second.in_lane == 0) &&
                      services_.mode().has(Feature::FewerCommands);
-    if (own && ahead == ahead_.end()) body.member = pick_early(group, message, state);
+    // A returned message can arrive before the news that its member has left, and would go back.
+    if (own && ahead == ahead_.end() && !is_returned(publish))
+        body.member = pick_early(group, message, state);
     if (!body.member) ++ahead_[message.publisher].messages;
     if (!own) {
         ++ahead_[message.publisher].in_lane;

@@ -111,6 +111,21 @@ TEST_CASE("A message whose member has left waits in the queue for another", "[R-
     CHECK(shard.queued() == 1);
 }
 
+TEST_CASE("A returned message is not picked before its member is known to have left", "[R-5]") {
+    ShardWithSession shard("$share/g/t");
+    const SharedBytes message(as_bytes(flat("t", "m", mqtt::QoS::AtLeastOnce)));
+    GroupPublish returned{local_port(PortId(0)), {ShardId(0), "g/t"}, 0, message, OutboxSource{}};
+    returned.source->stream.target.kind = OutboxTargetKind::Group;
+    returned.source->number = OutboxNumber(1);
+    returned.to_outbox = true;
+    shard.runner().publish_group(returned);
+    const Destination member = Destination::to_session(ShardId(0), shard.session.session);
+    shard.runner().presence({ShardId(0), "g/t", member, false, 0, shard.runner().term()});
+    shard.settle();
+    CHECK(shard.queued() == 0);
+    CHECK(shard.state().group_queue("g/t").messages == 1);
+}
+
 TEST_CASE("A full disk refuses a shared message, and its pick uses no room", "[G10]") {
     ShardWithSession shard("$share/g/t");
     shard.fill(92);
