@@ -7,7 +7,7 @@
 namespace quorate::cluster::rules {
 namespace {
 
-constexpr ReplicaId kOwner{1};
+constexpr ReplicaId kLeading{1};
 constexpr ReplicaId kVoter{2};
 constexpr ReplicaId kLearner{4};
 constexpr Term kTerm{5};
@@ -15,7 +15,7 @@ constexpr Term kTerm{5};
 // An owner that never hears of its successor. Once that is elected it may have a subscriber whom
 // this owner misses, so no publish that is read from then on may be answered.
 struct WitnessScene {
-    raft::Configuration configuration{{kOwner, kVoter, ReplicaId(3)}, {}, {kLearner}};
+    raft::Configuration configuration{{kLeading, kVoter, ReplicaId(3)}, {}, {kLearner}};
     OwnerGate gate;
     std::vector<uint64_t> answers;
     uint64_t last = 0;
@@ -27,7 +27,7 @@ struct WitnessScene {
     }
     void depose() { first_unsafe = last + 1; }
     [[nodiscard]] bool confirmed(const TermWitness& witness) const {
-        return confirms(witness, {kOwner, kTerm}, configuration);
+        return confirms(witness, {kLeading, kTerm}, configuration);
     }
     void publish_with(const TermWitness& witness) {
         REQUIRE(gate.open(++last, confirmed(witness)));
@@ -81,14 +81,14 @@ Violation learner_as_witness() {
     scene.publish_with({kVoter, kTerm});
     scene.depose();  // by the two other voters
     scene.publish_with({kLearner, kTerm});
-    scene.publish_with({kOwner, kTerm});
+    scene.publish_with({kLeading, kTerm});
     return scene.verdict();
 }
 
 Violation witness_of_one_half() {
     WitnessScene scene;
     scene.publish_with({kVoter, kTerm});
-    scene.configuration = {{kOwner, ReplicaId(3), kLearner}, scene.configuration.voters, {}};
+    scene.configuration = {{kLeading, ReplicaId(3), kLearner}, scene.configuration.voters, {}};
     scene.depose();  // by the two that do not report
     scene.publish_with({kLearner, kTerm});
     return scene.verdict();
@@ -96,7 +96,7 @@ Violation witness_of_one_half() {
 
 Violation one_witness_of_five() {
     WitnessScene scene;
-    scene.configuration = {{kOwner, kVoter, ReplicaId(3), kLearner, ReplicaId(5)}};
+    scene.configuration = {{kLeading, kVoter, ReplicaId(3), kLearner, ReplicaId(5)}};
     scene.depose();
     scene.publish_with({kVoter, kTerm});
     return scene.verdict();
