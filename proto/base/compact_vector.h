@@ -74,6 +74,7 @@ class CompactVector {
     void clear() {
         if (empty()) return;
         std::destroy_n(items(head_), head_->size);
+        // style-exempt(delete): this is the container
         ::operator delete(std::exchange(head_, nullptr));
     }
 
