@@ -64,7 +64,7 @@ void PendingChanges::change_key(const StateChange& change) {
 
 PendingChanges::Records::iterator PendingChanges::erase(Records::iterator at) {
     bytes_ -= kNodeBytes + at->bytes.size();
-    new_keys_ -= at->is_new ? 1 : 0;
+    if (at->is_new) --new_keys_;
     return records_.erase(at);
 }
 

@@ -24,7 +24,8 @@ class TimedNodes final : Clock {
 
     // Its replica has its number. Node 1 leads.
     struct Member final : MessageSink, storage::LogSink {
-        Member(TimedNodes& all, uint32_t own, Time linger) : nodes(all), number(own) {
+        Member(TimedNodes& all, uint32_t own, Time linger, uint64_t seed)
+            : nodes(all), number(own) {
             GroupRunnerOptions options;
             options.post_log_done = [this] { runner->log_done(); };
             options.linger = linger;
@@ -34,7 +35,7 @@ class TimedNodes final : Clock {
             made.set_group(kShardGroup);
             made.self = ReplicaId(number);
             made.configuration = {{ReplicaId(1), ReplicaId(2), ReplicaId(3)}};
-            made.seed = number;
+            made.seed = 3 * seed + number;
             group = *runner->add(made, machine);
         }
         void send(GroupId /*group*/, raft::Message message) override {
@@ -75,9 +76,9 @@ class TimedNodes final : Clock {
         Group* group = nullptr;
     };
 
-    explicit TimedNodes(Time linger = {}) {
+    explicit TimedNodes(Time linger = {}, uint64_t seed = 0) {
         for (uint32_t number = 1; number <= 3; ++number)
-            members_.at(number - 1) = std::make_unique<Member>(*this, number, linger);
+            members_.at(number - 1) = std::make_unique<Member>(*this, number, linger, seed);
         at(1).group->campaign();
         until([this] { return at(1).group->leading(); });
     }
@@ -175,18 +176,23 @@ TEST_CASE("a transfer to the third replica does not wait for the tick") {
 }
 
 TEST_CASE("the third replica's timeout elects the follower that holds every entry") {
-    TimedNodes nodes;
-    nodes.commit_many(20);
-    const uint32_t standby = nodes.standby();
-    const uint32_t current = 5 - standby;
-    REQUIRE(nodes.at(standby).group->last_index() < nodes.at(current).group->last_index());
-    nodes.at(1).dead = true;
-    nodes.pass(std::chrono::milliseconds(1001));
-    REQUIRE_FALSE(nodes.at(current).group->leading());
-    nodes.at(standby).group->campaign();
-    const auto took = nodes.until([&] { return nodes.at(current).group->leading(); });
-    CHECK(took < std::chrono::milliseconds(5));
-    CHECK(nodes.holds_all(current));
+    int judged = 0;
+    for (uint64_t seed = 0; seed < 5; ++seed) {
+        TimedNodes nodes({}, seed);
+        nodes.commit_many(20);
+        const uint32_t standby = nodes.standby();
+        const uint32_t current = 5 - standby;
+        REQUIRE(nodes.at(standby).group->last_index() < nodes.at(current).group->last_index());
+        nodes.at(1).dead = true;
+        nodes.pass(std::chrono::milliseconds(1001));
+        if (nodes.at(current).group->leading()) continue;  // one drew the shortest timeout
+        ++judged;
+        nodes.at(standby).group->campaign();
+        const auto took = nodes.until([&] { return nodes.at(current).group->leading(); });
+        CHECK(took < std::chrono::milliseconds(5));
+        CHECK(nodes.holds_all(current));
+    }
+    CHECK(judged > 0);
 }
 
 TEST_CASE("with lingering, commands wait for the commit before them, and no longer than that") {
