@@ -137,14 +137,15 @@ class Meter:
         samples: list[Sample] = []
         scrapes: list[Figures] = []
 
-        # Scrapes cost the broker CPU time, so both lie outside the measured time.
+        # Scrapes cost the broker CPU time, so both lie outside the samples. Link counters advance
+        # once a second, and are exact only if --seconds is a whole number.
         def on_mark(mark: str) -> None:
-            if mark == "warming up":
-                time.sleep(self.warmup / 2)
-            if mark in ("measuring", "measured"):
+            if mark == "measured":
                 samples.append(Sample(cluster.pids()))
-            if mark in ("warming up", "measured") and isinstance(cluster, Quorate):
+            if mark in ("measuring", "measured") and isinstance(cluster, Quorate):
                 scrapes.append(cluster.scrape_all())
+            if mark == "measuring":
+                samples.append(Sample(cluster.pids()))
 
         arguments = [self.scaled(int(word[1:-1])) if word[0] == "{" else word
                      for word in load.arguments.split()]

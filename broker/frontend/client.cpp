@@ -79,6 +79,19 @@ void Client::weigh_input(ByteView input) {
     transport_->gather_input(true);
 }
 
+// A subscriber's acknowledgements come often, but hold nothing up while its window has room.
+void Client::note_patient_input(ByteView input) {
+    constexpr std::size_t kAckBytes = 4;
+    constexpr uint32_t kCreditMin = 16;
+    if (transport_ == nullptr || channel_.credit() < kCreditMin) return;
+    for (std::size_t at = 0; at < input.size(); at += kAckBytes) {
+        const auto type = static_cast<uint8_t>(input[at]);
+        const bool ack = type == 0x40 || type == 0x50 || type == 0x70;  // PUBACK, PUBREC, PUBCOMP
+        if (!ack || input.size() - at < kAckBytes || input[at + 1] != std::byte{2}) return;
+    }
+    transport_->input_may_wait();
+}
+
 void Client::answer_awaited() {
     if (transport_ != nullptr) transport_->gather_input(false);
 }

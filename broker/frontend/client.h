@@ -150,6 +150,8 @@ class Client : public ChannelHost {
     // After the channel has taken `input`: whether this connection's acknowledgements may be
     // gathered, see ClientTransport::gather_input().
     void weigh_input(ByteView input);
+    // Before the input is processed; see ClientTransport::input_may_wait().
+    void note_patient_input(ByteView input);
     // Allocates them at the first call.
     Extras& extras();
     [[nodiscard]] bool has_extras() const { return extras_ != nullptr; }

@@ -56,6 +56,7 @@ class ClientTransport {
     // Hints that a transport may ignore; see net/connection.h.
     virtual void set_established() {}
     virtual void probe_when_idle(std::chrono::seconds /*idle*/) {}
+    virtual void input_may_wait() {}
     virtual void gather_input(bool /*on*/) {}
     [[nodiscard]] virtual bool gathers_input() const { return false; }
 };

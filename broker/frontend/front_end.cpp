@@ -163,6 +163,7 @@ Client& FrontEnd::open(ClientTransport& transport) {
 
 std::size_t FrontEnd::on_input(Client& client, ByteView bytes) {
     admission_.before_input();
+    if (event_loop_.options().linger.count() > 0) client.note_patient_input(bytes);
     const std::size_t consumed = client.channel().on_bytes(loop_.now, bytes);
     admission_.after_input(client, bytes.size() - consumed);
     if (consumed == bytes.size()) OrderDesk::input_consumed(client);

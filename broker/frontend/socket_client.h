@@ -54,6 +54,7 @@ class SocketTransport final : public ClientTransport {
 
     void set_established() override { connection_.set_established(); }
     void probe_when_idle(std::chrono::seconds idle) override { connection_.probe_when_idle(idle); }
+    void input_may_wait() override { connection_.input_may_wait(); }
     void gather_input(bool on) override { connection_.gather_input(on); }
     bool gathers_input() const override { return connection_.gathers_input(); }
 

@@ -150,6 +150,8 @@ class Connection final : public PollHandle::Target {
     // stays off where the kernel does not offer it (all but plain TCP).
     void gather_input(bool on);
     [[nodiscard]] bool gathers_input() const { return gathers_; }
+    // The peer does not wait for an answer to the input just read; see InputLinger.
+    void input_may_wait() { poll_.input_may_wait(); }
 
     // When the socket last took output, or got some while it had none.
     [[nodiscard]] bool write_blocked() const { return blocked_; }

@@ -564,6 +564,10 @@ void PollHandle::watch(unsigned events) {
     check_uv(uv_poll_start(&impl_->handle, uv_events, Impl::ready), "uv_poll_start");
 }
 
+void PollHandle::input_may_wait() {
+    if (impl_ != nullptr) impl_->activity.input_may_wait();
+}
+
 void PollHandle::close() {
     Impl* impl = std::exchange(impl_, nullptr);
     if (impl == nullptr) return;

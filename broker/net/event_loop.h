@@ -172,6 +172,8 @@ class PollHandle {
 
     // Replaces the set of watched events; free when nothing changes.
     void watch(unsigned events);
+    // The input that was just read could have waited; see InputLinger.
+    void input_may_wait();
     // Ends it; the descriptor may be closed afterwards. Idempotent.
     void close();
     // False when libuv refused the descriptor.

@@ -1,32 +1,47 @@
 #include "broker/net/input_linger.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace quorate::broker {
+namespace {
+
+constexpr int kUnitsPerPeriod = 16;
+constexpr int kPeriodsPerInterval = 3;
+
+}  // namespace
+
+InputLinger::Time InputLinger::period_for(uint8_t interval) const {
+    for (const int divisor : {1, 2, 4}) {
+        if (interval * divisor >= kPeriodsPerInterval * kUnitsPerPeriod)
+            return period_max_ / divisor;
+    }
+    return {};
+}
 
 void InputLinger::on_ready(Socket& socket, Time now) {
-    if (period_ == Time()) return;
-    constexpr uint16_t kSoonQuarters = 10;
+    if (period_max_ == Time()) return;
     ++ready_;
-    if (now >= next_read_) next_read_ = now + period_ - (now + wall_offset_) % period_;
-    const auto quarter = static_cast<uint16_t>(4 * now / period_);
-    const auto passed = static_cast<uint16_t>(quarter - std::exchange(socket.ready_at, quarter));
-    if (passed >= kSoonQuarters) {
-        socket.streak = 0;
-    } else if (socket.streak < kStreakMax) {
-        ++socket.streak;
-    } else {
-        streak_ = true;
-        waits_ = false;
+    const auto unit = static_cast<uint16_t>(now / (period_max_ / kUnitsPerPeriod));
+    const auto passed = static_cast<uint16_t>(unit - std::exchange(socket.ready_at, unit));
+    socket.interval =
+        static_cast<uint8_t>((7 * socket.interval + std::min<int>(passed, UINT8_MAX) + 4) / 8);
+    if (socket.interval < interval_min_) {
+        interval_min_ = socket.interval;
+        period_ = std::min(period_, period_for(interval_min_));
     }
+    if (period_ > Time() && now >= next_read_)
+        next_read_ = now + period_ - (now + wall_offset_) % period_;
 }
 
 void InputLinger::tick(Time now, Time wall_offset) {
-    if (period_ == Time()) return;
+    if (period_max_ == Time()) return;
     const Time passed = now - std::exchange(ticked_at_, now);
-    const bool busy = std::exchange(ready_, 0) * period_ >= kBatchMin * passed;
-    waits_ = !std::exchange(streak_, false) && busy;
-    wall_offset_ = wall_offset % period_ + period_;
+    const bool busy =
+        std::exchange(ready_, 0) >= passed / (Time(std::chrono::seconds(1)) / kRateMin);
+    const Time allowed = period_for(std::exchange(interval_min_, uint8_t{UINT8_MAX}));
+    period_ = busy ? allowed : Time();
+    wall_offset_ = wall_offset % period_max_ + period_max_;
 }
 
 }  // namespace quorate::broker

@@ -37,19 +37,31 @@ TEST_CASE("a loop lingers only while many clients send now and then") {
     CHECK_FALSE(fleet.waits_after(500, 500));
     CHECK(fleet.waits_after(5000, 5000));
     CHECK(fleet.linger.wait_until() - fleet.now <= LingerFleet::kPeriod);
-    // Clients that send every 2 ms may be waiting for each answer.
-    CHECK_FALSE(fleet.waits_after(10, 5000));
+    // Clients that send every 0.4 ms may be waiting for each answer.
+    CHECK_FALSE(fleet.waits_after(2, 5000));
     CHECK(fleet.waits_after(5000, 5000));
     CHECK_FALSE(fleet.waits_after(50, 50));
 }
 
-TEST_CASE("one client that sends packet after packet ends the lingering at once") {
+TEST_CASE("the period is at most a third of the fastest client's interval") {
     LingerFleet fleet{InputLinger(LingerFleet::kPeriod)};
-    REQUIRE(fleet.waits_after(5000, 5000));
-    InputLinger::Socket eager;
-    for (int i = 0; i < InputLinger::kStreakMax + 2; ++i)
-        fleet.linger.on_ready(eager, fleet.now += LingerFleet::kPeriod);
-    CHECK(fleet.linger.wait_until() <= fleet.now);
+    // Each sends every 4 ms.
+    REQUIRE(fleet.waits_after(20, 5000));
+    CHECK(fleet.linger.wait_until() - fleet.now <= LingerFleet::kPeriod / 2);
+}
+
+TEST_CASE(
+    "one client that sends packet after packet ends the lingering, unless its input may wait") {
+    for (const bool may_wait : {false, true}) {
+        LingerFleet fleet{InputLinger(LingerFleet::kPeriod)};
+        REQUIRE(fleet.waits_after(5000, 5000));
+        InputLinger::Socket eager;
+        for (int i = 0; i < 60; ++i) {
+            fleet.linger.on_ready(eager, fleet.now += LingerFleet::kPeriod / 4);
+            if (may_wait) eager.input_may_wait();
+        }
+        CHECK((fleet.linger.wait_until() > fleet.now) == may_wait);
+    }
 }
 
 TEST_CASE("lingering ends on multiples of the period in the time of day") {
