@@ -158,7 +158,7 @@ struct ClusterConfig {
     uint32_t replication_factor = 3;
     uint32_t feature_level = 0;
     uint32_t topic_hash_levels = 0;
-    Milliseconds linger{2};
+    Milliseconds linger{5};
     TlsFiles tls;
     bool allow_plaintext = false;
     uint64_t abandon = 0;

@@ -152,8 +152,8 @@ struct EventLoop::Impl final : InlineWork {
     GuestLoops* host = nullptr;
     std::unique_ptr<GuestLoops> guests;  // null: nobody's host
     Impl* host_loop = nullptr;
-    std::atomic<Impl*> polled_by{this};  // the host while it is a guest
-    InputLinger linger{options.linger};  // also of its guests' sockets
+    std::atomic<Impl*> polled_by{this};                   // the host while it is a guest
+    InputLinger linger{options.linger, options.cadence};  // also of its guests' sockets
     LoopPause pause;
     std::atomic<bool> stopping{false};
     std::atomic<int64_t> last_turn{0};

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "proto/base/cadence.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
 
@@ -51,6 +52,7 @@ struct EventLoopOptions {
     uint32_t handshakes_per_turn = 4;    // TLS handshake steps a turn: others wait for the next one
     uint32_t handshakes_open_max = 500;  // TLS listeners of this loop pause accepting above it
     std::chrono::nanoseconds linger{0};  // see InputLinger
+    Cadence* cadence = nullptr;          // likewise; of one loop of the node
 };
 
 // How busy a loop is. `busy` counts time outside the poll; the longest turn is how late a ready

@@ -8,6 +8,7 @@ namespace {
 
 constexpr int kUnitsPerPeriod = 16;
 constexpr int kPeriodsPerInterval = 3;
+constexpr int kPeriodsForCadence = 7;
 
 }  // namespace
 
@@ -39,9 +40,11 @@ void InputLinger::tick(Time now, Time wall_offset) {
     const Time passed = now - std::exchange(ticked_at_, now);
     const bool busy =
         std::exchange(ready_, 0) >= passed / (Time(std::chrono::seconds(1)) / kRateMin);
-    const Time allowed = period_for(std::exchange(interval_min_, uint8_t{UINT8_MAX}));
-    period_ = busy ? allowed : Time();
+    const uint8_t interval = std::exchange(interval_min_, uint8_t{UINT8_MAX});
+    period_ = busy ? period_for(interval) : Time();
     wall_offset_ = wall_offset % period_max_ + period_max_;
+    const bool rare = interval >= kPeriodsForCadence * kUnitsPerPeriod;
+    if (cadence_ != nullptr) cadence_->set(rare ? period_ : Time(), wall_offset_);
 }
 
 }  // namespace quorate::broker

@@ -15,6 +15,8 @@
 #include <chrono>
 #include <cstdint>
 
+#include "proto/base/cadence.h"
+
 namespace quorate::broker {
 
 class InputLinger {
@@ -34,7 +36,10 @@ class InputLinger {
     };
 
     // The period is `period_max`, its half or its quarter. Zero never waits.
-    explicit InputLinger(Time period_max) : period_max_(period_max) {}
+    // `cadence`, if any, is set while all clients send so rarely that a second wait costs none of
+    // them throughput.
+    explicit InputLinger(Time period_max, Cadence* cadence = nullptr)
+        : period_max_(period_max), cadence_(cadence) {}
 
     void on_ready(Socket& socket, Time now);
     // About ten times a second. `wall_offset`: the time of day less `now`.
@@ -46,6 +51,7 @@ class InputLinger {
     [[nodiscard]] Time period_for(uint8_t interval) const;
 
     const Time period_max_;
+    Cadence* const cadence_;
     Time period_{};
     Time wall_offset_{};
     Time ticked_at_{};

@@ -17,8 +17,9 @@ void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
                      const AclStore& acl) {
     const uint16_t loops = loop_count(node_.config);
     for (uint16_t i = 0; i < loops; ++i) {
-        loops_.push_back(
-            std::make_unique<Loop>(LoopId(i), node_.clock, event_loop_options(node_.config)));
+        EventLoopOptions loop_options = event_loop_options(node_.config);
+        if (i == 0) loop_options.cadence = &cluster.cadence();
+        loops_.push_back(std::make_unique<Loop>(LoopId(i), node_.clock, loop_options));
     }
     for (auto& made : loops_) {
         EventLoop& loop = made->loop;

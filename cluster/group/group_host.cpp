@@ -139,6 +139,7 @@ void GroupHost::Impl::make_workers() {
         worker.mailbox_tasks_max = options_.mailbox_tasks_max;
         worker.metrics = options_.metrics;
         worker.linger = options_.linger;
+        worker.cadence = options_.cadence;
         worker.on_failure = [this](const Error& error) { failed(error); };
         workers_.push_back(std::make_unique<Worker>(std::move(worker), context, *writer_));
     }

@@ -169,11 +169,20 @@ bool GroupRunner::holds_proposals() {
     if (proposing_ >= storage::kLogRequestsInFlight) return true;
     if (uncommitted_.empty()) return false;
     const bool over = context_.clock.now() >= linger_until_;
+    if (in_cadence_ && !over) return true;
     std::erase_if(uncommitted_, [&](const auto& proposed) {
         const Group* group = over ? nullptr : find(proposed.first);
         return group == nullptr || group->committed() >= proposed.second;
     });
     return !uncommitted_.empty();
+}
+
+void GroupRunner::begin_linger() {
+    if (uncommitted_.empty()) return;
+    const std::chrono::nanoseconds now = context_.clock.now();
+    const auto next = options_.cadence == nullptr ? std::nullopt : options_.cadence->next(now);
+    in_cadence_ = next.has_value();
+    linger_until_ = next.value_or(now + options_.linger);
 }
 
 void GroupRunner::write_log(bool hold) {
@@ -210,7 +219,7 @@ void GroupRunner::write_log(bool hold) {
     requests_.push_back(Request{std::move(writers), std::exchange(to_remove_, {}), proposes});
     if (proposes) {
         ++proposing_;
-        linger_until_ = context_.clock.now() + options_.linger;
+        begin_linger();
     }
     request.done = options_.post_log_done;
     pace_.began(context_.clock.now());

@@ -19,6 +19,7 @@
 
 #include "cluster/group/append_scheduler.h"
 #include "cluster/group/group.h"
+#include "proto/base/cadence.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -57,6 +58,8 @@ struct GroupRunnerOptions {
     std::function<void(const Error&)> on_failure;
     // New commands wait up to so long for the commit of the previous ones, and then share one.
     std::chrono::nanoseconds linger{0};
+    // While it is set, they wait for its next time instead. Outlives the runner.
+    const Cadence* cadence = nullptr;
 };
 
 // *Thread*: one at a time. *Owner*: a Worker or a simulation. Stores, sink and clock outlive it.
@@ -111,6 +114,7 @@ class GroupRunner {
     void end_deferrals();
     [[nodiscard]] bool holds_proposals();
     void write_log(bool hold);
+    void begin_linger();
     [[nodiscard]] bool any_needs_ticks() const;
     void apply();
     void remove_state(GroupId id);
@@ -151,6 +155,7 @@ class GroupRunner {
     std::optional<std::chrono::nanoseconds> deferred_until_;  // the earliest of all groups
     std::vector<std::pair<GroupId, LogIndex>> uncommitted_;   // of the last request that proposed
     std::chrono::nanoseconds linger_until_{};
+    bool in_cadence_ = false;  // only the time ends the wait
     storage::StateBatch state_batch_;
     TurnFigures figures_;
     GroupCounters counters_;

@@ -42,7 +42,7 @@ class Worker::Impl final : InlineWork {
           runner_(counting(context, metrics_), sink,
                   GroupRunnerOptions{options_.tick, options_.id, options_.workers,
                                      [this] { post_reserved([this] { runner_.log_done(); }); },
-                                     options_.on_failure, options_.linger}) {
+                                     options_.on_failure, options_.linger, options_.cadence}) {
         if (!options_.awake) alarm_.emplace();
     }
     ~Impl() { ASSERT(!thread_.joinable(), "a worker is stopped before it is destroyed"); }

@@ -54,6 +54,7 @@ class Cluster::Impl {
 
     ClusterOptions options;
     Log log;
+    Cadence cadence;
     std::unique_ptr<QueueBudgets> budgets;
     std::unique_ptr<Membership> nodes;
     std::unique_ptr<GroupHost> host;
@@ -87,6 +88,7 @@ Status Cluster::Impl::open() {
     } else {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
+    options.host.cadence = &cadence;
     auto opened = GroupHost::open(options.host);
     if (!opened.ok()) return opened.error();
     host = std::move(opened).value();
@@ -521,6 +523,10 @@ bool Cluster::disk_full() const {
 
 void Cluster::set_disk_marks(storage::DiskMarks marks) {
     impl_->host->set_disk_marks(marks);
+}
+
+Cadence& Cluster::cadence() {
+    return impl_->cadence;
 }
 
 Status Cluster::flush_now() {

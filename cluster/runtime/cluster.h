@@ -224,6 +224,7 @@ class Cluster {
     // Whether the disk refuses growth, and from which use on it does. Thread: any.
     [[nodiscard]] bool disk_full() const;
     void set_disk_marks(storage::DiskMarks marks);
+    [[nodiscard]] Cadence& cadence();
     // As GroupHost::flush_now.
     [[nodiscard]] Status flush_now();
 

@@ -29,6 +29,7 @@ class TimedNodes final : Clock {
             GroupRunnerOptions options;
             options.post_log_done = [this] { runner->log_done(); };
             options.linger = linger;
+            options.cadence = &nodes.cadence;
             runner = std::make_unique<GroupRunner>(GroupContext{log, state, nodes, nullptr, this},
                                                    *this, options);
             GroupOptions made;
@@ -120,6 +121,8 @@ class TimedNodes final : Clock {
     bool holds_all(uint32_t number) { return at(number).machine.number(1) == proposed_; }
     // The follower that is written to less.
     uint32_t standby() { return at(2).syncs < at(3).syncs ? 2 : 3; }
+
+    Cadence cadence;
 
   private:
     [[nodiscard]] Time now() const override { return time_; }
@@ -217,6 +220,21 @@ TEST_CASE("with lingering, commands wait for the commit before them, and no long
     const LogIndex last = nodes.at(1).group->last_index();
     nodes.propose();
     CHECK(nodes.until([&] { return nodes.at(1).group->last_index() > last; }) == kLinger);
+}
+
+TEST_CASE("with a cadence, a worker proposes once per period") {
+    constexpr std::chrono::milliseconds kPeriod{5};
+    TimedNodes nodes(kPeriod);
+    nodes.cadence.set(kPeriod, {});
+    const int before = nodes.at(1).syncs;
+    for (int i = 0; i < 500; ++i) {
+        nodes.propose();
+        nodes.pass(TimedNodes::kStep);
+    }
+    CHECK(nodes.until([&] { return nodes.holds_all(1); }) <=
+          kPeriod + std::chrono::milliseconds(1));
+    CHECK(nodes.at(1).syncs - before >= 10);
+    CHECK(nodes.at(1).syncs - before <= 12);
 }
 
 }  // namespace

@@ -73,6 +73,19 @@ TEST_CASE("lingering ends on multiples of the period in the time of day") {
     }
 }
 
+TEST_CASE("workers get a cadence only while every client sends rarely") {
+    Cadence cadence;
+    LingerFleet fleet{InputLinger(LingerFleet::kPeriod, &cadence)};
+    REQUIRE(fleet.waits_after(5000, 5000));
+    const auto read = fleet.linger.wait_until();
+    const auto proposes = cadence.next(read).value_or(read);
+    CHECK(proposes > read);
+    CHECK(proposes < read + LingerFleet::kPeriod / 2);
+    // Each sends every 10 ms.
+    REQUIRE(fleet.waits_after(50, 5000));
+    CHECK_FALSE(cadence.next(fleet.now));
+}
+
 TEST_CASE("a period of zero never lingers") {
     LingerFleet fleet{InputLinger({})};
     CHECK_FALSE(fleet.waits_after(5000, 5000));
