@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/runtime/node_look.h"
+#include "proto/mqtt/unstored.h"
 
 namespace quorate::broker {
 
@@ -154,12 +155,14 @@ void SysPublisher::give_to_loops(const std::shared_ptr<const SysValues>& values)
 
 void SysPublisher::publish(std::shared_ptr<const SysValues> values, bool retain) {
     FrontEnd* const loop = loops_.front_ends().front();
-    loop->post([loop, all = std::move(values), retain] {
+    const bool unstored = !retain && !node_topics_stored();
+    loop->post([loop, all = std::move(values), retain, unstored] {
         for (const SysValue& value : *all) {
             mqtt::MessageView message;
             message.topic = value.topic;
             message.payload = value.payload;
-            message.retain = retain;
+            message.retain = retain || unstored;
+            if (unstored) message.publisher = mqtt::kUnstoredPublisher;
             loop->publishes().publish_own(message);
         }
     });

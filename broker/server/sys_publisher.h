@@ -1,7 +1,7 @@
 // Gathers the metrics of all nodes for the statistics below `$SYS/`, while a client of this
 // node subscribes to them. New subscribers get the values from their loop's SysDesk. Every
 // mqtt.sys_interval, the lowest node that has a subscriber publishes them for the whole cluster, at
-// QoS 0 and not retained. So nothing is written to disk, and no node's failure needs an election.
+// QoS 0 and not stored. So nothing is written to disk, and no node's failure needs an election.
 //
 // Thread: the main thread, unless a method says otherwise; it never waits for another node.
 // Owner: the metrics collector. Errors: a node that does not answer is left out of the sums.

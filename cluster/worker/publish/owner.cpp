@@ -9,6 +9,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
+#include "proto/mqtt/unstored.h"
 
 namespace quorate::cluster {
 namespace {
@@ -180,7 +181,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         arrived(token, 0, mqtt::ReasonCode::Success);
         return true;
     }
-    if (!message.retain) {
+    if (!message.retain || mqtt::is_unstored(message)) {
         distribute(token, message);
         return false;
     }

@@ -72,6 +72,15 @@ class SysTopics:
                 self.assertEqual({name: found.get(name) for name in expected}, expected)
                 reader.silence(0.1)
 
+        def test_updates_keep_the_retain_flag_for_bridges_and_are_not_stored(self) -> None:
+            self.start(EVERY_SECOND)
+            for reader in (self.client("memory", at=-1), self.durable("durable")):
+                reader.subscribe((PREFIX + "uptime", 0x08))  # Retain As Published
+                packets = reader.messages(3)
+                self.assertEqual([each.retain for each in packets], [True] * 3)
+            _, listed, _ = self.nodes[0].ctl("retained", "list", "$SYS/#")
+            self.assertNotIn("uptime", listed)
+
         def watch_mosquitto(self) -> Watcher:
             with tempfile.TemporaryDirectory() as folder:
                 other = Mosquitto(folder, "sys_interval 1\n")
