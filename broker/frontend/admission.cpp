@@ -37,7 +37,19 @@ void Admission::await_credit(Client& client, std::size_t bytes) {
 }
 
 bool Admission::take_large(Client& client, std::size_t bytes) {
-    if (loop_.port->admit_large(cluster::LargeUse::Publish, bytes)) return true;
+    if (loop_.port->admit_large(cluster::LargeUse::Publish, bytes)) {
+        large_refused_since_.reset();
+        return true;
+    }
+    constexpr LoopTime kPause{1000};
+    const bool paused = loop_.now - std::exchange(large_refused_at_, loop_.now) > kPause;
+    if (paused || !large_refused_since_) large_refused_since_ = loop_.now;
+    // The waiting packets may themselves hold the memory that they wait for. One goes each second.
+    if (loop_.now - *large_refused_since_ >= loop_.options.publish_timeout) {
+        *large_refused_since_ += kPause;
+        loop_.ending.push_back({client.key(), mqtt::ReasonCode::QuotaExceeded,
+                                "the server has no memory for this message"});
+    }
     throttle(client, over_memory_, LimitLabel::Memory);
     give_back(client, bytes);
     return false;

@@ -80,10 +80,12 @@ class Admission {
     void resume_busy(std::vector<ClientKey>& list);
 
     LoopContext& loop_;
-    std::optional<LoopTime> away_since_;  // this node lacks a lease
-    bool leased_ = false;                 // it had both after the bytes at hand were read
-    std::vector<ClientKey> busy_;         // for credit, or a lease
-    std::vector<ClientKey> over_rate_;    // for their rate
+    std::optional<LoopTime> away_since_;           // this node lacks a lease
+    std::optional<LoopTime> large_refused_since_;  // without a pause
+    LoopTime large_refused_at_{};
+    bool leased_ = false;               // it had both after the bytes at hand were read
+    std::vector<ClientKey> busy_;       // for credit, or a lease
+    std::vector<ClientKey> over_rate_;  // for their rate
     std::vector<ClientKey> over_share_;
     std::vector<ClientKey> over_memory_;
 };

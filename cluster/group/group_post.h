@@ -73,7 +73,14 @@ class GroupPost final : public MessageSink {
     void flush() override;
     [[nodiscard]] bool carries_large() const override { return large_.allowed && large_.allowed(); }
     void expect_pause(std::size_t bytes) override;
-    [[nodiscard]] std::chrono::nanoseconds grace_until() const override { return grace_.until(); }
+    [[nodiscard]] std::chrono::nanoseconds grace_until() const override {
+        return grace_suspended_.load(std::memory_order_relaxed) ? std::chrono::nanoseconds()
+                                                                : grace_.until();
+    }
+    // While a node seems to have failed, so that large messages cannot delay its fail-over.
+    void suspend_grace(bool suspended) {
+        grace_suspended_.store(suspended, std::memory_order_relaxed);
+    }
 
     // An item of a link begins with kRaftMessage. Hands the batch to the workers it is for; those
     // skip what is not theirs.
@@ -99,6 +106,7 @@ class GroupPost final : public MessageSink {
     LargeEntries large_;
     SystemClock clock_;
     GracePeriod grace_;
+    std::atomic<bool> grace_suspended_{false};
     std::atomic<link::LinkHost*> links_{nullptr};
     std::atomic<GroupHost*> host_{nullptr};
     std::atomic<uint64_t> refused_{0};  // items that were no message of that node

@@ -273,6 +273,10 @@ void ClusterNodes::tick(WorkerId worker, uint32_t count) {
     const MetaView meta = meta_.view();
     disk_delays_[worker.value()].store(disk_delay(worker));
     const NodeCondition condition = this->condition();
+    group_post_.suspend_grace(std::ranges::any_of(peers_.all(), [this](const auto& entry) {
+        const auto contact = links_->contact(entry.first, entry.second.running);
+        return entry.second.running != Incarnation() && contact && !contact->connected;
+    }));
     for (auto& [group, steward] : stewards_) {
         if (host_->worker_of(group).id() != worker) continue;
         steward->judge(condition);
