@@ -91,8 +91,8 @@ class LogWriter::Impl {
             }
             round.requests = end - begin;
             if (!write(round)) return false;
-            // With nothing else to write, this thread runs the workers that it would wake.
-            if (end == taken.size() && idle()) runner_.open();
+            // With nothing else to write or sync, this thread runs the workers that it would wake.
+            if (end == taken.size() && !unsynced_ && idle()) runner_.open();
             for (; begin < end; ++begin) {
                 if (taken[begin].done) taken[begin].done();
             }
