@@ -50,5 +50,9 @@ class ThreeNodesOfLevel5(ThreeNodes):
     release = "level5"
 
 
+class ThreeNodesOfLevel6(ThreeNodes):
+    release = "level6"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -64,5 +64,13 @@ class BackupOfLevel5(Backup):
     release = "level5"
 
 
+class OneNodeOfLevel6(OneNode):
+    release = "level6"
+
+
+class BackupOfLevel6(Backup):
+    release = "level6"
+
+
 if __name__ == "__main__":
     unittest.main()
