@@ -176,13 +176,13 @@ class Replicas(LargeCase):
         self.assert_stored(nodes[2])
 
     def test_a_packet_without_memory_is_refused_after_the_timeout(self):
-        nodes = self.make({"limits.memory_high_water": "160MiB", "mqtt.publish_timeout": "1s",
-                           "limits.max_unauthenticated_bytes": "1MiB"}).start()
-        packet = wire.publish("t", payload_of(5 * MIB - 100), qos=1, packet_id=1)
+        nodes = self.make({"limits.memory_high_water": "512MiB", "mqtt.max_packet_size": "16MiB",
+                           "mqtt.publish_timeout": "1s"}).start()
+        packet = wire.publish("t", payload_of(16 * MIB - 100), qos=1, packet_id=1)
         # Incomplete packets take the memory that the whole one would need.
         for number in range(14):
             self.client(nodes[0], f"holder{number}").send(packet[:-1])
-        wait_until(lambda: nodes[0].peak_bytes() > 100 * MIB, "the packets are read")
+        wait_until(lambda: nodes[0].peak_bytes() > 224 * MIB, "the packets are read")
         writer = self.client(nodes[0], "writer")
         writer.send(packet)
         self.assertEqual(writer.expect(wire.DISCONNECT).code, 0x97)

@@ -78,8 +78,7 @@ class SysTopics:
                 reader.subscribe((PREFIX + "uptime", 0x08))  # Retain As Published
                 packets = reader.messages(3)
                 self.assertEqual([each.retain for each in packets], [True] * 3)
-            _, listed, _ = self.nodes[0].ctl("retained", "list", "$SYS/#")
-            self.assertNotIn("uptime", listed)
+            self.assertEqual(self.nodes[0].metric("quorate_retained_messages"), 0)
 
         def watch_mosquitto(self) -> Watcher:
             with tempfile.TemporaryDirectory() as folder:
