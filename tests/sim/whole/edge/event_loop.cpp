@@ -231,6 +231,8 @@ void PollHandle::watch(unsigned events) {
     if (more) impl_->loop->tell();
 }
 
+void PollHandle::input_may_wait() {}
+
 void PollHandle::close() {
     const std::unique_ptr<Impl> impl(std::exchange(impl_, nullptr));
     if (impl != nullptr) std::erase(impl->loop->handles, &impl->watched);
