@@ -219,7 +219,11 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
     if (ready.hard_state) {
         const raft::HardState& state = *ready.hard_state;
         // Where followers are not read, the commit index only lets a restart apply entries sooner.
-        const bool commit_may_lag = !options_.tell_commits && !ready.restored;
+        // But it must not fall behind a configuration: that decides who may campaign.
+        const bool settled =
+            raft_->configurations().latest_index().value() + storage::LogHardState::kCommitLagMax <=
+            state.commit.value();
+        const bool commit_may_lag = !options_.tell_commits && !ready.restored && settled;
         batch.hard_state(options_.id, storage::HardState{state.term, state.voted_for, state.commit},
                          commit_may_lag);
     }

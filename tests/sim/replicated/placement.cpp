@@ -177,7 +177,7 @@ void Placement::choose_goal() {
         return;
     }
     std::size_t size = one_of<std::size_t>(random_, {1, 3, 3, 5});
-    if (size > nodes) size = 3;
+    if (size > nodes) size = std::min(3U, nodes);
     while (goal_.size() < size)
         goal_.insert(any());
     while (goal_.size() > size)
