@@ -50,6 +50,8 @@ void Faults::pause() {
 }
 
 void Faults::partition() {
+    // That mistake needs one that lasts.
+    if (stage_.plan.mistake == Mistake::Pretended && partition_ > 0) return;
     links_.heal();
     const uint32_t nodes = stage_.plan.nodes;
     const uint32_t one = any_node();

@@ -97,6 +97,11 @@ void make_room_for_mistake(Plan& plan) {
     plan.rules = plan.mistake >= Mistake::QueueUnchecked;
     const bool shared = plan.mistake == Mistake::SharedTwice || plan.mistake == Mistake::SharedLost;
     plan.members = shared ? Members::Durable : Members::None;
+    if (plan.mistake != Mistake::Pretended) return;
+    // A node has to stay alone for longer than a publish may wait.
+    plan.partition_every_us = 2 * kSecond_us;
+    plan.partition_max_us = 60 * kSecond_us;
+    plan.crash_every_us = 0;
 }
 
 }  // namespace

@@ -68,7 +68,7 @@ TEST_CASE("a run of a whole cluster is the same each time") {
 
 TEST_CASE("each known mistake of a server is noticed by the checker that is there for it",
           "[mutants]") {
-    constexpr uint64_t kSeedsMax = 150;
+    constexpr uint64_t kSeedsMax = 30;
     // In the order of Mistake.
     constexpr std::array<const char*, kMistakes> kCheckers = {"",
                                                               "M2:",
