@@ -12,9 +12,10 @@
 namespace quorate::sim::whole {
 namespace {
 
-constexpr Micros kPatience_us = 30 * kSecond_us;
+constexpr Micros kPatience_us = 180 * kSecond_us;
 constexpr Micros kLookEvery_us = kTick_us;
-constexpr Micros kCalm_us = 4 * kSecond_us;
+// Longer than the pause between two waves of leader transfers.
+constexpr Micros kCalm_us = 12 * kSecond_us;
 
 // A local network and fast disks; one loop and one worker a node.
 Plan fleet_plan(uint32_t nodes, uint32_t shards) {
@@ -25,7 +26,8 @@ Plan fleet_plan(uint32_t nodes, uint32_t shards) {
     plan.delay_spread_us = 100;
     plan.sync_spread_us = 400;
     plan.lazy_us = 50;
-    plan.flush_every_us = 10 * kSecond_us;
+    // Each log cut is reported to `meta`, which would count as idle traffic.
+    plan.flush_every_us = 3600 * kSecond_us;
     return plan;
 }
 

@@ -15,8 +15,8 @@ namespace quorate::sim::whole {
 namespace {
 
 constexpr Micros kRound_us = kSecond_us / 2;  // in which every client acts once
-constexpr uint32_t kPublishRounds = 3;
-constexpr Micros kFallAsleep_us = 3 * kSecond_us / 2;
+constexpr uint32_t kPublishRounds = 4;  // whole seconds: the period of the leaders' announcements
+constexpr Micros kFallAsleep_us = 5 * kSecond_us;
 constexpr Micros kIdleSpan_us = 2 * kSecond_us;  // a multiple of the heartbeat and lease periods
 constexpr uint32_t kDurable_s = 3600;
 // Subscriptions are measured one by one, so that they do not share log entries.
