@@ -14,6 +14,7 @@ import resource
 import shutil
 import subprocess
 import sys
+import threading
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -231,7 +232,9 @@ def suite_style(log):
 
 
 def suite_lint(log):
-    if not configure(log, BUILD, RELEASE_OPTIONS):
+    # In the background the build directory is configured already, and in use.
+    in_background = threading.current_thread() is not threading.main_thread()
+    if not in_background and not configure(log, BUILD, RELEASE_OPTIONS):
         return Tally(failed=1, note="does not configure")
     tally = reported(log, ["/usr/bin/python3", "tests/lint/lint.py", "-j", JOBS, "--build", BUILD])
     tally.add(reported(log, ["/usr/bin/python3", "tests/lint/lint_test.py"]))
@@ -481,12 +484,38 @@ BY_NAME_ONLY = {"attacks", "clean-root", "search"}
 LEFT_OUT = set(os.environ.get("QUORATE_SKIP", "").split())
 
 
+def run_suite(name):
+    started, used = time.monotonic(), processor_seconds()
+    log = Log(name)
+    tally = SUITES[name](log)
+    note = f" ({tally.note})" if tally.note else ""
+    where = f", see {os.path.relpath(log.path, ROOT)}" if tally.failed else ""
+    took = (f"{time.monotonic() - started:.0f} s, {log.build_seconds:.0f} of them to build, "
+            f"{processor_seconds() - used:.0f} of processor")
+    print(f"{name}: {tally}{note}, {took}{where}", flush=True)
+    return log, tally
+
+
+def run_cluster_beside_lint():
+    """The cluster tests mostly wait, so the linters get the processor time that they leave."""
+    def lint():
+        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), 19)  # children inherit it
+        return run_suite("lint")
+
+    if not build_release(Log("lint")):
+        return [run_suite("lint"), run_suite("cluster")]
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        linted = pool.submit(lint)
+        return [run_suite("cluster"), linted.result()]
+
+
 def main():
     names = sys.argv[1:] or list(SUITES)
     unknown = [name for name in [*names, *sorted(LEFT_OUT)] if name not in SUITES]
     if unknown:
         print(f"unknown suite {unknown[0]}; expected some of: {' '.join(SUITES)}", file=sys.stderr)
         return 2
+    together = not sys.argv[1:] and not {"lint", "cluster"} & LEFT_OUT
     total, failed = Tally(), []
     for name in names:
         if not sys.argv[1:] and name in BY_NAME_ONLY | LEFT_OUT:
@@ -494,17 +523,13 @@ def main():
             print(f"{name}: {Tally(skipped=1)} ({why}: tests/run.sh {name})", flush=True)
             total.skipped += 1
             continue
-        started, used = time.monotonic(), processor_seconds()
-        log = Log(name)
-        tally = SUITES[name](log)
-        note = f" ({tally.note})" if tally.note else ""
-        where = f", see {os.path.relpath(log.path, ROOT)}" if tally.failed else ""
-        took = (f"{time.monotonic() - started:.0f} s, {log.build_seconds:.0f} of them to build, "
-                f"{processor_seconds() - used:.0f} of processor")
-        print(f"{name}: {tally}{note}, {took}{where}", flush=True)
-        total.add(tally)
-        if tally.failed:
-            failed.append(log)
+        if together and name == "lint":
+            continue
+        beside_lint = together and name == "cluster"
+        for log, tally in run_cluster_beside_lint() if beside_lint else [run_suite(name)]:
+            total.add(tally)
+            if tally.failed:
+                failed.append(log)
     for log in failed:
         print("\n".join([f"{os.path.basename(log.path)}:", *failures(log.path)]), flush=True)
     print(total, flush=True)

@@ -55,7 +55,7 @@ Violation witness_from_before_the_publish() {
     scene.gate.complete(first, scene.answers);
     if (scene.gate.wants_round()) return "a round while a witness may still come";
     scene.gate.complete(second, scene.answers);
-    if (const Violation found = scene.verdict(); found != Violation()) return found;
+    if (const Violation found = scene.verdict(); !found.empty()) return found;
     if (!scene.gate.wants_round()) return "no round for what completed without a witness";
     return {};
 }
