@@ -8,6 +8,9 @@ set(etc "${prefix}/etc")
 if(prefix STREQUAL "/usr")
     set(etc /etc)
 endif()
+# Installations from one build directory may run at once, and each stages its own paths.
+string(RANDOM LENGTH 12 suffix)
+string(APPEND stage "-${suffix}")
 file(MAKE_DIRECTORY "${stage}")
 
 # Stages a file of deploy/debian, which is written for /usr and /etc, with this prefix's paths.
@@ -46,5 +49,4 @@ endif()
 if(NOT EXISTS "$ENV{DESTDIR}${etc}/logrotate.d/quorate")
     file(INSTALL "${stage}/logrotate" DESTINATION "${etc}/logrotate.d" RENAME quorate)
 endif()
-# It may belong to root, and would then block the next cpack.
 file(REMOVE_RECURSE "${stage}")

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """`cmake --install` below a prefix: the files, the paths in them, the manual and the examples."""
 
+import concurrent.futures
 import gzip
 import os
 import pathlib
@@ -32,6 +33,17 @@ class Install(unittest.TestCase):
         self.assertEqual([each for each in files if not each.startswith(f"{self.prefix}/")], [])
         self.assertIn(f"ExecStart={self.program} --config {self.prefix}/etc/quorate/quorate.yaml\n",
                       (self.prefix / "lib/systemd/system/quorate.service").read_text())
+
+    def test_installations_at_the_same_time_keep_their_own_paths(self):
+        def unit_of(prefix):
+            output("cmake", "--install", BUILD, "--prefix", prefix)
+            return (prefix / "lib/systemd/system/quorate.service").read_text()
+
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        prefixes = [folder / name for name in "abcd"]
+        with concurrent.futures.ThreadPoolExecutor(len(prefixes)) as pool:
+            for prefix, unit in zip(prefixes, pool.map(unit_of, prefixes)):
+                self.assertIn(f"ExecStart={prefix}/bin/quorate ", unit)
 
     def test_a_second_installation_keeps_an_edited_configuration(self):
         config = self.prefix / "etc/quorate/quorate.yaml"
