@@ -175,7 +175,7 @@ void Group::retire() {
     machine_.unloaded();
 }
 
-bool Group::collect(storage::LogBatch& batch, bool hold) {
+bool Group::collect(storage::LogBatch& batch, bool hold, std::size_t& follower_bytes) {
     touched_ = false;
     if (health() != GroupHealth::Sound) return false;
     update_role();
@@ -185,7 +185,8 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
         if (check_due()) settle_check();
     }
     tell_state();
-    Result<raft::Ready> taken = raft_->ready();
+    const bool rationed = raft_->role() != raft::Role::Leader && !options_.tell_commits;
+    Result<raft::Ready> taken = raft_->ready(rationed ? follower_bytes : SIZE_MAX);
     if (!taken) {
         const bool forgot = taken.error().code == ErrorCode::Stale;
         fail(forgot ? GroupHealth::Amnesic : GroupHealth::Failed, taken.error().message);
@@ -195,6 +196,8 @@ bool Group::collect(storage::LogBatch& batch, bool hold) {
     show_following();  // before a vote can leave
     send(ready.messages);
     committed_ = std::move(ready.committed);
+    for (std::size_t i = 0; rationed && i < committed_.size(); ++i)
+        follower_bytes -= std::min(follower_bytes, committed_[i].data.size());
     take_reads(ready);
     for (const raft::TransferId ended : ready.transfers_ended) {
         sources_.erase(ended);

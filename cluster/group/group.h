@@ -307,7 +307,8 @@ class Group {
     void widen_round();
     // Seals the gathered commands (unless `hold`) and takes Ready: fills `batch`, sends, keeps what
     // waits for the disk. True when `batch` now holds a write of this group.
-    bool collect(storage::LogBatch& batch, bool hold);
+    // A follower of a shard takes committed entries only within `follower_bytes`, and lowers it.
+    bool collect(storage::LogBatch& batch, bool hold, std::size_t& follower_bytes);
     // Deferred commands do not count.
     [[nodiscard]] bool has_pending() const {
         return !deferred_until_ && (!pending_.empty() || !sealed_.empty());

@@ -13,6 +13,9 @@ namespace {
 constexpr std::chrono::milliseconds kNarrowRound{10};
 // So long before their time is up, deferred commands join the log request of any other group.
 constexpr std::chrono::milliseconds kDeferredJoin{20};
+// Of entries that all followers of shards apply in one turn. A node that returns has a backlog in
+// each of them, and `meta`, the leases and the shards that it leads must not wait for all of it.
+constexpr std::size_t kFollowerApplyBytes = std::size_t{128} << 10U;
 
 }  // namespace
 
@@ -190,12 +193,13 @@ void GroupRunner::write_log(bool hold) {
     storage::LogRequest request;
     std::vector<Group*> writers;
     bool proposes = false;
+    std::size_t follower_bytes = kFollowerApplyBytes;
     for (Group* group : turn_) {
         const bool pending = group->has_pending();
         if (const auto until = group->deferred_until_)
             deferred_until_ = std::min(*until, deferred_until_.value_or(*until));
         const raft::ReadId round = group->narrow_round();
-        if (group->collect(request.batch, hold)) writers.push_back(group);
+        if (group->collect(request.batch, hold, follower_bytes)) writers.push_back(group);
         if (const raft::ReadId begun = group->narrow_round(); begun > round)
             narrow_rounds_.push_back({group->id(), begun, context_.clock.now() + kNarrowRound});
         if (pending && !group->has_pending()) {

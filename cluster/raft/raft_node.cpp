@@ -133,7 +133,7 @@ bool RaftNode::has_ready() const {
            (!reads_.empty() && reads_.front().id > read_round_);
 }
 
-Result<Ready> RaftNode::ready() {
+Result<Ready> RaftNode::ready(std::size_t apply_bytes) {
     if (role_ == Role::Leader) {
         send_appends();
         send_snapshots();
@@ -141,8 +141,9 @@ Result<Ready> RaftNode::ready() {
     }
     if (failure_) return *failure_;
     Ready ready;
-    if (log_.has_committed()) {
-        Result<std::vector<Entry>> committed = log_.take_committed(options_.apply_bytes_max);
+    if (apply_bytes > 0 && log_.has_committed()) {
+        Result<std::vector<Entry>> committed =
+            log_.take_committed(std::min(apply_bytes, options_.apply_bytes_max));
         if (!committed) return committed.error();
         ready.committed = std::move(*committed);
     }

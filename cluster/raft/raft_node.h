@@ -137,7 +137,8 @@ class RaftNode {
     void wake();
 
     // Everything to be done now; each thing is handed out once. Fails as the reader does.
-    [[nodiscard]] Result<Ready> ready();
+    // `apply_bytes` lowers the option `apply_bytes_max` for this call; 0 hands out no entries.
+    [[nodiscard]] Result<Ready> ready(std::size_t apply_bytes = SIZE_MAX);
     [[nodiscard]] bool has_ready() const;
     // The write of that Ready is durable. Requires: numbers in the order they were handed out.
     void persisted(PersistNumber number);

@@ -59,7 +59,11 @@ class Node final : public cluster::MessageSink, public storage::LogSink {
     [[nodiscard]] Group& group(uint32_t at) { return *runner_->find(GroupId(kFirst + at)); }
     [[nodiscard]] ToyMachine& machine(uint32_t at) { return machines_[at]; }
 
-    bool turn() { return runner_->turn(); }
+    bool turn() {
+        const bool more = runner_->turn();
+        most_applied = std::max(most_applied, runner_->figures().commands_applied);
+        return more;
+    }
     void take(NodeId from, const Packet& packet) {
         if (const auto* beats = std::get_if<Beats>(&packet)) {
             runner_->heard(from, *beats);
@@ -72,6 +76,7 @@ class Node final : public cluster::MessageSink, public storage::LogSink {
     }
 
     std::deque<std::pair<NodeId, Packet>> out;
+    std::size_t most_applied = 0;  // commands in one turn
 
   private:
     void send(GroupId group, raft::Message message) override {
@@ -167,10 +172,10 @@ class Cluster {
         return count([](Node& node, uint32_t group) { return node.group(group).quiescent(); });
     }
     // One more command in each group, applied by every node that runs.
-    void write_everywhere() {
+    void write_everywhere(const std::string& payload = "payload") {
         ++written_;
         for (uint32_t group = 0; group < kGroups; ++group) {
-            const std::string command = ToyMachine::command(1, written_, "payload");
+            const std::string command = ToyMachine::command(1, written_, payload);
             REQUIRE(leader(group)->group(group).propose(command).ok());
         }
         until([&] { return holding() == running() * kGroups; }, kSecond);
@@ -274,4 +279,19 @@ TEST_CASE("a read asks the quicker follower, and the other when that is silent f
     CHECK(read() != quicker);
     cluster.tick(0ms);
     CHECK(confirmed == 3);
+}
+
+TEST_CASE("a node that returns applies its backlog over many short turns") {
+    Cluster cluster;
+    cluster.node(3).stop();
+    cluster.until([&] { return cluster.all_led(); }, 10 * kSecond);
+    for (int round = 0; round < 3; ++round)
+        cluster.write_everywhere(std::string(4096, 'x'));
+    cluster.node(3).start();
+    const auto has_all = [](Node& node, uint32_t group) {
+        return node.machine(group).number(1) == 3;
+    };
+    cluster.until([&] { return cluster.count(has_all) == kNodes * kGroups; }, 10 * kSecond);
+    CHECK(cluster.node(3).most_applied > 0);
+    CHECK(cluster.node(3).most_applied <= 33);  // of 768
 }
