@@ -18,6 +18,7 @@ constexpr std::size_t kLookedATurn = 128;
 const AccessRules AccessDesk::kNone{};
 
 const AccessRules* AccessDesk::acl_of(const Client& client) const {
+    if (client.is_internal()) return nullptr;
     if (rules_ == nullptr || rules_->listeners().empty()) return rules_.get();
     // Without a connection it can neither send nor receive, and a denial would harm its session.
     const ClientTransport* const transport = client.transport();

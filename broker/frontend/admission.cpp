@@ -25,7 +25,9 @@ bool Admission::take(Client& client, std::size_t bytes) {
     if (client.rate.held &&
         loop_.now - client.waits_since(loop_.now) >= loop_.options.publish_timeout)
         client.rate.held = false;
-    if (memory_is_short(client) || !take_rate(client, bytes)) return false;
+    if (memory_is_short(client)) return false;
+    if (client.is_internal()) return true;
+    if (!take_rate(client, bytes)) return false;
     if (!loop_.options.shared.of_publishes() || take_share(client, bytes)) return true;
     return_rate(client, bytes);
     return false;
@@ -57,6 +59,7 @@ bool Admission::take_large(Client& client, std::size_t bytes) {
 
 // The PUBLISH comes again, and shall not count twice.
 void Admission::give_back(Client& client, std::size_t bytes) {
+    if (client.is_internal()) return;
     return_rate(client, bytes);
     if (loop_.options.shared.of_publishes())
         loop_.status.budgets.give_back(loop_.options.shared, share_of(client, bytes));

@@ -6,6 +6,7 @@
 
 #include "broker/auth/key_url.h"
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/internal_client.h"
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -80,6 +81,16 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     if (request.step == AuthenticateRequest::Step::Continue) return end_exchange(client, request);
     if (request.step == AuthenticateRequest::Step::Reauthenticate) {
         return begin_exchange(client, request);
+    }
+    if (const InternalClient* internal = client.internal()) {
+        auto proof = std::make_unique<Proof>();
+        proof->username = internal->user();
+        client.auth.proof = std::move(proof);
+        return {AuthOutcome::Kind::Accepted, mqtt::ReasonCode::Success, {}, internal->user()};
+    }
+    if (request.client_id.starts_with(kInternalClientPrefix)) {
+        return refused(mqtt::ReasonCode::ClientIdentifierNotValid,
+                       "client IDs that begin with $connector/ are reserved for connectors");
     }
     if (const uint8_t away = loop_.status.sends_away.load(std::memory_order_relaxed); away != 0) {
         AuthOutcome outcome = refused(static_cast<mqtt::ReasonCode>(away), "this node is draining");
@@ -490,6 +501,7 @@ void Authenticator::end_withdrawn() {
     for (const auto& client : loop_.clients) {
         if (client == nullptr || client->lifecycle.closed || client->transport() == nullptr)
             continue;
+        if (client->is_internal()) continue;
         const ClientTransport& transport = *client->transport();
         const Proof* const proof = client->auth.proof.get();
         const std::string_view user = proof != nullptr ? proof->username : std::string_view();

@@ -29,6 +29,7 @@
 namespace quorate::broker {
 
 class FrontEnd;
+class InternalClient;
 
 // Names a client across turns: slots are reused, generations are not.
 struct ClientKey {
@@ -125,13 +126,16 @@ class Client : public ChannelHost {
         LoopTime held_since{0};  // see RateState::held
     };
 
-    Client(FrontEnd& front_end, ClientKey key);
+    Client(FrontEnd& front_end, ClientKey key, bool internal = false);
 
     [[nodiscard]] Channel& channel() { return channel_; }
     [[nodiscard]] const Channel& channel() const { return channel_; }
     // Null when the connection is gone and only the session's end is awaited.
     [[nodiscard]] ClientTransport* transport() const { return transport_; }
     void set_transport(ClientTransport* bound) { transport_ = bound; }
+    [[nodiscard]] bool is_internal() const { return internal_; }
+    // Its transport, if it is internal and has one.
+    [[nodiscard]] InternalClient* internal() const;
     [[nodiscard]] ClientKey key() const { return key_; }
     [[nodiscard]] uint32_t slot() const { return key_.slot; }
     [[nodiscard]] LoopTime opened_at() const { return opened_at_; }
@@ -188,6 +192,7 @@ class Client : public ChannelHost {
     void on_backlog(DropCause cause) override;
     void on_evicted(DropCause cause, uint64_t lost) override;
     void on_sent(const mqtt::PublishFields& publish) override;
+    void on_direct(const DirectMessage& message) override;
     bool may_receive(std::string_view topic) override;
     void on_filter_refused(std::string_view filter) override;
 
@@ -202,7 +207,8 @@ class Client : public ChannelHost {
     LifecycleState lifecycle;
 
   private:
-    bool has_will_ = false;
+    bool has_will_ : 1 = false;
+    bool internal_ : 1 = false;
     uint8_t lone_pubacks_ = 0;  // in a row, each read alone; see weigh_input()
     FrontEnd& front_end_;
     ClientTransport* transport_ = nullptr;

@@ -5,6 +5,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
 #include "broker/mqtt/bridge_state.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
 namespace {
@@ -18,6 +19,24 @@ LoopTime loop_time(std::chrono::nanoseconds time) {
 
 Client& client_of(const Connection& connection) {
     return *static_cast<Client*>(connection.user());
+}
+
+// What protects subscribers still applies; what restrains clients does not.
+ChannelLimits internal_limits(const ChannelLimits& of_clients) {
+    ChannelLimits limits;
+    limits.decode = of_clients.decode;
+    limits.decode.client_id_bytes_max = UINT16_MAX;
+    limits.decode.filters_per_packet_max = UINT16_MAX;
+    // Room for those that a dead letter or a bridge adds.
+    limits.decode.properties.user_properties_max += 8;
+    limits.decode.properties.user_property_bytes_max += 128U << 10U;
+    limits.max_packet_size = mqtt::kPacketSizeMax;
+    limits.max_output_bytes = of_clients.max_output_bytes;
+    limits.receive_maximum = UINT16_MAX;
+    limits.max_inflight_out = UINT16_MAX;
+    limits.max_keep_alive = {};
+    limits.session_expiry_max = kExpiryNever;
+    return limits;
 }
 
 }  // namespace
@@ -53,6 +72,8 @@ void FrontEnd::add_listener(std::unique_ptr<Listener> listener) {
 void FrontEnd::reconfigure(const FrontEndOptions& options) {
     loop_.options = options;
     loop_.channels.limits = options.limits;
+    internal_context_.limits = internal_limits(options.limits);
+    internal_context_.direct = true;
     update_packet_limit();
     // Below what makes a channel wait: told earlier, it would only ask again.
     const auto low_water = std::min<uint64_t>(kLowWater, options.limits.max_output_bytes / 2);
@@ -103,11 +124,14 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         return {PublishVerdict::Kind::Busy, {}};
     InboundPublish stamped = publish;
     std::string place;
-    if (loop_.options.content != nullptr) [[unlikely]] {
+    if (loop_.options.content != nullptr &&
+        (!client.is_internal() || client.internal()->obeys_content_rules())) [[unlikely]] {
         const ContentOutcome outcome = access_.judge_content(client, stamped.message, place);
         if (!outcome.goes_on) return access_.refuse(client, publish, outcome.reason);
     }
     stamped.message.publisher = client.publisher();
+    if (loop_.options.origin_filters != nullptr) [[unlikely]]
+        stamp_origin(client, stamped.message);
     admission_.limit_expiry(stamped.message);
     if (stamped.message.retain && !stamped.message.payload.empty()) {
         const std::string_view id = client.channel().client_id();
@@ -120,6 +144,19 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     if (verdict.kind == PublishVerdict::Kind::Busy) admission_.await_credit(client, bytes);
     if (verdict.kind == PublishVerdict::Kind::Done) loop_.note_ack(publish.message.qos, loop_.now);
     return verdict;
+}
+
+void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
+    bool wanted = false;
+    loop_.options.origin_filters->match(message.topic, [&wanted](bool) { wanted = true; });
+    if (!wanted) return;
+    const auto since_epoch = std::chrono::duration_cast<std::chrono::microseconds>(
+        std::chrono::system_clock::now().time_since_epoch());
+    const Proof* proof = client.auth.proof.get();
+    origin_.clear();
+    mqtt::encode_origin(origin_, {static_cast<uint64_t>(since_epoch.count()), client.client_id(),
+                                  proof != nullptr ? proof->username : std::string_view()});
+    message.origin = origin_;
 }
 
 PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& publish) {
@@ -159,6 +196,18 @@ Client& FrontEnd::open(ClientTransport& transport) {
     auto made = std::make_unique<Client>(*this, take_slot());
     made->set_transport(&transport);
     return add(std::move(made));
+}
+
+void FrontEnd::open_internal(std::unique_ptr<InternalClient> transport) {
+    const ClientKey key = take_slot();
+    clients_[key.slot] = std::make_unique<Client>(*this, key, true);
+    clients_[key.slot]->set_transport(transport.get());
+    internal_.emplace_back(key, std::move(transport));
+}
+
+void FrontEnd::serve_internal() {
+    std::erase_if(internal_,
+                  [this](const auto& each) { return !each.second->work(*loop_.find(each.first)); });
 }
 
 std::size_t FrontEnd::on_input(Client& client, ByteView bytes) {
@@ -220,7 +269,7 @@ void FrontEnd::close(Client& client, const CloseCause& cause) {
 
 void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
     if (reason == mqtt::ReasonCode::QuotaExceeded) admission_.note_session_refused(client);
-    if (mqtt::is_failure(reason)) return;
+    if (mqtt::is_failure(reason) || client.is_internal()) return;
     admission_.leave_unauthenticated(client);
     loop_.metrics.add<Metric::Connects>(ConnectResult::Accepted);
     loop_.metrics.observe<Metric::ConnectDuration>(
@@ -256,7 +305,7 @@ void FrontEnd::forget_if_over(Client& client) {
     tracer_.end_spans(client);
     over_.push_back(std::move(clients_[slot]));
     free_slots_.push_back(slot);
-    --client_count_;
+    if (!client.is_internal()) --client_count_;
 }
 
 void FrontEnd::on_open(Connection& connection) {
@@ -304,7 +353,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
 
 void FrontEnd::disconnect_all(mqtt::ReasonCode reason, const char* text) {
     for (const auto& client : clients_) {
-        if (client == nullptr) continue;
+        if (client == nullptr || client->is_internal()) continue;
         client->channel().disconnect(reason, text, loop_.options.server_reference);
     }
 }
@@ -313,7 +362,7 @@ void FrontEnd::disconnect_some(std::size_t count, mqtt::ReasonCode reason, const
     for (std::size_t looked = 0; looked < clients_.size() && count > 0; ++looked) {
         if (next_away_ >= clients_.size()) next_away_ = 0;
         Client* client = clients_[next_away_++].get();
-        if (client == nullptr || client->lifecycle.closed) continue;
+        if (client == nullptr || client->lifecycle.closed || client->is_internal()) continue;
         client->channel().disconnect(reason, text, loop_.options.server_reference);
         --count;
     }
@@ -351,6 +400,7 @@ void FrontEnd::receive() {
 }
 
 void FrontEnd::end_turn() {
+    if (!internal_.empty()) serve_internal();
     if (!loop_.ending.empty()) end_noted();
     pacer_.release_due();
     memory_queues_.end_turn();

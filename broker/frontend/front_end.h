@@ -20,6 +20,7 @@
 
 #include "broker/frontend/authenticator.h"
 #include "broker/frontend/front_end_metrics.h"
+#include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
@@ -43,6 +44,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
 
     // A client on any transport, which must stay valid until on_transport_closed().
     [[nodiscard]] Client& open(ClientTransport& transport);
+    // It does not count among clients(), and a drain leaves it connected.
+    void open_internal(std::unique_ptr<InternalClient> transport);
     // Returns how many bytes were consumed; the transport presents the rest again. Not empty.
     [[nodiscard]] std::size_t on_input(Client& client, ByteView bytes);
     // Answers ClientTransport::await_drain().
@@ -58,6 +61,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // All slots are below it.
     [[nodiscard]] uint32_t slots() const { return static_cast<uint32_t>(clients_.size()); }
     [[nodiscard]] ChannelContext& channel_context() { return loop_.channels; }
+    [[nodiscard]] ChannelContext& internal_context() { return internal_context_; }
     [[nodiscard]] Admission& admission() { return admission_; }
     [[nodiscard]] Authenticator& authenticator() { return authenticator_; }
     [[nodiscard]] AccessDesk& access() { return access_; }
@@ -156,6 +160,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Puts a new client into the slot of its key; aborts its transport if it is not admitted.
     Client& add(std::unique_ptr<Client> made);
     void update_packet_limit();
+    void stamp_origin(const Client& client, mqtt::MessageView& message);
+    void serve_internal();
     void end_turn();
     void end_noted();
     void watch_deadline(Client& client);
@@ -185,6 +191,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     LoopReporter reporter_;
     std::vector<std::unique_ptr<Listener>> listeners_;
 
+    ChannelContext internal_context_;
+    std::vector<std::pair<ClientKey, std::unique_ptr<InternalClient>>> internal_;
+    std::string origin_;  // of the publish at hand
     ClientTable clients_;
     std::vector<uint32_t> free_slots_;
     std::size_t next_away_ = 0;  // the slot that disconnect_some() goes on with

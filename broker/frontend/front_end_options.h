@@ -22,6 +22,7 @@
 #include "broker/tracing/span_exporter.h"
 #include "broker/tracing/trace_hub.h"
 #include "proto/base/environment.h"
+#include "proto/mqtt/filter_tree.h"
 
 namespace quorate::broker {
 
@@ -72,6 +73,8 @@ struct FrontEndOptions {
     std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
     std::function<void(const std::string& user, SecretText password)> rehash;
+    // Messages of these topics carry their origin, for connectors. Null: none does.
+    std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters;
     TraceOptions traces;
     bool stamps = false;  // messages may be given the time of day; not in simulations
     std::vector<std::string> listener_urls;  // by listener

@@ -159,6 +159,16 @@ void SessionDesk::flush_acks(Client& client) {
     if (client.session.acks_staged) send_acks(client);
 }
 
+bool SessionDesk::fence(Client& client, uint64_t token) {
+    flush_acks(client);
+    if (client.session.acks_staged || deferred_.contains(client.session.shard)) return false;
+    const uint64_t operation = begin(client, Acking{{}, token});
+    const cluster::Ack empty{client.session.id, client.session.epoch, {}};
+    if (loop_.port->command(client.session.shard, operation, empty)) return true;
+    operations_.erase(operation);
+    return false;
+}
+
 void SessionDesk::send_acks(Client& client, bool may_wait) {
     cluster::Ack body;
     body.session = client.session.id;

@@ -47,6 +47,13 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
     }
 }
 
+// A repeated command is answered Duplicate whatever it did at first.
+FenceResult fence_result(cluster::AnswerCode code, cluster::LoopPort& port) {
+    if (!applied(code)) return FenceResult::Superseded;
+    return code == cluster::AnswerCode::Applied && port.may_accept() ? FenceResult::Current
+                                                                     : FenceResult::Unknown;
+}
+
 bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView& will) {
     if (!is_own_state(will.topic, will.payload, client.client_id()))
         return access.may_leave_will(client, will);
@@ -103,12 +110,14 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.identity = request.identity;
     body.protocol_version = request.version;
     body.clean_start = request.clean_start;
-    body.no_new = front_end_.admission().sessions_full(request.identity);
+    const InternalClient* const internal = client.internal();
+    body.no_new = internal == nullptr && front_end_.admission().sessions_full(request.identity);
     body.adopts = loop_.mode->adopts_sessions();
     body.session_expiry_s = request.session_expiry_seconds;
     body.receive_maximum = request.window;
     body.connection = client.ref();
-    body.queue_limits = front_end_.memory_queues().apply_rules(client);
+    body.queue_limits = internal != nullptr ? internal->queue_limits()
+                                            : front_end_.memory_queues().apply_rules(client);
     std::string will;
     if (has_will && content.goes_on) {
         message.publisher = client.publisher();
@@ -118,7 +127,7 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
         client.transport()->add_credentials(origin);
         const std::string author =
             will_author(client.principal(), origin, request.will->message, message.topic);
-        message.author = author;
+        if (internal == nullptr) message.author = author;
         front_end_.admission().limit_expiry(message);
         mqtt::encode_message(will, message);
         body.will = cluster::WillRequest{will, request.will->delay_seconds};
@@ -173,6 +182,8 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
     }
     if (client.session.attached && result->will_unfinished) front_end_.order().await_will(client);
     if (mqtt::is_failure(outcome.reason)) outcome.text = attach_refusal(outcome.reason);
+    if (InternalClient* internal = client.internal(); internal && client.session.attached)
+        internal->on_attached(client.session.shard, *result);
     client.channel().on_attached(loop_.now, outcome);
     front_end_.attached(client, outcome.reason);
     if (client.session.durable && client.session.attached) {
@@ -355,6 +366,11 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
     if (std::holds_alternative<Detaching>(operation.kind)) {
         client->session.detaching = false;
         front_end_.detached(*client);
+        return true;
+    }
+    if (const auto* acking = std::get_if<Acking>(&operation.kind); acking && acking->fence != 0) {
+        if (InternalClient* internal = client->internal())
+            internal->on_fenced(acking->fence, fence_result(answer.code, *loop_.port));
         return true;
     }
     if (const auto* putting = std::get_if<Putting>(&operation.kind)) {

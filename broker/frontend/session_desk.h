@@ -33,6 +33,9 @@ class SessionDesk {
     void forget(Client& client, PacketId packet_id);
     void acknowledge(Client& client, MessageNumber number, AckKind kind);
     void window_open(Client& client);
+    // Commits the acknowledgements of an internal client, even none, and answers by
+    // InternalClient::on_fenced(). False: the lane is full.
+    [[nodiscard]] bool fence(Client& client, uint64_t token);
     // Before an Unsubscribe, which gives what is unacknowledged back to shared groups.
     void flush_acks(Client& client);
     // Its Detached has not left yet: a stop has to wait for it, or the will would be published.
@@ -82,6 +85,7 @@ class SessionDesk {
     };
     struct Acking {
         std::vector<MessageNumber> pubrecs;
+        uint64_t fence = 0;
     };
     struct Operation {
         ClientKey client;

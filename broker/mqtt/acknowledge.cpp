@@ -32,6 +32,16 @@ Channel::Step Channel::on_ack(const mqtt::Frame& frame) {
     return Step::Done;
 }
 
+void Channel::on_direct_acks(LoopTime now, std::span<const mqtt::Ack> acks) {
+    for (const mqtt::Ack& ack : acks) {
+        if (state_ != State::Connected) return;
+        if (ack.type == PacketType::Puback) on_puback(ack);
+        if (ack.type == PacketType::Pubrec) on_pubrec(ack);
+        if (ack.type == PacketType::Pubcomp) on_pubcomp(ack);
+    }
+    after_acks(now);
+}
+
 // An identifier that is not in use names a message of an earlier connection or one that is done:
 // nothing to do, and no error (§4.3.2).
 void Channel::on_puback(const mqtt::Ack& ack) {

@@ -127,6 +127,8 @@ class Channel {
     // True when on_bytes() left whole packets that will be taken: those behind a CONNECT that is
     // not answered yet, or behind a PUBLISH that waits.
     [[nodiscard]] bool has_packets_left() const { return stalled_ && unread_ != 0 && !ended(); }
+    // PUBACK, PUBREC and PUBCOMP of a client inside the process. They pass any input that waits.
+    void on_direct_acks(LoopTime now, std::span<const mqtt::Ack> acks);
     void on_transport_closed(LoopTime now);
     // output_bytes() fell below max_output_bytes (or to 0): send what was kept pending.
     void on_output_drained(LoopTime now);

@@ -55,7 +55,12 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     fields.dup = delivery.dup;
     fields.packet_id = id;
     fields.subscription_ids = delivery.subscription_ids;
-    if (!write(fields)) return withhold(delivery, AckKind::TooLarge);  // [MQTT-3.1.2-25]
+    if (context_.direct) [[unlikely]] {
+        host_.on_direct(
+            {delivery.message, fields.qos, fields.retain, delivery.number, id, delivery.dup});
+    } else if (!write(fields)) {
+        return withhold(delivery, AckKind::TooLarge);  // [MQTT-3.1.2-25]
+    }
     if (delivery.dup) ++context_.counters.redeliveries;
     fly(number, slot_of(fields.qos), delivery.shared_ticket, delivery.packet_id);
     return DeliverResult::Sent;
@@ -149,6 +154,10 @@ bool Channel::write(mqtt::PublishFields& fields) {
 
 // As write(), by copying what another receiver's offer has encoded where that is the same packet.
 bool Channel::write_offer(const Offer& offer, PacketId id) {
+    if (context_.direct) [[unlikely]] {
+        host_.on_direct({offer.message, offer.qos, offer.retain, MessageNumber(), id});
+        return true;
+    }
     const bool same_for_all = version_ != ProtocolVersion::V5 ||
                               (offer.subscription_ids.empty() && client_alias_max_ == 0);
     if (offer.cache == nullptr || !same_for_all) {

@@ -190,6 +190,16 @@ enum class AckKind : uint8_t {
     UnackedQos2,  // shared only, when the connection ends: sent, QoS 2, not completed
 };
 
+// A message for a client inside the process; see ChannelContext::direct.
+struct DirectMessage {
+    const mqtt::MessageView* message = nullptr;
+    mqtt::QoS qos = mqtt::QoS::AtMostOnce;
+    bool retain = false;
+    MessageNumber number{};  // 0 at QoS 0
+    PacketId packet_id{};
+    bool dup = false;
+};
+
 class ChannelHost {
   public:
     virtual ~ChannelHost() = default;
@@ -252,6 +262,8 @@ class ChannelHost {
     virtual void on_evicted(DropCause /*cause*/, uint64_t /*lost*/) {}
     // A PUBLISH was written; told while ChannelContext::traced, and of one with a stamp.
     virtual void on_sent(const mqtt::PublishFields& /*publish*/) {}
+    // In place of a PUBLISH in the output.
+    virtual void on_direct(const DirectMessage& /*message*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
     [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }
     // A filter of a SUBSCRIBE breaks a limit and is not passed on.

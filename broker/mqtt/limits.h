@@ -125,6 +125,8 @@ struct ChannelContext {
     uint64_t burst_bytes_max = UINT64_MAX;
     // Somebody traces: hosts are told of each PUBLISH that leaves.
     bool traced = false;
+    // The clients are inside the process: messages go to ChannelHost::on_direct().
+    bool direct = false;
     // Scratch of one event, never read after it: kept here so that hot paths allocate nothing.
     std::string scratch;
     mqtt::Subscribe subscribe;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <utility>
 
 #include <unistd.h>
@@ -19,6 +20,8 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::chrono::milliseconds kInterruptLook{50};
+constexpr std::chrono::milliseconds kConnectorsLook{5};
+constexpr std::chrono::seconds kConnectorsWait{5};
 constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
 int exit_code_of(const Error& error) {
@@ -76,10 +79,11 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     node_.status.users = cluster_->tally();
     if (auto failure = failure_of(2, open_security(carried))) return failure;
     if (auto failure = failure_of(2, open_spans())) return failure;
+    open_connectors();
     reconfigurer_.emplace(
-        node_,
-        Reconfigurer::Parts{*cluster_, loops_, listeners_, *credentials_, *acl_, messages_,
-                            will_rights_, audit_, spans_.get(), admin_, sources_, carried_.held});
+        node_, Reconfigurer::Parts{*cluster_, loops_, listeners_, *credentials_, *acl_, messages_,
+                                   will_rights_, audit_, spans_.get(), admin_, sources_,
+                                   carried_.held, *connectors_});
     loops_.open(*cluster_, reconfigurer_->loop_options(), *acl_);
     drainer_.emplace(node_, *cluster_, loops_);
     drainer_->follow_wish();  // a drained node serves nobody after a restart either
@@ -92,11 +96,44 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     if (auto failure = failure_of(1, open_admin())) return failure;
     loops_.start();
     reconfigurer_->follow_rights();  // from now on the cluster waits for it
+    // A node that rejoins has stored its file before, and another one may have a newer file.
+    if (carried == nullptr) {
+        if (auto failure = failure_of(2, reconfigurer_->load_connectors(node_.config)))
+            return failure;
+        if (!node_.config.connectors.text.empty()) await_connectors(interrupted);
+    }
     health_.set_serving(cluster_.get());
     for (const std::string& url : listeners())
         node_.log.info({"listener_opened", "listening"}, {{"url", url}});
     node_.log.info({"server_ready", "ready"}, {{"after_ms", uptime_ms()}});
     return std::nullopt;
+}
+
+void Broker::open_connectors() {
+    // A standalone node keeps its first name in `meta`, whatever its host is called later.
+    std::string name = node_name(node_.config);
+    if (const auto summary = cluster_->summary(); summary.ok()) {
+        const auto self =
+            std::ranges::find(summary->nodes, summary->self, &cluster::NodeSummary::node);
+        if (self != summary->nodes.end()) name = self->name;
+    }
+    connectors_.emplace(connector::Manager::Parts{
+        *cluster_, loops_.front_ends(), name,
+        std::filesystem::path(sources_.file).parent_path().string(), node_.log.as("connector")});
+    (void)connectors_->follow(cluster_->connectors());
+}
+
+void Broker::await_connectors(const std::function<bool()>& interrupted) {
+    const auto deadline = node_.clock.now() + kConnectorsWait;
+    while (!connectors_->settled() && node_.clock.now() < deadline && !interrupted()) {
+        std::this_thread::sleep_for(kConnectorsLook);
+        reconfigurer_->follow_rights();
+    }
+}
+
+std::string Broker::metrics_page() {
+    const bool serving = health_.serving() != nullptr;
+    return collector_.metrics_page() + (serving ? connectors_->metrics_page() : std::string());
 }
 
 void Broker::log_starting() const {
@@ -297,7 +334,7 @@ Status Broker::open_http() {
     options.reserved_descriptors = node_.config.limits.fd_reserve / 2;
     HttpEndpointOptions endpoint;
     endpoint.header_bytes_max = node_.config.limits.http_header.value;
-    endpoint.metrics_text = [this] { return collector_.metrics_page(); };
+    endpoint.metrics_text = [this] { return metrics_page(); };
     endpoint.groups_text = [this] { return collector_.groups_page(); };
     endpoint.readiness = [this] { return health_.readiness(); };
     endpoint.alive = [this] { return health_.alive(); };
@@ -332,7 +369,7 @@ void Broker::open_inspector() {
     }
     inspector_ = std::make_unique<Inspector>(
         Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
-                         node_.metrics, [this] { return collector_.metrics_page(); },
+                         node_.metrics, [this] { return metrics_page(); },
                          fmt::format("quorate {} {} {}\n", node_.build.version,
                                      node_.build.revision, node_.build.compiler),
                          std::move(own)});
@@ -386,6 +423,7 @@ void Broker::stop() {
     if (admin_ != nullptr) admin_->stop();
     if (inspector_ != nullptr) inspector_->stop();
     if (credentials_) credentials_->stop();
+    if (connectors_) connectors_->stop();
     loops_.stop();
     if (cluster_ != nullptr) cluster_->stop();
     if (spans_ != nullptr) spans_->stop();

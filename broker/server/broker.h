@@ -63,6 +63,10 @@ class Broker {
     [[nodiscard]] Status open_spans();
     [[nodiscard]] Status open_security(const CarriedState* carried);
     [[nodiscard]] Status open_http();
+    void open_connectors();
+    // So that a message published after the ready line reaches the connectors of the file.
+    void await_connectors(const std::function<bool()>& interrupted);
+    [[nodiscard]] std::string metrics_page();
     void open_inspector();
     [[nodiscard]] Status open_admin();
     void log_starting() const;
@@ -90,6 +94,7 @@ class Broker {
     std::optional<CredentialStore> credentials_;
     MessageRules messages_;
     MetricsCollector collector_{node_, {health_, loops_, listeners_, audit_, will_rights_}};
+    std::optional<connector::Manager> connectors_;
     std::optional<Drainer> drainer_;
     std::optional<Reconfigurer> reconfigurer_;
     std::unique_ptr<HttpServer> http_;

@@ -145,6 +145,13 @@ ReloadOutcome Reconfigurer::reload_files(Config& config) {
     node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::Content, content ? 0 : 1);
     note(content, "the content rules");
     note(parts_.messages.reload_queue_rules(config, node_.config, node_.log), "the queue rules");
+    if (const Status loaded = load_connectors(config); !loaded.ok()) {
+        outcome.problems.push_back(loaded.error().message);
+        node_.log.error(
+            {"connectors_reload_failed", "connector reload failed; keeping the previous ones"},
+            {{"error", loaded.error().message}});
+        config.connectors = node_.config.connectors;
+    }
     return outcome;
 }
 
@@ -178,17 +185,27 @@ bool Reconfigurer::use_rules() {
 void Reconfigurer::follow_rights() {
     const auto users = parts_.cluster.users();
     const auto rules = parts_.cluster.rules();
-    if (parts_.credentials.refresh()) apply_limits();
+    const auto connectors = parts_.cluster.connectors();
+    const bool new_origins = parts_.connectors.follow(connectors);
+    if (parts_.credentials.refresh() || new_origins) apply_limits();
     parts_.credentials.resume_clients();
     if (parts_.acl.take_cluster_rules() && use_rules()) {
         node_.log.info({"cluster_acl_changed", "cluster ACL rules changed"},
                        {{"lists", parts_.acl.cluster_rules()->size()}});
     }
-    if (rules == nullptr || (users == obeyed_users_ && rules == obeyed_rules_)) return;
+    const bool obeyed =
+        users == obeyed_users_ && rules == obeyed_rules_ && connectors == obeyed_connectors_;
+    if (rules == nullptr || obeyed) return;
     if (!parts_.loops.loops_are_through()) return;
     obeyed_users_ = users;
     obeyed_rules_ = rules;
-    parts_.cluster.obey(users, rules);
+    obeyed_connectors_ = connectors;
+    parts_.connectors.run_them();
+    parts_.cluster.obey(users, rules, connectors);
+}
+
+Status Reconfigurer::load_connectors(const Config& config) {
+    return parts_.connectors.load_file({config.connectors.text, config.connectors.file, true});
 }
 
 void Reconfigurer::note_will_rights() {
@@ -204,6 +221,7 @@ void Reconfigurer::note_will_rights() {
 FrontEndOptions Reconfigurer::loop_options() const {
     FrontEndOptions options = front_end_options(node_.config, loop_count(node_.config));
     options.stamps = true;
+    options.origin_filters = parts_.connectors.origin_filters();
     options.auth = parts_.credentials.credentials().files.chain;
     options.bans = parts_.credentials.bans();
     for (const ScramHash hash : kScramHashes) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/config/yaml_loader.h"
+#include "broker/connector/runtime/manager.h"
 #include "broker/security/will_rights.h"
 #include "broker/server/listener_set.h"
 
@@ -30,6 +31,7 @@ class Reconfigurer {
         const std::unique_ptr<AdminServer>& admin;  // opened later, if at all
         const ConfigSources& sources;
         HeldOptions& held;
+        connector::Manager& connectors;
     };
     Reconfigurer(NodeContext& node, const Parts& parts)
         : node_(node), parts_(parts), snapshot_{node.config, parts.held} {}
@@ -40,6 +42,7 @@ class Reconfigurer {
     // Takes all that the cluster says of users and their rights, and tells it when every loop goes
     // by it.
     void follow_rights();
+    [[nodiscard]] Status load_connectors(const Config& config);
     // Fills in those functions of `facts` that change or read the configuration.
     void add_orders(OwnFacts& facts);
     void follow_orders();
@@ -66,6 +69,7 @@ class Reconfigurer {
     // What Cluster::obey() was told last.
     std::shared_ptr<const cluster::MetaUsers> obeyed_users_;
     std::shared_ptr<const cluster::MetaRules> obeyed_rules_;
+    std::shared_ptr<const cluster::MetaTexts> obeyed_connectors_;
     std::mutex mutex_;
     std::vector<Task> orders_;  // guarded by mutex_
     ConfigSnapshot snapshot_;   // the same

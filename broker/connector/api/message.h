@@ -1,0 +1,30 @@
+// A message as a connector's session delivers it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "proto/mqtt/message.h"
+
+namespace quorate::broker::connector {
+
+struct Message {
+    // Its place in the queue, which rises and is the same on every redelivery. 0: QoS 0, not
+    // queued.
+    uint64_t number = 0;
+    uint16_t packet_id = 0;  // also the same on every redelivery; 0 at QoS 0
+    bool dup = false;        // an earlier holder may have had it
+    mqtt::Message content;   // its QoS and retain flag are those of the subscription
+    // The next three need SessionPlan::needs_origin. A message without an origin, such as an older
+    // retained one, has the time of this delivery and empty names.
+    uint64_t received_us = 0;  // since the Unix epoch
+    std::string client_id;
+    std::string user;
+
+    [[nodiscard]] std::size_t bytes() const {
+        return content.topic.size() + content.forward.size() + content.payload.size();
+    }
+};
+
+}  // namespace quorate::broker::connector

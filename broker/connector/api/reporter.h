@@ -1,0 +1,37 @@
+// Where a running connector reports its state and counts; status, metrics and the log follow.
+//
+// Thread: the connector's.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+namespace quorate::broker::connector {
+
+enum class Counter : uint8_t {
+    Sent,          // confirmed by the far side
+    Received,      // from the far side, and accepted by the broker
+    Filtered,      // by `where`, or by loop prevention
+    DeadLettered,  // rejected, and published to the dead-letter topic
+    Dropped,       // QoS 0 without room or a connection; what the broker refused for good
+    Retries,       // failed attempts
+    SessionsLost,  // the remote broker had lost the bridge's session
+};
+inline constexpr std::size_t kCounters = 7;
+
+class Reporter {
+  public:
+    virtual ~Reporter() = default;
+
+    virtual void count(Counter counter, uint64_t amount) = 0;
+    // The far side works.
+    virtual void connected() = 0;
+    // It does not, and another attempt follows; counts as a retry. `cause` is for operators and
+    // holds no secret. It may quote the far side: it is shortened and escaped where it is shown.
+    virtual void failed(std::string_view cause) = 0;
+    // A problem that does not stop the connector, such as a rejected message.
+    virtual void warn(std::string_view cause) = 0;
+};
+
+}  // namespace quorate::broker::connector

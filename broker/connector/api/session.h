@@ -1,0 +1,94 @@
+// One attachment of a connector's durable session, as commands and events. It has no I/O, so the
+// simulator can stand in for it. It ends for good when another holder attaches.
+//
+// Thread: the connector's.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <variant>
+
+#include "broker/connector/api/message.h"
+#include "proto/mqtt/types.h"
+
+namespace quorate::broker::connector {
+
+struct SessionInfo {
+    std::string cluster;  // 16 hex digits; a restore draws a new one
+    // "CLUSTER-SHARD-SESSION". With Message::number it names a message for ever.
+    std::string stream;
+    uint64_t epoch = 0;            // rises with each attachment of this stream
+    uint32_t max_packet_size = 0;  // of what publish() takes
+};
+
+enum class Ack : uint8_t {
+    Done,       // QoS 1 is confirmed
+    Received,   // QoS 2 has its PUBREC; answered by Releasable
+    Completed,  // QoS 2 has its PUBCOMP
+    Discarded,  // QoS 1, or QoS 2 before Received: it will not be forwarded
+};
+
+// In the order of the queue. At most SessionPlan::window of QoS 1 and 2 are unacknowledged.
+struct Delivered {
+    Message message;
+};
+// Ack::Received is committed, by this holder or an earlier one: PUBREL may leave.
+struct Releasable {
+    uint16_t packet_id = 0;
+};
+// Everything acknowledged before fence() is committed, this holder was still the current one at
+// that commit, and its node held its lease afterwards. A superseded holder never gets it.
+struct Fenced {
+    uint64_t token = 0;
+};
+// What PUBACK or PUBREC would say. Not sent for QoS 0.
+struct Published {
+    uint64_t token = 0;
+    mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
+};
+// release() is committed.
+struct Released {
+    uint16_t packet_id = 0;
+};
+using SessionEvent = std::variant<Delivered, Releasable, Fenced, Published, Released>;
+
+// Whether a refused publish would be refused again.
+[[nodiscard]] constexpr bool is_permanent(mqtt::ReasonCode reason) {
+    using enum mqtt::ReasonCode;
+    return reason == NotAuthorized || reason == TopicNameInvalid || reason == PacketTooLarge ||
+           reason == PayloadFormatInvalid;
+}
+
+struct Outgoing {
+    mqtt::Message message;
+    uint64_t token = 0;  // the caller's
+    // QoS 2 only. The session holds it until release(), also across holders, and takes another
+    // message with a held ID for a repeat.
+    uint16_t packet_id = 0;
+    bool dup = false;
+    bool dead_letter = false;  // content rules do not apply
+};
+
+// Commands take effect in the order of the calls, except that acknowledgements and fences pass
+// publishes that wait for room.
+class Session {
+  public:
+    static constexpr uint16_t kAllPacketIds = 0;
+    // A caller stops taking input while publish_backlog() is above it.
+    static constexpr std::size_t kPublishBacklogMax = std::size_t{4} << 20U;
+
+    virtual ~Session() = default;
+
+    [[nodiscard]] virtual const SessionInfo& info() const = 0;
+    virtual void acknowledge(uint16_t packet_id, Ack kind) = 0;
+    // Requires: token > 0.
+    virtual void fence(uint64_t token) = 0;
+    virtual void publish(Outgoing outgoing) = 0;
+    // Frees a held QoS 2 ID, or all of them.
+    virtual void release(uint16_t packet_id) = 0;
+    // Bytes given to publish() that the broker has not taken yet.
+    [[nodiscard]] virtual std::size_t publish_backlog() const = 0;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,50 @@
+// Reads connector definitions: the key `connectors` of a YAML document.
+//
+// Thread: any. Errors: InvalidArgument as "FILE:LINE: connector NAME: cause". One mistake refuses
+// the whole text.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/definition/driver.h"
+
+namespace quorate::broker::connector {
+
+inline constexpr std::size_t kConnectorsMax = 256;
+inline constexpr std::size_t kDefinitionBytesMax = std::size_t{128} << 10U;
+inline constexpr uint32_t kPartitionsMax = 16;
+
+struct Definition {
+    Settings settings;
+    std::string kind;
+    // A document with this connector alone, without comments, anchors or merge keys. Equal
+    // definitions have equal texts, and read_definitions() reads it.
+    std::string text;
+    std::shared_ptr<const Driver> driver;
+};
+
+struct DefinitionSource {
+    std::string_view bytes;
+    std::string_view file;  // for messages
+    // It is a node's configuration: other top-level keys are ignored, and it may define nothing.
+    bool configuration = false;
+};
+
+[[nodiscard]] Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
+                                                               std::span<const Kind> kinds);
+
+// The key `tls` of a kind's section. All are names of files.
+struct TlsFiles {
+    std::string ca;  // empty: the system's CAs
+    std::string cert;
+    std::string key;
+};
+// Reads ca, cert and key, and checks that the last two come together.
+[[nodiscard]] TlsFiles read_tls_files(Section& tls);
+
+}  // namespace quorate::broker::connector

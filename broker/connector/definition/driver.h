@@ -1,0 +1,99 @@
+// What a kind of connector implements, and what it is given.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/api/backoff.h"
+#include "broker/connector/api/interrupt.h"
+#include "broker/connector/api/reporter.h"
+#include "broker/connector/api/secrets.h"
+#include "broker/connector/api/session.h"
+#include "broker/connector/definition/section.h"
+#include "broker/connector/template/condition.h"
+#include "cluster/sessions/queue_limits.h"
+
+namespace quorate::broker::connector {
+
+// The keys that every kind has.
+struct Settings {
+    std::string name;
+    std::vector<std::string> nodes;  // that may run it; empty: all
+    uint32_t partitions = 1;
+    cluster::QueueLimits queue;  // of the whole connector; partitions share it evenly
+    bool persist_qos0 = false;
+    std::string dead_letter;  // a topic
+    Condition where;
+    RetrySettings retry;
+};
+
+// No Local and Retain As Published are always set.
+struct Subscription {
+    std::string filter;
+    mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
+    mqtt::RetainHandling retained = mqtt::RetainHandling::DoNotSend;
+};
+
+// What the session needs before the driver runs.
+struct SessionPlan {
+    std::vector<Subscription> subscriptions;
+    uint16_t window = 1;
+    bool needs_origin = false;
+    std::optional<mqtt::Message> will;  // published whenever an attachment ends
+};
+
+// A Session whose other end is on an event loop.
+class SessionLink : public Session {
+  public:
+    // Readable while events wait, and after publish_backlog() has fallen to 0.
+    [[nodiscard]] virtual int fd() const = 0;
+    // Appends the events that wait.
+    virtual void take(std::vector<SessionEvent>& events) = 0;
+    // Commands leave with it; call it before each wait.
+    virtual void flush() = 0;
+};
+
+struct RunContext {
+    const Settings& settings;
+    uint32_t partition;
+    SessionLink& session;
+    const Interrupt& interrupt;  // also requested when the session ends
+    const Secrets& secrets;
+    Reporter& reporter;
+    // Earlier remote_filters() that the definition has dropped.
+    const std::vector<std::string>& retired_filters;
+};
+
+// Immutable. Thread: any, and several at once.
+class Driver {
+  public:
+    virtual ~Driver() = default;
+
+    [[nodiscard]] virtual SessionPlan plan() const = 0;
+    // The far side, for people. No secrets.
+    [[nodiscard]] virtual std::string target() const = 0;
+    // What it subscribes to at the far side.
+    [[nodiscard]] virtual std::vector<std::string> remote_filters() const { return {}; }
+
+    // On a thread of its own. It reconnects by itself and returns within a second of the interrupt.
+    // An earlier return makes the connector attach again.
+    virtual void run(const RunContext& context) const = 0;
+    // Checks the far side without sending data or disturbing a running holder, and says what it
+    // found. Returns within a second of the interrupt.
+    [[nodiscard]] virtual Result<std::string> test(const Secrets& secrets,
+                                                   const Interrupt& interrupt) const = 0;
+};
+
+struct Kind {
+    std::string_view key;  // such as "postgres"
+    // `connector` is the whole definition, so `connector.section(key)` has the kind's own keys. The
+    // result is ignored after a mistake. Null: this build lacks the library.
+    std::unique_ptr<Driver> (*read)(Section& connector, const Settings& settings) = nullptr;
+    std::string_view build_option;
+};
+
+}  // namespace quorate::broker::connector

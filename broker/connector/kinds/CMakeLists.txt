@@ -1,0 +1,8 @@
+quorate_library(quorate_connector_kinds SOURCES kinds.cpp DEPS quorate_connector_definition)
+foreach(kind bridge http kafka modbus postgres)
+    if(TARGET quorate_connector_${kind})
+        string(TOUPPER ${kind} name)
+        target_link_libraries(quorate_connector_kinds PRIVATE quorate_connector_${kind})
+        target_compile_definitions(quorate_connector_kinds PRIVATE QUORATE_HAS_${name})
+    endif()
+endforeach()

@@ -1,0 +1,351 @@
+#include "broker/connector/runtime/loop_client.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "proto/mqtt/origin.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+using mqtt::PacketType;
+using mqtt::QoS;
+using mqtt::ReasonCode;
+
+constexpr auto kVersion = mqtt::ProtocolVersion::V5;
+// Of delivered messages that the connector may hold before the shard stops sending.
+constexpr std::size_t kHeldBytesMax = std::size_t{24} << 20U;
+constexpr std::size_t kUnansweredMax = 4096;
+constexpr std::size_t kPacketsPerTurn = 1024;
+constexpr uint32_t kDeadLetterRoom = 128U << 10U;  // for its properties
+constexpr uint64_t kReleaseAllFence = UINT64_MAX;
+constexpr LoopTime kFenceRetry{20};
+
+std::string connect_packet(const AttachPlan& plan) {
+    std::string properties;
+    mqtt::PropertyWriter writer(properties);
+    if (!plan.remove) writer.four_byte(mqtt::PropertyId::SessionExpiryInterval, kExpiryNever);
+    writer.two_byte(mqtt::PropertyId::ReceiveMaximum, plan.session.window);
+    mqtt::Connect connect;
+    connect.version = kVersion;
+    connect.clean_start = plan.remove;
+    connect.client_id = plan.client_id;
+    connect.properties = mqtt::PropertyView(properties);
+    if (const auto& will = plan.session.will) {
+        connect.will.emplace();
+        connect.will->topic = will->topic;
+        connect.will->payload = will->payload;
+        connect.will->qos = will->qos;
+        connect.will->retain = will->retain;
+    }
+    std::string packet;
+    mqtt::append_connect(packet, connect);
+    return packet;
+}
+
+mqtt::DecodeLimits own_packet_limits() {
+    mqtt::DecodeLimits limits;
+    limits.sender = mqtt::Sender::Server;
+    limits.filters_per_packet_max = UINT16_MAX;
+    return limits;
+}
+
+// The channel would end the session for such a packet, and the next holder would send it again.
+ReasonCode check_publish(std::string_view packet, const mqtt::DecodeLimits& limits) {
+    const mqtt::FrameScan scan = mqtt::scan_frame(as_bytes(packet), mqtt::kPacketSizeMax);
+    if (scan.state != mqtt::FrameScan::State::Complete) return ReasonCode::PayloadFormatInvalid;
+    std::string scratch;
+    mqtt::PublishView view;
+    const mqtt::DecodeResult result = mqtt::decode_publish(
+        kVersion, mqtt::frame_of(as_bytes(packet), scan), limits, scratch, view);
+    if (result.ok()) return ReasonCode::Success;
+    return is_permanent(result.reason) ? result.reason : ReasonCode::PayloadFormatInvalid;
+}
+
+}  // namespace
+
+LoopClient::LoopClient(FrontEnd& front_end, AttachPlan plan, std::shared_ptr<SessionPipe> pipe)
+    : front_end_(front_end),
+      plan_(std::move(plan)),
+      pipe_(std::move(pipe)),
+      input_(connect_packet(plan_)),
+      unacknowledged_(std::size_t{UINT16_MAX} + 1) {}
+
+LoopClient::~LoopClient() {
+    pipe_->on_ended("the event loop has stopped");
+}
+
+void LoopClient::wake() {
+    if (!std::exchange(woken_, true)) front_end_.post([] {});
+}
+
+void LoopClient::end(std::string cause) {
+    pipe_->on_ended(std::move(cause));
+    ending_ = true;
+    wake();
+}
+
+void LoopClient::emit(SessionEvent event) {
+    events_.push_back(std::move(event));
+    wake();
+}
+
+std::byte* LoopClient::prepare(std::size_t size) {
+    output_.resize(size);
+    return reinterpret_cast<std::byte*>(output_.data());
+}
+
+void LoopClient::commit(std::size_t size) {
+    for (ByteView rest = as_bytes(output_).first(size); !rest.empty();) {
+        const mqtt::FrameScan scan = mqtt::scan_frame(rest, mqtt::kPacketSizeMax);
+        ASSERT(scan.state == mqtt::FrameScan::State::Complete, "a channel commits whole packets");
+        on_packet(mqtt::frame_of(rest, scan));
+        rest = rest.subspan(scan.total_size);
+    }
+}
+
+std::size_t LoopClient::output_bytes() const {
+    const std::size_t held = unacknowledged_bytes_ + live_bytes_ + pipe_->live_bytes();
+    return held - std::min(held, kHeldBytesMax);
+}
+
+void LoopClient::resume_reading(bool again) {
+    const bool paused = !std::exchange(reads_, true);
+    if (!paused && !again) return;
+    input_due_ = true;
+    wake();
+}
+
+void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result) {
+    const std::vector<Subscription>& wanted = plan_.session.subscriptions;
+    mqtt::Subscribe subscribe;
+    subscribe.packet_id = PacketId(1);
+    for (const Subscription& each : wanted)
+        subscribe.requests.push_back({each.filter, 0, each.qos, true, true, each.retained});
+    mqtt::Unsubscribe unsubscribe;
+    unsubscribe.packet_id = PacketId(2);
+    for (const cluster::HeldSubscription& held : result.subscriptions) {
+        if (std::ranges::find(wanted, held.filter, &Subscription::filter) == wanted.end())
+            unsubscribe.filters.emplace_back(held.filter);
+    }
+    if (!wanted.empty()) mqtt::append_subscribe(opening_.emplace_back(), kVersion, subscribe);
+    if (!unsubscribe.filters.empty())
+        mqtt::append_unsubscribe(opening_.emplace_back(), kVersion, unsubscribe);
+    subscription_answers_ = opening_.size();
+    if (opening_.empty()) pipe_->on_subscribed();
+    connected_ = true;
+    pipe_->on_attached(
+        {plan_.cluster,
+         fmt::format("{}-{}-{}", plan_.cluster, shard.value(), result.session.value()),
+         result.epoch.value(), front_end_.channel_context().limits.max_packet_size});
+    wake();
+}
+
+void LoopClient::on_message(const DirectMessage& direct) {
+    Message message;
+    message.number = direct.number.value();
+    message.packet_id = direct.packet_id.value();
+    message.dup = direct.dup;
+    mqtt::MessageView content = *direct.message;
+    const auto origin = mqtt::decode_origin(std::exchange(content.origin, {}));
+    content.qos = direct.qos;
+    content.retain = direct.retain;
+    message.content = mqtt::Message(content);
+    if (origin) {
+        message.received_us = origin->received_us;
+        message.client_id = origin->client_id;
+        message.user = origin->user;
+    }
+    if (message.received_us == 0 && plan_.session.needs_origin) {
+        message.received_us = static_cast<uint64_t>(
+            std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
+    }
+    const auto bytes = static_cast<uint32_t>(message.bytes());
+    if (message.number == 0) {
+        live_bytes_ += sizeof(Message) + bytes;
+    } else {
+        unacknowledged_[message.packet_id] = {bytes, direct.qos};
+        unacknowledged_bytes_ += bytes;
+    }
+    emit(Delivered{std::move(message)});
+}
+
+void LoopClient::on_fenced(uint64_t token, FenceResult result) {
+    if (result == FenceResult::Superseded) return end("another node has taken the session");
+    if (result == FenceResult::Unknown) {
+        commands_.fences.push_back(token);
+        fence_at_ = front_end_.now() + kFenceRetry;
+    } else if (token == kReleaseAllFence) {
+        emit(Released{Session::kAllPacketIds});
+    } else {
+        emit(Fenced{token});
+    }
+}
+
+void LoopClient::on_packet(const mqtt::Frame& frame) {
+    const mqtt::DecodeLimits limits = own_packet_limits();
+    mqtt::Connack connack;
+    mqtt::Disconnect disconnect;
+    mqtt::Ack ack;
+    switch (frame.type) {
+        case PacketType::Connack:
+            if (mqtt::decode_connack(kVersion, frame, limits, connack).ok() &&
+                mqtt::is_failure(connack.reason))
+                end(fmt::format("cannot open the session: {}", mqtt::to_string(connack.reason)));
+            return;
+        case PacketType::Disconnect:
+            (void)mqtt::decode_disconnect(kVersion, frame, limits, disconnect);
+            return end(fmt::format("the session ended: {}", mqtt::to_string(disconnect.reason)));
+        case PacketType::Suback:
+        case PacketType::Unsuback:
+            return on_suback(frame);
+        default:
+            if (mqtt::decode_ack(kVersion, frame, limits, ack).ok()) on_ack(ack);
+    }
+}
+
+void LoopClient::on_suback(const mqtt::Frame& frame) {
+    mqtt::Suback suback;
+    mqtt::Unsuback unsuback;
+    const bool subscribes = frame.type == PacketType::Suback;
+    (void)(subscribes ? mqtt::decode_suback(kVersion, frame, own_packet_limits(), suback)
+                      : mqtt::decode_unsuback(kVersion, frame, own_packet_limits(), unsuback));
+    for (const ReasonCode reason : subscribes ? suback.reasons : unsuback.reasons) {
+        if (mqtt::is_failure(reason))
+            return end(fmt::format("cannot change subscriptions: {}", mqtt::to_string(reason)));
+    }
+    if (--subscription_answers_ == 0) pipe_->on_subscribed();
+}
+
+void LoopClient::on_ack(const mqtt::Ack& ack) {
+    if (ack.type == PacketType::Pubrel) return emit(Releasable{ack.packet_id.value()});
+    if (ack.type == PacketType::Pubcomp) return emit(Released{ack.packet_id.value()});
+    // Answers of one QoS come in the order of their publishes.
+    std::deque<uint64_t>& tokens = tokens_[ack.type == PacketType::Puback ? 0 : 1];
+    if (tokens.empty()) return;
+    emit(Published{tokens.front(), ack.reason});
+    tokens.pop_front();
+}
+
+bool LoopClient::work(Client& client) {
+    woken_ = true;  // what happens from here on is seen below
+    pipe_->take_commands(commands_);
+    for (SessionCommands::Input& input : std::exchange(commands_.inputs, {}))
+        inputs_.push_back(std::move(input));
+    if (!commands_.acks.empty()) apply_acks(client);
+    if (awaits_drain_ && output_bytes() == 0) {
+        awaits_drain_ = false;
+        front_end_.on_drained(client);
+    }
+    if (!ending_ && !commands_.close) {
+        feed(client);
+        if (!commands_.fences.empty()) send_fences(client);
+    }
+    if (!events_.empty()) pipe_->deliver(events_, std::exchange(live_bytes_, 0));
+    if (ending_ || commands_.close) {
+        front_end_.on_transport_closed(client);
+        return false;
+    }
+    woken_ = false;
+    return true;
+}
+
+void LoopClient::apply_acks(Client& client) {
+    std::vector<mqtt::Ack> acks;
+    acks.reserve(commands_.acks.size());
+    for (const auto& [packet_id, kind] : commands_.acks) {
+        Unacknowledged& held = unacknowledged_[packet_id];
+        unacknowledged_bytes_ -= std::exchange(held.bytes, 0);
+        mqtt::Ack& ack = acks.emplace_back();
+        ack.packet_id = PacketId(packet_id);
+        if (kind == Ack::Discarded) ack.reason = ReasonCode::UnspecifiedError;
+        if (kind == Ack::Completed) {
+            ack.type = PacketType::Pubcomp;
+        } else if (kind == Ack::Received || held.qos == QoS::ExactlyOnce) {
+            ack.type = PacketType::Pubrec;
+        }
+    }
+    commands_.acks.clear();
+    client.channel().on_direct_acks(front_end_.now(), acks);
+    front_end_.after_event(client);
+}
+
+void LoopClient::send_fences(Client& client) {
+    if (!client.session.attached || front_end_.now() < fence_at_) return;
+    std::erase_if(commands_.fences,
+                  [&](uint64_t token) { return front_end_.sessions().fence(client, token); });
+}
+
+void LoopClient::feed(Client& client) {
+    for (std::size_t packets = 0; packets < kPacketsPerTurn; ++packets) {
+        if (!reads_ || ending_) return;
+        if (input_.empty() ? !next_packet(client) : !input_due_) return;
+        if (input_.empty()) continue;
+        input_due_ = false;
+        input_.erase(0, front_end_.on_input(client, as_bytes(input_)));
+    }
+    front_end_.post([] {});
+}
+
+bool LoopClient::next_packet(Client& client) {
+    if (!connected_ || !client.session.attached) return false;
+    if (!opening_.empty()) {
+        input_ = std::move(opening_.front());
+        opening_.pop_front();
+        return true;
+    }
+    if (inputs_.empty() || tokens_[0].size() + tokens_[1].size() >= kUnansweredMax) return false;
+    const SessionCommands::Input input = std::move(inputs_.front());
+    inputs_.pop_front();
+    if (const auto* outgoing = std::get_if<Outgoing>(&input)) {
+        encode_publish(*outgoing);
+        pipe_->on_input_taken(backlog_cost(*outgoing));
+        return true;
+    }
+    const PacketId id(std::get<SessionCommands::Release>(input).packet_id);
+    if (id.value() == Session::kAllPacketIds) {
+        front_end_.sessions().forget(client, id);
+        commands_.fences.push_back(kReleaseAllFence);
+    } else {
+        mqtt::append_ack(input_, kVersion, {PacketType::Pubrel, id, ReasonCode::Success, {}});
+    }
+    pipe_->on_input_taken(sizeof(Outgoing));
+    return true;
+}
+
+void LoopClient::encode_publish(const Outgoing& outgoing) {
+    const mqtt::Message& message = outgoing.message;
+    const bool answered = message.qos != QoS::AtMostOnce;
+    const bool twice = message.qos == QoS::ExactlyOnce;
+    mqtt::PublishFields fields;
+    fields.topic = message.topic;
+    fields.payload = message.payload;
+    fields.forward = message.forward;
+    fields.message_expiry_s = message.message_expiry_s;
+    fields.qos = message.qos;
+    fields.retain = message.retain;
+    fields.dup = twice && outgoing.dup;
+    // At QoS 1 the channel only echoes it.
+    if (answered) fields.packet_id = PacketId(twice ? outgoing.packet_id : uint16_t{1});
+    dead_letter_ = outgoing.dead_letter;
+    const uint32_t limit = std::min(
+        front_end_.channel_context().limits.max_packet_size + (dead_letter_ ? kDeadLetterRoom : 0),
+        mqtt::kPacketSizeMax);
+    ReasonCode reason = ReasonCode::TopicNameInvalid;
+    if (mqtt::valid_topic_name(message.topic)) {
+        reason = mqtt::append_publish(input_, kVersion, fields, limit)
+                     ? check_publish(input_, front_end_.internal_context().limits.decode)
+                     : ReasonCode::PacketTooLarge;
+    }
+    if (mqtt::is_failure(reason)) {
+        input_.clear();
+        if (answered) emit(Published{outgoing.token, reason});
+    } else if (answered) {
+        tokens_[twice ? 1 : 0].push_back(outgoing.token);
+    }
+}
+
+}  // namespace quorate::broker::connector

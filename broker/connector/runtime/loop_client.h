@@ -1,0 +1,100 @@
+// The event loop's end of a connector's session: an MQTT 5 client inside the process.
+//
+// Thread: the loop's. Owner: the front-end. Errors: end the attachment, with a cause in the pipe.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "broker/connector/runtime/session_pipe.h"
+#include "broker/frontend/front_end.h"
+
+namespace quorate::broker::connector {
+
+struct AttachPlan {
+    std::string client_id;
+    std::string user;
+    std::string cluster;
+    cluster::QueueLimits queue;
+    SessionPlan session;
+    bool remove = false;  // ends the session instead of resuming it
+};
+
+class LoopClient final : public InternalClient {
+  public:
+    LoopClient(FrontEnd& front_end, AttachPlan plan, std::shared_ptr<SessionPipe> pipe);
+    ~LoopClient() override;
+    LoopClient(const LoopClient&) = delete;
+    LoopClient& operator=(const LoopClient&) = delete;
+
+    // Of ClientTransport:
+    std::byte* prepare(std::size_t size) override;
+    void commit(std::size_t size) override;
+    std::size_t output_bytes() const override;
+    ByteView unread() const override { return as_bytes(input_); }
+    void await_drain() override { awaits_drain_ = true; }
+    void pause_reading() override { reads_ = false; }
+    void resume_reading(bool again) override;
+    void close_after_flush() override { end("the broker closed the session"); }
+    void abort() override { close_after_flush(); }
+    PeerAddress peer() const override { return {}; }
+    uint16_t listener() const override { return UINT16_MAX; }
+
+    // Of InternalClient:
+    const std::string& user() const override { return plan_.user; }
+    cluster::QueueLimits queue_limits() const override { return plan_.queue; }
+    bool obeys_content_rules() const override { return !dead_letter_; }
+    void on_attached(ShardId shard, const cluster::AttachResult& result) override;
+    void on_message(const DirectMessage& direct) override;
+    void on_fenced(uint64_t token, FenceResult result) override;
+    bool work(Client& client) override;
+
+  private:
+    struct Unacknowledged {
+        uint32_t bytes = 0;
+        mqtt::QoS qos = mqtt::QoS::AtMostOnce;
+    };
+
+    void wake();
+    void end(std::string cause);
+    void emit(SessionEvent event);
+    void on_packet(const mqtt::Frame& frame);
+    void on_ack(const mqtt::Ack& ack);
+    void on_suback(const mqtt::Frame& frame);
+    void apply_acks(Client& client);
+    void send_fences(Client& client);
+    void feed(Client& client);
+    // Puts the next packet into input_. False: there is none, or it has to wait.
+    [[nodiscard]] bool next_packet(Client& client);
+    void encode_publish(const Outgoing& outgoing);
+
+    FrontEnd& front_end_;
+    const AttachPlan plan_;
+    const std::shared_ptr<SessionPipe> pipe_;
+    std::string output_;
+    std::string input_;                // one packet, until the channel has taken it
+    std::deque<std::string> opening_;  // SUBSCRIBE and UNSUBSCRIBE
+    std::size_t subscription_answers_ = 0;
+    SessionCommands commands_;
+    std::deque<SessionCommands::Input> inputs_;
+    std::array<std::deque<uint64_t>, 2> tokens_;  // of unanswered publishes of QoS 1 and 2
+    std::vector<SessionEvent> events_;
+    std::vector<Unacknowledged> unacknowledged_;  // by packet ID
+    std::size_t unacknowledged_bytes_ = 0;
+    std::size_t live_bytes_ = 0;  // in events_
+    LoopTime fence_at_{0};
+    bool dead_letter_ = false;  // of input_
+    bool input_due_ = true;
+    bool reads_ = true;
+    bool awaits_drain_ = false;
+    bool connected_ = false;
+    bool ending_ = false;
+    bool woken_ = false;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,262 @@
+#include "broker/connector/runtime/manager.h"
+
+#include <algorithm>
+
+#include <pthread.h>
+
+#include "broker/connector/kinds/kinds.h"
+#include "broker/connector/runtime/partition_runner.h"
+#include "broker/connector/runtime/placement.h"
+#include "cluster/runtime/node_look.h"
+#include "proto/base/hash.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+using SteadyClock = std::chrono::steady_clock;
+
+constexpr std::chrono::milliseconds kPlacementPeriod{100};
+constexpr std::chrono::seconds kQueuePeriod{1};
+// A new runner waits so long for the last acknowledgements of the one that it replaces.
+constexpr std::chrono::seconds kStopPatience{2};
+
+std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_of(const StoredConnectors& all) {
+    auto filters = std::make_shared<mqtt::FilterTree<bool>>();
+    for (const auto& [name, stored] : all) {
+        // What this node cannot read may run on another one.
+        if (!stored.definition) {
+            filters->get_or_insert("#") = true;
+            continue;
+        }
+        const SessionPlan plan = stored.definition->driver->plan();
+        if (!plan.needs_origin && !stored.definition->settings.where.needs_origin()) continue;
+        for (const Subscription& each : plan.subscriptions)
+            filters->get_or_insert(each.filter) = true;
+    }
+    return filters->size() == 0 ? nullptr : filters;
+}
+
+}  // namespace
+
+Manager::Manager(Parts parts)
+    : parts_(std::move(parts)),
+      secrets_(parts_.secrets_directory),
+      store_(parts_.cluster),
+      writer_(store_, parts_.node, parts_.log),
+      followed_(std::make_shared<StoredConnectors>()),
+      connectors_(followed_) {}
+
+Manager::~Manager() {
+    stop();
+}
+
+bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
+    if (std::exchange(records_, records) == records) return false;
+    followed_ = std::make_shared<StoredConnectors>(Store::parse(*records));
+    for (const auto& [name, stored] : *followed_) {
+        if (stored.definition) continue;
+        parts_.log.error({"connector_unreadable", "this node cannot run a connector"},
+                         {{"connector", name}, {"error", stored.error}});
+    }
+    return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_;
+}
+
+void Manager::run_them() {
+    const std::lock_guard lock(mutex_);
+    if (stopping_ || std::exchange(connectors_, followed_) == followed_) return;
+    if (!thread_.joinable() && connectors_->empty()) return;
+    reconciled_ = false;
+    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    changed_.notify_one();
+}
+
+Status Manager::load_file(const DefinitionSource& source) {
+    std::vector<Definition> definitions;
+    if (!source.bytes.empty()) {
+        auto read = read_definitions(source, all_kinds());
+        if (!read.ok()) return read.error();
+        definitions = std::move(read).value();
+    }
+    if (!definitions.empty() || !parts_.cluster.connectors()->empty() || writer_.busy())
+        writer_.put_from_file(std::move(definitions));
+    return {};
+}
+
+bool Manager::settled() const {
+    if (writer_.busy() || parts_.cluster.connectors() != records_) return false;
+    const std::lock_guard lock(mutex_);
+    return connectors_ == followed_ && reconciled_ &&
+           std::ranges::all_of(slots_, [](const auto& each) {
+               return each.second.runner == nullptr || each.second.runner->subscribed();
+           });
+}
+
+void Manager::stop() {
+    writer_.stop();
+    std::vector<std::unique_ptr<PartitionRunner>> runners;
+    {
+        const std::lock_guard lock(mutex_);
+        stopping_ = true;
+        for (auto& [key, slot] : slots_)
+            retire(slot);
+        runners.swap(retired_);
+        changed_.notify_one();
+    }
+    if (thread_.joinable()) thread_.join();
+}
+
+void Manager::run() {
+    ::pthread_setname_np(::pthread_self(), "connectors");
+    SteadyClock::time_point queues_due;
+    for (;;) {
+        const Members now = members();
+        std::optional<std::vector<QueueStatus>> queues;
+        if (SteadyClock::now() >= queues_due) {
+            queues = read_queues();
+            queues_due = SteadyClock::now() + kQueuePeriod;
+        }
+        std::unique_lock lock(mutex_);
+        if (stopping_) return;
+        if (queues) queues_ = std::move(*queues);
+        reconcile(now);
+        const auto woken = [this] { return stopping_ || !reconciled_; };
+        if (connectors_->empty() && retired_.empty()) {
+            queues_.clear();
+            changed_.wait(lock, woken);
+        } else {
+            changed_.wait_for(lock, kPlacementPeriod, woken);
+        }
+    }
+}
+
+Manager::Members Manager::members() const {
+    Members out;
+    const Result<cluster::ClusterSummary> summary = parts_.cluster.summary();
+    if (!summary.ok()) return out;
+    out.cluster = cluster::link_cluster_id(summary->cluster_id);
+    // By what `meta` records and not by what this node can reach, so that all nodes agree.
+    for (const cluster::NodeSummary& node : summary->nodes) {
+        const bool up = node.running != Incarnation() || node.unreachable;
+        if (up && node.state == cluster::NodeState::Active) out.serving.push_back(node.name);
+    }
+    return out;
+}
+
+void Manager::reconcile(const Members& members) {
+    std::erase_if(retired_, [](const auto& runner) { return runner->finished(); });
+    for (auto at = slots_.begin(); at != slots_.end();) {
+        const auto found = connectors_->find(at->first.first);
+        if (found != connectors_->end() && at->first.second < found->second.record.partitions) {
+            ++at;
+            continue;
+        }
+        retire(at->second);
+        at = slots_.erase(at);
+    }
+    for (const auto& [name, stored] : *connectors_) {
+        for (uint32_t partition = 0; partition < stored.record.partitions; ++partition)
+            place({name, partition}, stored, members);
+        if (stored.record.state == Record::State::Removing) finish_removal(name, stored.record);
+    }
+    reconciled_ = true;
+}
+
+void Manager::place(const Key& key, const StoredConnector& stored, const Members& members) {
+    // Any one node ends all sessions of a removed connector, so it knows when that is done.
+    const bool removing = stored.record.state == Record::State::Removing;
+    const std::string id = client_id_of(key.first, removing ? 0 : key.second);
+    std::span<const std::string> allowed;
+    if (!removing && stored.definition) allowed = stored.definition->settings.nodes;
+    const bool may_run = (removing || stored.definition) &&
+                         std::ranges::count(members.serving, parts_.node) > 0 &&
+                         !preferred_node(id, {&parts_.node, 1}, allowed).empty();
+    const bool preferred = may_run && preferred_node(id, members.serving, allowed) == parts_.node;
+    if (!preferred && !slots_.contains(key)) return;
+    Slot& slot = slots_[key];
+    if (PartitionRunner* runner = slot.runner.get()) {
+        runner->set_preferred(preferred);
+        const bool outdated = !may_run || runner->record() != stored.record;
+        if (outdated && !runner->stopping()) {
+            runner->stop();
+            slot.stop_deadline = SteadyClock::now() + kStopPatience;
+        }
+        const bool overdue = runner->stopping() && SteadyClock::now() > slot.stop_deadline;
+        if (!outdated && runner->removed()) return;
+        if (!runner->finished() && !overdue) return;
+        retire(slot);
+    }
+    if (!preferred) return;
+    if (slot.reporter == nullptr)
+        slot.reporter = std::make_shared<StatusReporter>(key.first, key.second, parts_.log);
+    slot.reporter->set_state(RunState::Starting);
+    slot.runner = std::make_unique<PartitionRunner>(
+        PartitionRunner::Job{key.first, key.second, stored, members.cluster,
+                             parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()],
+                             &secrets_, slot.reporter});
+}
+
+void Manager::retire(Slot& slot) {
+    if (slot.runner == nullptr) return;
+    slot.runner->stop();
+    retired_.push_back(std::move(slot.runner));
+}
+
+void Manager::finish_removal(const std::string& name, const Record& record) {
+    for (uint32_t partition = 0; partition < record.partitions; ++partition) {
+        const auto found = slots_.find({name, partition});
+        const PartitionRunner* runner =
+            found != slots_.end() ? found->second.runner.get() : nullptr;
+        if (runner == nullptr || !runner->removed() || runner->record() != record) return;
+    }
+    if (!writer_.busy()) writer_.finish_removal(name, record.revision);
+}
+
+std::vector<RunStatus> Manager::runs() const {
+    std::vector<RunStatus> out;
+    for (const auto& [key, slot] : slots_) {
+        RunStatus& run = out.emplace_back(slot.reporter->status());
+        if (slot.runner == nullptr || slot.runner->finished()) {
+            run.state = RunState::Elsewhere;
+            continue;
+        }
+        run.revision = slot.runner->record().revision;
+        run.subscribed = slot.runner->subscribed();
+    }
+    return out;
+}
+
+std::vector<QueueStatus> Manager::read_queues() const {
+    std::map<std::string, Key> keys;
+    std::vector<std::string> client_ids;
+    {
+        const std::lock_guard lock(mutex_);
+        for (const auto& [name, stored] : *connectors_) {
+            for (uint32_t partition = 0; partition < stored.record.partitions; ++partition)
+                keys[client_ids.emplace_back(client_id_of(name, partition))] = {name, partition};
+        }
+    }
+    std::vector<QueueStatus> out;
+    if (client_ids.empty()) return out;
+    for (const cluster::SessionLook& look : parts_.cluster.look().sessions(client_ids, false)) {
+        const cluster::SessionView& session = look.session;
+        const Key& key = keys[session.client_id];
+        out.push_back({key.first, key.second, session.queued, session.queued_bytes,
+                       session.queue_limits.messages_max, session.queue_limits.bytes_max,
+                       session.dropped, static_cast<uint64_t>(look.oldest.count()),
+                       session.connection.has_value()});
+    }
+    return out;
+}
+
+LocalStatus Manager::status() const {
+    std::vector<QueueStatus> queues = read_queues();
+    const std::lock_guard lock(mutex_);
+    return {runs(), std::move(queues)};
+}
+
+std::string Manager::metrics_page() const {
+    const std::lock_guard lock(mutex_);
+    return metrics_text({runs(), queues_});
+}
+
+}  // namespace quorate::broker::connector

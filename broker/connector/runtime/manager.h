@@ -1,0 +1,108 @@
+// Runs the connector partitions that belong on this node. It has no thread until the cluster has a
+// connector.
+//
+// Thread: the main thread, unless a method says otherwise. Owner: the broker.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "broker/connector/runtime/status.h"
+#include "broker/connector/runtime/store_writer.h"
+#include "proto/mqtt/filter_tree.h"
+
+namespace quorate::broker {
+class FrontEnd;
+}
+
+namespace quorate::broker::connector {
+
+class PartitionRunner;
+class StatusReporter;
+
+class Manager {
+  public:
+    struct Parts {
+        cluster::Cluster& cluster;
+        const std::vector<FrontEnd*>& loops;  // filled before follow() is first called
+        std::string node;
+        std::string secrets_directory;
+        Log log;
+    };
+
+    explicit Manager(Parts parts);
+    ~Manager();
+    Manager(const Manager&) = delete;
+    Manager& operator=(const Manager&) = delete;
+
+    // Takes the cluster's records. True: origin_filters() has changed. Call run_them() once the
+    // loops have those.
+    [[nodiscard]] bool follow(const std::shared_ptr<const cluster::MetaTexts>& records);
+    void run_them();
+    [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
+        return origin_filters_;
+    }
+    // At the start and after a reload. They are stored in the background.
+    [[nodiscard]] Status load_file(const DefinitionSource& source);
+    // The file's definitions are stored, and what runs here has its subscriptions.
+    [[nodiscard]] bool settled() const;
+    // Before the loops stop.
+    void stop();
+
+    // Thread: any, for all that follow.
+    [[nodiscard]] Store& store() { return store_; }
+    [[nodiscard]] const Secrets& secrets() const { return secrets_; }
+    // Waits for the workers.
+    [[nodiscard]] LocalStatus status() const;
+    // Does not wait; the queues are as of the last second.
+    [[nodiscard]] std::string metrics_page() const;
+
+  private:
+    using Key = std::pair<std::string, uint32_t>;  // name and partition
+    struct Slot {
+        std::shared_ptr<StatusReporter> reporter;
+        std::unique_ptr<PartitionRunner> runner;
+        std::chrono::steady_clock::time_point stop_deadline{};
+    };
+    struct Members {
+        std::string cluster;
+        std::vector<std::string> serving;
+    };
+
+    void run();
+    [[nodiscard]] Members members() const;
+    // These require the lock.
+    void reconcile(const Members& members);
+    void place(const Key& key, const StoredConnector& stored, const Members& members);
+    void retire(Slot& slot);
+    void finish_removal(const std::string& name, const Record& record);
+    [[nodiscard]] std::vector<RunStatus> runs() const;
+    [[nodiscard]] std::vector<QueueStatus> read_queues() const;
+
+    const Parts parts_;
+    const Secrets secrets_;
+    Store store_;
+    StoreWriter writer_;
+    std::shared_ptr<const cluster::MetaTexts> records_;
+    std::shared_ptr<const StoredConnectors> followed_;  // of records_
+    std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_;
+
+    mutable std::mutex mutex_;
+    std::condition_variable changed_;
+    std::shared_ptr<const StoredConnectors> connectors_;  // to be run; never null
+    bool reconciled_ = true;
+    bool stopping_ = false;
+    std::map<Key, Slot> slots_;
+    std::vector<std::unique_ptr<PartitionRunner>> retired_;  // until their threads have ended
+    std::vector<QueueStatus> queues_;
+    std::thread thread_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,121 @@
+#include "broker/connector/runtime/partition_runner.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <poll.h>
+#include <pthread.h>
+
+#include "broker/connector/runtime/placement.h"
+#include "proto/base/environment.h"
+
+namespace quorate::broker::connector {
+
+PartitionRunner::PartitionRunner(Job job) : job_(std::move(job)), thread_([this] { run(); }) {}
+
+PartitionRunner::~PartitionRunner() {
+    stop();
+    thread_.join();
+}
+
+void PartitionRunner::stop() {
+    const std::lock_guard lock(mutex_);
+    stop_.request();
+    if (pipe_ != nullptr) pipe_->interrupt().request();
+}
+
+bool PartitionRunner::subscribed() const {
+    const std::lock_guard lock(mutex_);
+    return pipe_ != nullptr && pipe_->subscribed() && !pipe_->interrupt().requested();
+}
+
+bool PartitionRunner::paused() const {
+    return record().state == Record::State::Paused || record().withdrawn;
+}
+
+AttachPlan PartitionRunner::attach_plan() const {
+    AttachPlan plan;
+    plan.client_id = client_id_of(job_.name, job_.partition);
+    plan.user = "connector:" + job_.name;
+    plan.cluster = job_.cluster;
+    plan.queue = {1, 1, cluster::QueuePolicy::DropOldest};
+    plan.remove = record().state == Record::State::Removing;
+    const std::optional<Definition>& definition = job_.connector.definition;
+    if (plan.remove || !definition) return plan;
+    const Settings& settings = definition->settings;
+    plan.session = definition->driver->plan();
+    plan.session.needs_origin = plan.session.needs_origin || settings.where.needs_origin();
+    if (paused()) plan.session.window = 1;
+    plan.queue = settings.queue;
+    plan.queue.messages_max = std::max(1U, settings.queue.messages_max / settings.partitions);
+    plan.queue.bytes_max /= settings.partitions;
+    plan.queue.partition = static_cast<uint16_t>(job_.partition);
+    plan.queue.partitions = static_cast<uint16_t>(settings.partitions);
+    plan.queue.queue_qos0 = settings.persist_qos0;
+    return plan;
+}
+
+void PartitionRunner::run() {
+    using namespace std::chrono_literals;
+    ::pthread_setname_np(::pthread_self(), "connector");
+    const SystemClock clock;
+    // Longer than the manager needs to see that another node is preferred.
+    Backoff backoff({400ms, 2000ms}, system_seed());
+    while (preferred_.load()) {
+        auto pipe = std::make_shared<SessionPipe>([loop = job_.loop] { loop->post([] {}); });
+        {
+            const std::lock_guard lock(mutex_);
+            if (stop_.requested()) break;
+            pipe_ = pipe;
+        }
+        const auto began = clock.now();
+        if (attach_and_run(pipe) && clock.now() - began > 5s) backoff.reset();
+        if (removed_.load() || stop_.requested() || !preferred_.load()) break;
+        (void)stop_.wait(-1, 0, backoff.next());
+        const std::string cause = pipe->end_cause();
+        if (preferred_.load() && !cause.empty()) job_.reporter->session_ended(cause);
+    }
+    finished_.store(true);
+}
+
+bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe) {
+    job_.reporter->set_state(RunState::Starting);
+    if (!pipe->usable()) {
+        pipe->on_ended("the process has no free file descriptors");
+        return false;
+    }
+    job_.loop->post([loop = job_.loop, plan = attach_plan(), pipe]() mutable {
+        loop->open_internal(std::make_unique<LoopClient>(*loop, std::move(plan), pipe));
+    });
+    const bool attached = pipe->await_attached();
+    const std::optional<Definition>& definition = job_.connector.definition;
+    if (attached && record().state == Record::State::Removing) {
+        removed_.store(true);
+    } else if (attached && paused()) {
+        idle(*pipe);
+    } else if (attached && definition) {
+        job_.reporter->set_state(RunState::Connecting);
+        definition->driver->run({definition->settings, job_.partition, *pipe, pipe->interrupt(),
+                                 *job_.secrets, *job_.reporter, record().retired_filters});
+    }
+    pipe->on_ended({});
+    pipe->close();
+    job_.reporter->set_state(RunState::Starting);
+    return attached;
+}
+
+void PartitionRunner::idle(SessionPipe& pipe) {
+    job_.reporter->set_state(RunState::Paused);
+    std::vector<SessionEvent> events;
+    while (!pipe.interrupt().requested()) {
+        pipe.take(events);
+        for (const SessionEvent& event : std::exchange(events, {})) {
+            const auto* delivered = std::get_if<Delivered>(&event);
+            if (delivered != nullptr && delivered->message.number == 0)
+                job_.reporter->count(Counter::Dropped, 1);
+        }
+        (void)pipe.interrupt().wait(pipe.fd(), POLLIN, std::chrono::hours(1));
+    }
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,49 @@
+#include "broker/connector/runtime/record.h"
+
+#include "broker/connector/definition/definition.h"
+#include "proto/base/bytes.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+constexpr uint8_t kRecordVersion = 1;
+
+}  // namespace
+
+std::string encode_record(const Record& record) {
+    std::string bytes;
+    RecordWriter out(bytes);
+    out.u8(kRecordVersion);
+    out.u8(static_cast<uint8_t>(record.state));
+    out.u8(record.withdrawn ? 1 : 0);
+    out.u64(record.revision);
+    out.u32(record.partitions);
+    out.text(record.source);
+    out.text(record.text);
+    for (const std::string& filter : record.retired_filters)
+        out.text(filter);
+    return bytes;
+}
+
+std::optional<Record> decode_record(std::string_view bytes) {
+    RecordReader in(bytes);
+    Record record;
+    const uint8_t version = in.u8();
+    const uint8_t state = in.u8();
+    const uint8_t withdrawn = in.u8();
+    record.revision = in.u64();
+    record.partitions = in.u32();
+    record.source = in.text();
+    record.text = in.text();
+    while (!in.failed() && !in.finished())
+        record.retired_filters.emplace_back(in.text());
+    if (in.failed() || version != kRecordVersion || withdrawn > 1 ||
+        state > static_cast<uint8_t>(Record::State::Removing) || record.partitions == 0 ||
+        record.partitions > kPartitionsMax)
+        return std::nullopt;
+    record.state = static_cast<Record::State>(state);
+    record.withdrawn = withdrawn == 1;
+    return record;
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,32 @@
+// A connector as `meta` stores it. The format is in docs/formats.md.
+//
+// Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::broker::connector {
+
+struct Record {
+    enum class State : uint8_t { Active, Paused, Removing };
+
+    State state = State::Active;
+    // The node whose configuration file defined it; empty: `connector put` did.
+    std::string source;
+    bool withdrawn = false;  // that file has dropped it, so it is treated as paused
+    uint64_t revision = 1;   // rises with each change
+    uint32_t partitions = 1;
+    std::string text;  // Definition::text
+    std::vector<std::string> retired_filters;
+
+    bool operator==(const Record&) const = default;
+};
+
+[[nodiscard]] std::string encode_record(const Record& record);
+[[nodiscard]] std::optional<Record> decode_record(std::string_view bytes);
+
+}  // namespace quorate::broker::connector

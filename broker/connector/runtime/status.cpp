@@ -1,0 +1,92 @@
+#include "broker/connector/runtime/status.h"
+
+#include <string_view>
+#include <utility>
+
+#include "broker/metrics/families.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+struct Family {
+    std::string_view name;
+    std::string_view help;
+};
+
+// By Counter.
+constexpr std::array<Family, kCounters> kCounterFamilies{{
+    {"quorate_connector_sent_total", "Messages that the far side has confirmed."},
+    {"quorate_connector_received_total", "Messages from the far side that the broker accepted."},
+    {"quorate_connector_filtered_total", "Messages skipped by `where` or by loop prevention."},
+    {"quorate_connector_dead_letters_total", "Rejected messages sent to the dead-letter topic."},
+    {"quorate_connector_dropped_total", "Messages that the connector could not pass on."},
+    {"quorate_connector_retries_total", "Failed attempts to connect or to write."},
+    {"quorate_connector_remote_sessions_lost_total",
+     "Times that the remote broker had lost the bridge's session."},
+}};
+
+constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 6> kQueueFamilies{{
+    {{"quorate_connector_queued_messages", "Messages that wait for the far side (lag)."},
+     &QueueStatus::messages},
+    {{"quorate_connector_queued_bytes", "Bytes that wait for the far side."}, &QueueStatus::bytes},
+    {{"quorate_connector_queue_limit_messages", "The partition's share of queue.messages."},
+     &QueueStatus::messages_max},
+    {{"quorate_connector_queue_limit_bytes", "The partition's share of queue.bytes."},
+     &QueueStatus::bytes_max},
+    {{"quorate_connector_queue_dropped_total", "Messages dropped because the queue was full."},
+     &QueueStatus::dropped},
+    {{"quorate_connector_oldest_queued_seconds", "Age of the oldest queued message."},
+     &QueueStatus::oldest_s},
+}};
+
+template <typename Row>
+void add(Families& out, const Row& row, uint64_t value) {
+    const std::string partition = std::to_string(row.partition);
+    out.add({{"connector", row.name}, {"partition", partition}}, static_cast<double>(value));
+}
+
+void add_runs(Families& out, const std::vector<RunStatus>& runs) {
+    out.begin("quorate_connector_state", "1 for the state of a partition that this node runs.");
+    for (const RunStatus& run : runs) {
+        const std::string partition = std::to_string(run.partition);
+        for (std::size_t i = 1; i < kRunStates; ++i) {
+            const auto state = static_cast<RunState>(i);
+            out.add(
+                {{"connector", run.name}, {"partition", partition}, {"state", to_string(state)}},
+                run.state == state ? 1 : 0);
+        }
+    }
+    for (std::size_t i = 0; i < kCounters; ++i) {
+        out.begin(kCounterFamilies[i].name, kCounterFamilies[i].help);
+        for (const RunStatus& run : runs)
+            add(out, run, run.counters[i]);
+    }
+}
+
+void add_queues(Families& out, const std::vector<QueueStatus>& queues) {
+    for (const auto& [family, field] : kQueueFamilies) {
+        out.begin(family.name, family.help);
+        for (const QueueStatus& queue : queues)
+            add(out, queue, queue.*field);
+    }
+    out.begin("quorate_connector_attached", "1 if some node holds the partition's session.");
+    for (const QueueStatus& queue : queues)
+        add(out, queue, queue.attached ? 1 : 0);
+}
+
+}  // namespace
+
+const char* to_string(RunState state) {
+    constexpr std::array<const char*, kRunStates> kNames{"elsewhere", "starting", "connecting",
+                                                         "running",   "retrying", "paused"};
+    return kNames[static_cast<std::size_t>(state)];
+}
+
+std::string metrics_text(const LocalStatus& status) {
+    Families out;
+    if (!status.runs.empty()) add_runs(out, status.runs);
+    if (!status.queues.empty()) add_queues(out, status.queues);
+    return out.take();
+}
+
+}  // namespace quorate::broker::connector

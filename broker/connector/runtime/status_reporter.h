@@ -1,0 +1,39 @@
+// Keeps the status of one partition on this node, and logs its changes.
+//
+// Thread: any.
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <string>
+
+#include "broker/connector/runtime/status.h"
+#include "proto/base/log.h"
+
+namespace quorate::broker::connector {
+
+class StatusReporter final : public Reporter {
+  public:
+    StatusReporter(std::string name, uint32_t partition, const Log& log);
+
+    void count(Counter counter, uint64_t amount) override;
+    void connected() override;
+    void failed(std::string_view cause) override;
+    void warn(std::string_view cause) override;
+
+    void set_state(RunState state);
+    // The broker, not the far side, has ended an attachment or refused one.
+    void session_ended(std::string_view cause);
+    [[nodiscard]] RunStatus status() const;
+
+  private:
+    // Whether the log should hear of it: a cause is repeated once a minute.
+    [[nodiscard]] bool note_error(std::string_view cause);
+
+    const Log log_;
+    mutable std::mutex mutex_;
+    RunStatus status_;
+    int64_t logged_ms_ = 0;
+};
+
+}  // namespace quorate::broker::connector

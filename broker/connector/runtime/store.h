@@ -1,0 +1,73 @@
+// The cluster's connectors: reads and changes their records in `meta`.
+//
+// Thread: any but a loop or a thread of the cluster; a change blocks until every node follows it,
+// and the main thread is what follows it here, so that thread only reads.
+// Errors: InvalidArgument, NotFound and LimitExceeded for operators; Unavailable without a quorum.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/connector/definition/definition.h"
+#include "broker/connector/runtime/record.h"
+#include "cluster/runtime/cluster.h"
+
+namespace quorate::broker::connector {
+
+struct StoredConnector {
+    Record record;
+    // Absent if this node cannot read it, as when its build lacks the library.
+    std::optional<Definition> definition;
+    std::string error;  // why not
+};
+using StoredConnectors = std::map<std::string, StoredConnector, std::less<>>;
+
+struct PutResult {
+    enum class Change : uint8_t { Created, Updated, Unchanged };
+    struct Entry {
+        std::string name;
+        Change change = Change::Unchanged;
+        uint64_t revision = 0;
+    };
+    std::vector<Entry> entries;
+    std::vector<std::string> warnings;
+};
+
+class Store {
+  public:
+    explicit Store(cluster::Cluster& cluster) : cluster_(cluster) {}
+
+    [[nodiscard]] StoredConnectors read() const { return parse(*cluster_.connectors()); }
+    [[nodiscard]] static StoredConnectors parse(const cluster::MetaTexts& records);
+
+    // Checks all definitions before it stores the first. It does not wait for their subscriptions.
+    [[nodiscard]] Result<PutResult> put(const DefinitionSource& source, bool dry_run);
+    // Both return the revision that has the change.
+    [[nodiscard]] Result<uint64_t> set_paused(const std::string& name, bool paused);
+    // A manager then ends the sessions and calls finish_removal().
+    [[nodiscard]] Result<uint64_t> begin_removal(const std::string& name);
+    [[nodiscard]] Status finish_removal(const std::string& name, uint64_t revision);
+
+    // Stores what the configuration file of `node` defines, and withdraws what it has dropped.
+    [[nodiscard]] Result<PutResult> put_from_file(const std::vector<Definition>& definitions,
+                                                  const std::string& node);
+
+  private:
+    // Changes the record, or resets it to remove it. It is called again after a concurrent change.
+    using Edit = std::function<Status(std::optional<Record>& record)>;
+
+    [[nodiscard]] Result<PutResult> put_all(const std::vector<Definition>& definitions,
+                                            const std::string& source, bool dry_run);
+    [[nodiscard]] Result<PutResult::Entry> update(const std::string& name, const Edit& edit,
+                                                  bool dry_run = false);
+    [[nodiscard]] std::vector<std::string> warnings_of(
+        const std::vector<Definition>& definitions) const;
+
+    cluster::Cluster& cluster_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,53 @@
+// A far side that takes batches, and the driver that all such kinds share.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "broker/connector/definition/driver.h"
+#include "broker/connector/sink/sink_pump.h"
+
+namespace quorate::broker::connector {
+
+// Thread: the connector's. Calls block, and return within a second of the interrupt.
+class Sink {
+  public:
+    virtual ~Sink() = default;
+
+    // Before the first write and after each WriteResult::Kind::Retry. Returns the highest number
+    // that the far side has stored of this stream, or 0 if it keeps no cursor. Stale: the far side
+    // knows a later epoch.
+    [[nodiscard]] virtual Result<uint64_t> connect() = 0;
+    // Not empty. Numbers rise, but for the 0 of QoS 0.
+    [[nodiscard]] virtual WriteResult write(std::span<const Message> batch) = 0;
+};
+
+// The keys `from`, `batch` and `retained` of a connector.
+struct SinkSettings {
+    std::vector<std::string> from;
+    BatchSettings batch;
+    bool retained = false;  // a new subscription begins with the retained messages
+};
+[[nodiscard]] SinkSettings read_sink_settings(Section& connector);
+
+class SinkDriver : public Driver {
+  public:
+    explicit SinkDriver(SinkSettings settings) : settings_(std::move(settings)) {}
+
+    [[nodiscard]] SessionPlan plan() const final;
+    void run(const RunContext& context) const final;
+
+  protected:
+    // Does no I/O. `context` outlives the sink.
+    [[nodiscard]] virtual std::unique_ptr<Sink> make_sink(const RunContext& context) const = 0;
+    [[nodiscard]] virtual bool needs_origin() const = 0;
+
+  private:
+    SinkSettings settings_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,35 @@
+// The filter `where`: comparisons of a placeholder with a literal, joined by `and` and `or`, as in
+// ${json:/t} > 20 and ${topic[2]} != "test".
+//
+// Pure. Errors: InvalidArgument with a cause for operators.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/template/template.h"
+
+namespace quorate::broker::connector {
+
+class Condition {
+  public:
+    [[nodiscard]] static Result<Condition> parse(std::string_view text);
+
+    // An empty condition holds for every message. What a message lacks counts as null.
+    [[nodiscard]] bool holds(Fields& fields) const;
+    [[nodiscard]] bool empty() const { return alternatives_.empty(); }
+    [[nodiscard]] bool needs_origin() const;
+
+    enum class Operator : uint8_t { Equal, NotEqual, Less, LessEqual, Greater, GreaterEqual };
+    struct Comparison {
+        Template left;
+        Operator op = Operator::Equal;
+        Value right;
+    };
+
+  private:
+    std::vector<std::vector<Comparison>> alternatives_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,104 @@
+// Text with values of a message: ${topic}, ${topic[2]}, ${payload}, ${json:/pointer},
+// ${client_id}, ${user}, ${received_at}, ${qos}, ${retain}, ${id} and ${property:NAME}. Topic
+// levels count from 1, and $$ stands for $.
+//
+// A template yields values and never syntax: the caller binds or escapes them for its target.
+//
+// Pure. Errors: InvalidArgument with a cause for operators.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/api/message.h"
+#include "proto/base/result.h"
+
+namespace quorate::broker::connector {
+
+struct Value {
+    enum class Kind : uint8_t {
+        Null,     // JSON null, or a level, pointer or property that the message lacks; no text
+        Boolean,  // true or false
+        Integer,  // exact digits, also above 2^53
+        Real,
+        Text,   // valid UTF-8, which may hold NUL
+        Bytes,  // a payload that is not UTF-8
+        Json,   // an array or object, serialized
+        Time,   // RFC 3339 in UTC with microseconds
+    };
+    Kind kind = Kind::Null;
+    std::string text;
+    uint64_t time_us = 0;  // of Kind::Time
+};
+
+// A message for templates. It parses the payload as JSON at most once, and only when asked.
+class Fields {
+  public:
+    // Both outlive it.
+    Fields(const Message& message, std::string_view stream);
+    ~Fields();
+    Fields(const Fields&) = delete;
+    Fields& operator=(const Fields&) = delete;
+
+    [[nodiscard]] const Message& message() const { return message_; }
+    [[nodiscard]] std::string_view stream() const { return stream_; }
+    // Fails when the payload is not JSON.
+    [[nodiscard]] Result<Value> json(const std::string& pointer);
+
+  private:
+    struct Document;
+
+    const Message& message_;
+    std::string_view stream_;
+    std::unique_ptr<Document> document_;
+};
+
+class Template {
+  public:
+    using Escape = std::function<void(std::string& out, const Value& value)>;
+
+    [[nodiscard]] static Result<Template> parse(std::string_view text);
+
+    // A template that is exactly one placeholder keeps that value's kind. Any other is Text, or
+    // Bytes if it is not UTF-8, and a Null adds nothing to it.
+    [[nodiscard]] Result<Value> evaluate(Fields& fields) const;
+    // Appends literal parts as they are, and each value through `escape`.
+    [[nodiscard]] Status expand(Fields& fields, std::string& out, const Escape& escape) const;
+
+    [[nodiscard]] bool empty() const { return parts_.empty(); }
+    [[nodiscard]] bool constant() const;
+    // It uses the client ID, the user or the receive time.
+    [[nodiscard]] bool needs_origin() const;
+
+  private:
+    enum class Source : uint8_t {
+        Literal,
+        Topic,
+        TopicLevel,
+        Payload,
+        Json,
+        ClientId,
+        User,
+        ReceivedAt,
+        Qos,
+        Retain,
+        Id,
+        Property,
+    };
+    struct Part {
+        Source source = Source::Literal;
+        std::string argument;
+        uint32_t level = 0;
+    };
+
+    [[nodiscard]] static Result<Part> parse_placeholder(std::string_view name);
+    [[nodiscard]] static Result<Value> value_of(const Part& part, Fields& fields);
+
+    std::vector<Part> parts_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,41 @@
+// A client inside the process, such as a connector's session. It is trusted: no authentication,
+// ACL, ban or rate applies to it. Its messages are handed over as values instead of bytes.
+//
+// Thread: the loop's. Owner: the front-end. Its callbacks must not call the front-end.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "broker/frontend/client_transport.h"
+#include "broker/mqtt/host.h"
+#include "cluster/port/loop_port.h"
+
+namespace quorate::broker {
+
+class Client;
+
+// No other client may use such a client ID.
+inline constexpr std::string_view kInternalClientPrefix = "$connector/";
+
+enum class FenceResult : uint8_t { Current, Superseded, Unknown };
+
+class InternalClient : public ClientTransport {
+  public:
+    [[nodiscard]] virtual const std::string& user() const = 0;
+    [[nodiscard]] virtual cluster::QueueLimits queue_limits() const = 0;
+    // Whether content rules apply to the PUBLISH that is being read.
+    [[nodiscard]] virtual bool obeys_content_rules() const = 0;
+
+    virtual void on_attached(ShardId shard, const cluster::AttachResult& result) = 0;
+    virtual void on_message(const DirectMessage& message) = 0;
+    // Answers SessionDesk::fence().
+    virtual void on_fenced(uint64_t token, FenceResult result) = 0;
+
+    // At the end of each turn, where it may call the front-end. False: it has called
+    // on_transport_closed() and is destroyed.
+    [[nodiscard]] virtual bool work(Client& client) = 0;
+};
+
+}  // namespace quorate::broker
