@@ -56,6 +56,13 @@ enum class RuleMutant : uint8_t {
     PacketIdReused,        // an identifier that an old open entry holds is given again
     DropWithoutEviction,   // G11: a connected queue at its limit drops its oldest message
     TrimWhileConnected,    // G11: a trim counts although the client has returned
+    ConnectorOverwritten,  // a connector is changed although its record is not the one that was
+                           // read
+    PartitionIgnored,      // a session takes the topics of other partitions too
+    PromotedForAll,        // a promoted QoS 0 message reaches sessions that had it live
+    PromotedOnlyAttached,  // QoS 0 is not promoted for a session that is offline
+    ReleaseAllIgnored,     // a Release of packet ID 0 frees nothing
+    StaleAckApplied,       // an Ack of an earlier epoch is answered Applied
 };
 
 #ifdef QUORATE_MUTANTS

@@ -46,6 +46,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] Client& open(ClientTransport& transport);
     // It does not count among clients(), and a drain leaves it connected.
     void open_internal(std::unique_ptr<InternalClient> transport);
+    // Gives the message an origin if a connector needs one; it is valid until the next call.
+    // Requires: FrontEndOptions::origin_filters.
+    void stamp_origin(const Client& client, mqtt::MessageView& message);
     // Returns how many bytes were consumed; the transport presents the rest again. Not empty.
     [[nodiscard]] std::size_t on_input(Client& client, ByteView bytes);
     // Answers ClientTransport::await_drain().
@@ -160,7 +163,6 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Puts a new client into the slot of its key; aborts its transport if it is not admitted.
     Client& add(std::unique_ptr<Client> made);
     void update_packet_limit();
-    void stamp_origin(const Client& client, mqtt::MessageView& message);
     void serve_internal();
     void end_turn();
     void end_noted();

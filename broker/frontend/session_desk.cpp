@@ -127,7 +127,8 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
         client.transport()->add_credentials(origin);
         const std::string author =
             will_author(client.principal(), origin, request.will->message, message.topic);
-        if (internal == nullptr) message.author = author;
+        message.author = internal == nullptr ? author : mqtt::kTrustedAuthor;
+        if (loop_.options.origin_filters != nullptr) front_end_.stamp_origin(client, message);
         front_end_.admission().limit_expiry(message);
         mqtt::encode_message(will, message);
         body.will = cluster::WillRequest{will, request.will->delay_seconds};

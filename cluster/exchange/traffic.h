@@ -267,9 +267,10 @@ struct Want {
 
 // What a numbered delivery takes of Want::room.
 [[nodiscard]] inline uint64_t delivery_bytes(const DeliveryView& delivery) {
-    return delivery.pubrec_known ? 0
-                                 : delivery.message.payload.size() + delivery.message.topic.size() +
-                                       delivery.message.forward.size();
+    return delivery.pubrec_known
+               ? 0
+               : delivery.message.payload.size() + delivery.message.topic.size() +
+                     delivery.message.forward.size() + delivery.message.origin.size();
 }
 
 // Where a scan of retained messages goes on.

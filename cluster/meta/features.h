@@ -25,10 +25,11 @@ enum class Feature : uint32_t {
     TermWitness = 6,        // a sender's Raft term confirms the owner's leadership, on links
     FewerCommands = 6,      // shared groups and QoS 2 need fewer commands of shards
     UnstoredSysTopics = 6,  // every node serves `$SYS/brokers/` from metrics, so none stores it
+    Connectors = 7,         // their records, origins of messages, partitions and QoS 0 in queues
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 6;  // of this build
+inline constexpr uint32_t kFeatureLevel = 7;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

@@ -120,6 +120,11 @@ void write_body(RecordWriter& out, const PutRules& body) {
 void write_body(RecordWriter& out, const RemoveRules& body) {
     out.text(body.name);
 }
+void write_body(RecordWriter& out, const ChangeConnector& body) {
+    out.text(body.name);
+    out.text(body.text);
+    out.u64(body.was);
+}
 
 FormCluster read_form(RecordReader& in) {
     FormCluster body;
@@ -222,12 +227,14 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return ReplaceUser{in.text(), in.text(), in.u64()};
         case 18:
             return RenameNode{in.id<NodeId>(), in.text()};
+        case 19:
+            return ChangeConnector{in.text(), in.text(), in.u64()};
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 19);
+static_assert(std::variant_size_v<MetaCommandBody> == 20);
 
 }  // namespace
 

@@ -127,12 +127,20 @@ struct PutRules {
 struct RemoveRules {
     std::string_view name;
 };
+// Creates, replaces or removes the record of a connector, unless it has changed since it was read:
+// Stale. Requires Feature::Connectors.
+struct ChangeConnector {
+    std::string_view name;  // not empty
+    std::string_view text;  // empty: it is removed
+    uint64_t was = 0;       // hash64 of the text that was read; 0: there was none
+};
 
 // The order is part of the stored format.
 using MetaCommandBody =
     std::variant<FormCluster, JoinNode, StartNode, IncarnationDown, ForgetNode, SetReplication,
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
-                 Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode>;
+                 Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
+                 ChangeConnector>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random
@@ -148,7 +156,7 @@ enum class MetaCode : uint8_t {
     NotFormed,      // there is no cluster yet
     Exists,         // another cluster; a name that a running node has
     AddressTaken,   // by a running node
-    NotFound,       // no such node, group, replica, user or list of rules
+    NotFound,       // no such node, group, replica, user, list of rules or connector
     Running,        // the node runs
     Holds,          // the node still holds a replica
     Gone,           // the node was decommissioned or replaced for good

@@ -18,6 +18,7 @@ inline constexpr uint8_t kNodeKind = 1;
 inline constexpr uint8_t kGroupKind = 2;
 inline constexpr uint8_t kUserKind = 3;
 inline constexpr uint8_t kRulesKind = 4;
+inline constexpr uint8_t kConnectorKind = 5;
 
 [[nodiscard]] inline StateKey node_key(NodeId id) {
     StateKey key(Family::Meta);

@@ -1,9 +1,9 @@
 // What `meta` remembers, as values, and how each is stored: the cluster, a node, a group, and what
 // the brokers keep here.
 //
-// One record for the cluster and one for each node, group, user and list of rules, so that a
-// command writes little however large the cluster is. *Thread*: any; values. *Errors*: a reader
-// fails on bytes that are not what was written. *Spec*: R-0, "Raft members are replica ids".
+// One record for the cluster and one for each node, group, user, list of rules and connector, so
+// that a command writes little however large the cluster is. *Thread*: any; values. *Errors*: a
+// reader fails on bytes that are not what was written. *Spec*: R-0, "Raft members are replica ids".
 #pragma once
 
 #include <cstdint>

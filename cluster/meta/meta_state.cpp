@@ -60,6 +60,7 @@ void MetaState::write(storage::StateBatch& batch) const {
         put(batch, group_key(id), *group(id));
     write_texts(batch, kUserKind, changed_.users, *users_);
     write_texts(batch, kRulesKind, changed_.rules, *rules_);
+    write_texts(batch, kConnectorKind, changed_.connectors, *connectors_);
 }
 
 const MetaNode* MetaState::node(NodeId id) const {
@@ -102,8 +103,7 @@ bool MetaState::holds(NodeId id) const {
     });
 }
 
-Status MetaState::take(std::string_view key, std::string_view value, MetaUsers& users,
-                       MetaRules& rules) {
+Status MetaState::take(std::string_view key, std::string_view value, Texts& texts) {
     RecordReader in(value);
     RecordReader at(key);
     at.u8();
@@ -117,8 +117,12 @@ Status MetaState::take(std::string_view key, std::string_view value, MetaUsers& 
             "read; run that version or start with an empty data directory"};
     }
     const uint8_t kind = at.u8();
-    if ((kind == kUserKind || kind == kRulesKind) && !at.rest().empty()) {
-        (kind == kUserKind ? users : rules).emplace(at.rest(), value);
+    MetaTexts* const named = kind == kUserKind        ? &texts.users
+                             : kind == kRulesKind     ? &texts.rules
+                             : kind == kConnectorKind ? &texts.connectors
+                                                      : nullptr;
+    if (named != nullptr && !at.rest().empty()) {
+        named->emplace(at.rest(), value);
         return {};
     }
     const std::string_view number = at.raw(sizeof(uint32_t));
@@ -152,26 +156,28 @@ bool MetaState::consistent() const {
     };
     return nodes_.size() <= kNodesMax && groups_.size() <= kGroupsMax &&
            users_->size() <= kUsersMax && rules_->size() <= kRuleListsMax &&
-           std::ranges::all_of(nodes_, sound_node) && std::ranges::all_of(groups_, sound_group);
+           connectors_->size() <= kConnectorsMax && std::ranges::all_of(nodes_, sound_node) &&
+           std::ranges::all_of(groups_, sound_group);
 }
 
 Status MetaState::load(const storage::StateStore& store) {
     cluster_ = MetaCluster{};
     nodes_.clear();
     groups_.clear();
-    MetaUsers users;
-    MetaRules rules;
+    Texts texts;
     Status taken;
     const StateKey first(Family::Meta);
     const Status scanned = store.scan(first.view(), family_end(Family::Meta),
                                       [&](std::string_view key, std::string_view value) {
-                                          taken = take(key, value, users, rules);
+                                          taken = take(key, value, texts);
                                           return taken.ok();
                                       });
     // style-exempt(shared_ptr): see users().
-    users_ = std::make_shared<const MetaUsers>(std::move(users));
+    users_ = std::make_shared<const MetaUsers>(std::move(texts.users));
     // style-exempt(shared_ptr): the same.
-    rules_ = std::make_shared<const MetaRules>(std::move(rules));
+    rules_ = std::make_shared<const MetaRules>(std::move(texts.rules));
+    // style-exempt(shared_ptr): the same.
+    connectors_ = std::make_shared<const MetaTexts>(std::move(texts.connectors));
     if (!scanned.ok()) return scanned;
     if (!taken.ok() || consistent()) return taken;
     return Error{ErrorCode::Corrupt, "the cluster metadata is inconsistent"};
@@ -189,7 +195,7 @@ uint64_t MetaState::digest() const {
         out.id(id);
         write_record(out, group);
     }
-    for (const MetaTexts* texts : {users_.get(), rules_.get()}) {
+    for (const MetaTexts* texts : {users_.get(), rules_.get(), connectors_.get()}) {
         for (const auto& [name, text] : *texts) {
             out.text(name);
             out.text(text);

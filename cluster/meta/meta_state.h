@@ -41,6 +41,8 @@ class MetaState {
     static constexpr std::size_t kUsersMax = 10'000;
     static constexpr std::size_t kRuleListsMax = 64;
     static constexpr std::size_t kRuleBytesMax = 256U << 10;  // of a list
+    static constexpr std::size_t kConnectorsMax = 256;
+    static constexpr std::size_t kConnectorBytesMax = 256U << 10;  // of a record
     static constexpr std::size_t kVotersMax = 9;  // of a group, and so of the replication factor
 
     Result<MetaAnswer> apply(std::string_view command, storage::StateBatch& batch);
@@ -58,6 +60,8 @@ class MetaState {
     [[nodiscard]] const std::shared_ptr<const MetaUsers>& users() const { return users_; }
     // style-exempt(shared_ptr): the same.
     [[nodiscard]] const std::shared_ptr<const MetaRules>& rules() const { return rules_; }
+    // style-exempt(shared_ptr): the same.
+    [[nodiscard]] const std::shared_ptr<const MetaTexts>& connectors() const { return connectors_; }
     // Null: unknown.
     [[nodiscard]] const MetaNode* node(NodeId id) const;
     [[nodiscard]] const MetaGroup* group(GroupId id) const;
@@ -79,6 +83,13 @@ class MetaState {
         std::set<GroupId> groups;
         std::set<std::string> users;
         std::set<std::string> rules;
+        std::set<std::string> connectors;
+    };
+    // What load() gathers.
+    struct Texts {
+        MetaUsers users;
+        MetaRules rules;
+        MetaTexts connectors;
     };
     // A replica each for these nodes: the one that the group has there, or a new one.
     struct Allotment {
@@ -118,14 +129,14 @@ class MetaState {
     void on(const RemoveUser& body, MetaAnswer& answer);
     void on(const PutRules& body, MetaAnswer& answer);
     void on(const RemoveRules& body, MetaAnswer& answer);
+    void on(const ChangeConnector& body, MetaAnswer& answer);
     // meta_groups.cpp
     void on(const PlaceGroup& body, MetaAnswer& answer);
     void on(const ReplaceReplica& body, MetaAnswer& answer);
     void on(const Configured& body, MetaAnswer& answer);
 
     void write(storage::StateBatch& batch) const;
-    [[nodiscard]] Status take(std::string_view key, std::string_view value, MetaUsers& users,
-                              MetaRules& rules);
+    [[nodiscard]] Status take(std::string_view key, std::string_view value, Texts& texts);
     [[nodiscard]] bool consistent() const;
 
     MetaCluster cluster_;
@@ -135,6 +146,8 @@ class MetaState {
     std::shared_ptr<const MetaUsers> users_ = std::make_shared<const MetaUsers>();
     // style-exempt(shared_ptr): the same.
     std::shared_ptr<const MetaRules> rules_ = std::make_shared<const MetaRules>();
+    // style-exempt(shared_ptr): the same.
+    std::shared_ptr<const MetaTexts> connectors_ = std::make_shared<const MetaTexts>();
     Changed changed_;
 };
 

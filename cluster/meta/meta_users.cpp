@@ -1,5 +1,6 @@
-// What the brokers keep here by name: users, and lists of access rules, as administrators put them.
+// What the brokers keep here by name: users, lists of access rules and connectors.
 #include "cluster/meta/meta_state.h"
+#include "cluster/mutants.h"
 #include "proto/base/hash.h"
 
 namespace quorate::cluster {
@@ -71,6 +72,29 @@ void MetaState::on(const RemoveRules& body, MetaAnswer& answer) {
     }
     changed_.rules.emplace(body.name);
     copied(rules_).erase(std::string(body.name));
+}
+
+void MetaState::on(const ChangeConnector& body, MetaAnswer& answer) {
+    const auto found = connectors_->find(body.name);
+    const bool exists = found != connectors_->end();
+    const bool as_read = body.was == (exists ? hash64(found->second) : 0);
+    if (!allows(cluster_.feature_level, Feature::Connectors)) {
+        answer.code = MetaCode::TooOld;
+    } else if (!as_read && !mutated(RuleMutant::ConnectorOverwritten)) {
+        answer.code = MetaCode::Stale;
+    } else if (body.text.empty()) {
+        answer.code = exists ? MetaCode::Applied : MetaCode::NotFound;
+    } else {
+        answer.code =
+            fits(*connectors_, body.name, body.text, {kConnectorsMax, kConnectorBytesMax});
+    }
+    if (answer.code != MetaCode::Applied) return;
+    changed_.connectors.emplace(body.name);
+    if (body.text.empty()) {
+        copied(connectors_).erase(std::string(body.name));
+    } else {
+        copied(connectors_)[std::string(body.name)] = body.text;
+    }
 }
 
 }  // namespace quorate::cluster

@@ -22,7 +22,8 @@ bool is_of_rights(std::string_view command) {
     const MetaCommandBody& body = decoded->body;
     return std::holds_alternative<PutUser>(body) || std::holds_alternative<RemoveUser>(body) ||
            std::holds_alternative<PutRules>(body) || std::holds_alternative<RemoveRules>(body) ||
-           std::holds_alternative<ReplaceUser>(body);
+           std::holds_alternative<ReplaceUser>(body) ||
+           std::holds_alternative<ChangeConnector>(body);
 }
 
 }  // namespace
@@ -150,17 +151,22 @@ void MetaRunner::made(LogIndex index) {
 
 // style-exempt(shared_ptr): see MetaState::users.
 void MetaRunner::obey(std::shared_ptr<const MetaUsers> users,
-                      std::shared_ptr<const MetaRules> rules) {  // style-exempt(shared_ptr): same
+                      std::shared_ptr<const MetaRules> rules,  // style-exempt(shared_ptr): same
+                      // style-exempt(shared_ptr): the same.
+                      std::shared_ptr<const MetaTexts> connectors) {
     obeyed_users_ = std::move(users);
     obeyed_rules_ = std::move(rules);
+    obeyed_connectors_ = std::move(connectors);
     tell_obeyed();
 }
 
 void MetaRunner::tell_obeyed() {
     if (!obeyed_) return;
     const MetaView now = view();
-    const bool follows = obeyed_users_ == nullptr || (obeyed_users_ == now.state->users() &&
-                                                      obeyed_rules_ == now.state->rules());
+    const bool follows =
+        obeyed_users_ == nullptr ||
+        (obeyed_users_ == now.state->users() && obeyed_rules_ == now.state->rules() &&
+         obeyed_connectors_ == now.state->connectors());
     if (follows) {
         obeyed_(now.applied);
     } else if (behind_) {

@@ -67,9 +67,9 @@ class MetaRunner final : public StateMachine {
     void set_reports(Reports reports) { reports_ = std::move(reports); }
     // What the links know of a node's start, asked on the worker while it leads.
     void set_contacts(Contacts contacts) { contacts_ = std::move(contacts); }
-    // A change of users or access rules is answered by the leader alone, once made() has come for
-    // it. On the worker: `obeyed`, this node acts on everything up to an entry; `behind`:
-    // obey() is awaited.
+    // A change of users, access rules or connectors is answered by the leader alone, once made()
+    // has come for it. On the worker: `obeyed`, this node acts on everything up to an entry;
+    // `behind`: obey() is awaited.
     void answer_when_made(std::function<void(LogIndex)> obeyed, std::function<void()> behind);
     // What a leader of a group without a cluster forms.
     void set_formation(const FormCluster& formation);
@@ -84,7 +84,8 @@ class MetaRunner final : public StateMachine {
     // The clients of this node are treated as these say, which a view had. Before the first call
     // there are none, and it acts on all that is applied. On the worker.
     // style-exempt(shared_ptr): see MetaState::users.
-    void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules);
+    void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules,
+              std::shared_ptr<const MetaTexts> connectors);  // style-exempt(shared_ptr): the same
     // Every node acts on everything up to `index`. On the worker.
     void made(LogIndex index);
 
@@ -148,6 +149,8 @@ class MetaRunner final : public StateMachine {
     std::shared_ptr<const MetaUsers> obeyed_users_;
     // style-exempt(shared_ptr): the same.
     std::shared_ptr<const MetaRules> obeyed_rules_;
+    // style-exempt(shared_ptr): the same.
+    std::shared_ptr<const MetaTexts> obeyed_connectors_;
     std::deque<std::pair<LogIndex, MetaAnswer>> unmade_;  // of a leader; bounded by who asks
     std::deque<MetaAnswer> changed_rights_;  // the last ones, whoever led; since the start
     std::set<uint64_t> planned_;  // tokens of what the last plan proposed, not applied yet

@@ -401,11 +401,18 @@ std::shared_ptr<const MetaRules> Cluster::rules() const {
 }
 
 // style-exempt(shared_ptr): see users().
-void Cluster::obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules) {
+std::shared_ptr<const MetaTexts> Cluster::connectors() const {
+    return impl_->nodes->meta().newest_view().state->connectors();
+}
+
+// style-exempt(shared_ptr): see users().
+void Cluster::obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules,
+                   std::shared_ptr<const MetaTexts> connectors) {  // style-exempt(shared_ptr): same
     MetaRunner& meta = impl_->nodes->meta();
     impl_->host->worker_of(kMetaGroup)
-        .post_reserved([&meta, users = std::move(users), rules = std::move(rules)]() mutable {
-            meta.obey(std::move(users), std::move(rules));
+        .post_reserved([&meta, users = std::move(users), rules = std::move(rules),
+                        connectors = std::move(connectors)]() mutable {
+            meta.obey(std::move(users), std::move(rules), std::move(connectors));
         });
 }
 
@@ -425,6 +432,16 @@ Result<MetaCode> Cluster::change_rules(const std::string& name,
                                        const std::optional<std::string>& text) {
     return impl_->nodes->change(text ? MetaCommandBody(PutRules{name, *text})
                                      : MetaCommandBody(RemoveRules{name}));
+}
+
+Result<MetaCode> Cluster::change_connector(const std::string& name,
+                                           const std::optional<std::string>& text, uint64_t was) {
+    // Not left to `meta`: an older node could not read the command.
+    const uint32_t level = impl_->nodes->meta().newest_view().state->cluster().feature_level;
+    if (!allows(level, Feature::Connectors)) return MetaCode::TooOld;
+    if (text && text->empty()) return MetaCode::Invalid;
+    if (text && text->size() > MetaState::kConnectorBytesMax) return MetaCode::LimitExceeded;
+    return impl_->nodes->change(ChangeConnector{name, text ? *text : std::string_view(), was});
 }
 
 std::unique_ptr<LoopPort> Cluster::make_port(

@@ -84,7 +84,8 @@ struct ClusterOptions {
     uint64_t unread_bytes_max = 32ULL << 20;            // of each thread, see Exchange
     std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
     WillJudge may_publish_will{};                       // null: everybody may
-    // Users or access rules have changed; see Cluster::obey(). Called on a worker, perhaps often.
+    // Users, access rules or connectors have changed; see Cluster::obey(). Called on a worker,
+    // perhaps often.
     std::function<void()> rights_changed{};
     uint64_t seed = 1;
 };
@@ -181,11 +182,14 @@ class Cluster {
     // Lists of access rules, in the same way. Null: what was decided before this node started has
     // not arrived here yet. style-exempt(shared_ptr): as users().
     [[nodiscard]] std::shared_ptr<const MetaRules> rules() const;
-    // All clients of this node are treated as these say, which users() and rules() gave. From the
+    // Records of connectors by name, as users(). Never null. style-exempt(shared_ptr): as users().
+    [[nodiscard]] std::shared_ptr<const MetaTexts> connectors() const;
+    // All clients of this node are treated as these say, which the three above gave. From the
     // first call on the cluster waits for the next one after each change: this node acts on
     // no PUBLISH when it has not come in time. Thread: any.
     // style-exempt(shared_ptr): as users().
-    void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules);
+    void obey(std::shared_ptr<const MetaUsers> users, std::shared_ptr<const MetaRules> rules,
+              std::shared_ptr<const MetaTexts> connectors);  // style-exempt(shared_ptr): the same
     // Puts a user in the place of one of that name, or removes him when there is no `text`. Answers
     // when every node obeys that, or has lost the right to act. As order(), but alone as well.
     [[nodiscard]] Result<MetaCode> change_user(const std::string& name,
@@ -195,6 +199,11 @@ class Cluster {
     // The same for a list of rules.
     [[nodiscard]] Result<MetaCode> change_rules(const std::string& name,
                                                 const std::optional<std::string>& text);
+    // The same for a connector, if its record is still the one that was read, else Stale. `was`:
+    // hash64 of that text, or 0 if there was none. TooOld below Feature::Connectors.
+    [[nodiscard]] Result<MetaCode> change_connector(const std::string& name,
+                                                    const std::optional<std::string>& text,
+                                                    uint64_t was);
 
     // One for each loop, before its thread runs. `tell` is called when something has come for
     // LoopPort::receive(), by the thread that sent it: with the sender's loop when it was sent in

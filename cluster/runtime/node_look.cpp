@@ -4,13 +4,20 @@
 #include <latch>
 #include <utility>
 
+#include "cluster/shard/queue_ages.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
 
 SessionLook look_at_session(const ShardRunner& shard, const SessionView& session) {
-    return {session, {}, time_away(session, shard.time()), shard.supervisor().hold_ms(session.id)};
+    const uint32_t now_s = QueueAges::second_of(shard.time());
+    const uint32_t queued_at_s = std::min(now_s, session.oldest_queued_at_s.value_or(now_s));
+    return {session,
+            {},
+            time_away(session, shard.time()),
+            shard.supervisor().hold_ms(session.id),
+            std::chrono::seconds(now_s - queued_at_s)};
 }
 
 void NodeLook::on_workers(const std::function<void(WorkerId)>& read) const {

@@ -28,7 +28,8 @@ struct SessionLook {
     SessionView session;
     std::vector<HeldSubscription> subscriptions;  // of a durable one, when they were asked for
     std::chrono::seconds away{0};
-    uint16_t hold_ms = 0;  // of its publishers; 0: its queue does not pace
+    uint16_t hold_ms = 0;            // of its publishers; 0: its queue does not pace
+    std::chrono::seconds oldest{0};  // age of the oldest queued message; 0 without one
 };
 
 // Without subscriptions. Thread: the shard's worker.

@@ -1,4 +1,4 @@
-// How large the queue of one session may become, and what happens when it is full.
+// What the queue of one session takes, how large it may become, and what happens when it is full.
 //
 // Pure. Thread: any; a value. Errors: a reader fails on bytes that are no limits. Spec: G11.
 #pragma once
@@ -23,22 +23,46 @@ struct QueueLimits {
     uint32_t messages_max = 0;
     uint64_t bytes_max = 0;
     QueuePolicy policy = QueuePolicy::Pace;
+    // The next three need Feature::Connectors, and do not apply to shared subscriptions.
+    // The session takes only topics with hash64(topic) % partitions == partition.
+    uint16_t partition = 0;
+    uint16_t partitions = 1;
+    // A QoS 0 message that matches a subscription of QoS 1 or 2 is promoted: queued at QoS 1.
+    bool queue_qos0 = false;
+
+    // Set in the stored policy when those three follow, which they do unless all are defaults.
+    static constexpr uint8_t kSelectionFollows = 0x80;
+
+    [[nodiscard]] bool has_selection() const { return partitions != 1 || queue_qos0; }
 
     bool operator==(const QueueLimits&) const = default;
 
     void write(RecordWriter& out) const {
         out.u32(messages_max);
         out.u64(bytes_max);
-        out.u8(static_cast<uint8_t>(policy));
+        out.u8(static_cast<uint8_t>(static_cast<uint8_t>(policy) |
+                                    (has_selection() ? kSelectionFollows : 0)));
+        if (!has_selection()) return;
+        out.u16(partition);
+        out.u16(partitions);
+        out.u8(queue_qos0 ? 1 : 0);
     }
 
     [[nodiscard]] static QueueLimits read(RecordReader& in) {
         QueueLimits limits;
         limits.messages_max = in.u32();
         limits.bytes_max = in.u64();
-        const uint8_t stored = in.u8();
+        const uint8_t byte = in.u8();
+        const auto stored = static_cast<uint8_t>(byte & ~kSelectionFollows);
         if (stored > static_cast<uint8_t>(QueuePolicy::Pace) || limits.messages_max == 0) in.fail();
         if (!in.failed()) limits.policy = static_cast<QueuePolicy>(stored);
+        if ((byte & kSelectionFollows) == 0) return limits;
+        limits.partition = in.u16();
+        limits.partitions = in.u16();
+        const uint8_t flags = in.u8();
+        limits.queue_qos0 = flags == 1;
+        if (flags > 1 || limits.partition >= limits.partitions || !limits.has_selection())
+            in.fail();
         return limits;
     }
 };

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "cluster/mutants.h"
 #include "cluster/topics/destination.h"
+#include "proto/base/hash.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::cluster {
@@ -132,6 +134,11 @@ bool read_flow(RecordReader& in, DurableState& durable) {
 }
 
 }  // namespace
+
+bool SessionFlow::in_partition(std::string_view topic) const {
+    return hash64(topic) % limits->partitions == limits->partition ||
+           mutated(RuleMutant::PartitionIgnored);
+}
 
 void write_session(RecordWriter& out, const Session& session) {
     out.u8(kVersion);

@@ -99,6 +99,16 @@ struct SessionFlow {
 
     // The client has sent something that shows that it has read its CONNACK.
     void confirm_report() { confirmed += std::exchange(reported, 0); }
+    // See QueueLimits::partition.
+    [[nodiscard]] bool takes(std::string_view topic) const {
+        return !limits || limits->partitions == 1 || in_partition(topic);
+    }
+    // See QueueLimits::queue_qos0.
+    [[nodiscard]] bool promotes(mqtt::QoS subscribed) const {
+        return limits && limits->queue_qos0 && subscribed != mqtt::QoS::AtMostOnce;
+    }
+    // Requires: limits.
+    [[nodiscard]] bool in_partition(std::string_view topic) const;
 };
 
 template <typename Value>

@@ -196,7 +196,16 @@ struct RouteMade {
 };
 
 // The option by which a limit acted.
-enum class QueueLimit : uint8_t { Messages, Bytes, DiskBudget, IndexBudget, Cap, Outbox, Qos0 };
+enum class QueueLimit : uint8_t {
+    Messages,
+    Bytes,
+    DiskBudget,
+    IndexBudget,
+    Cap,
+    Outbox,
+    Qos0,
+    Promotion
+};
 
 // What a limit did to a session or a shared group, for the log.
 struct LimitAction {

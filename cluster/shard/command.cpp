@@ -119,7 +119,8 @@ void write(RecordWriter& out, const Unsubscribe& body) {
 }
 
 void write(RecordWriter& out, const Enqueue& body) {
-    out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.only ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.only ? 2U : 0U) |
+                                (body.promoted ? 4U : 0U)));
     if (body.source) body.source->write(out);
     if (body.only) {
         out.text(body.only->filter);
@@ -342,7 +343,8 @@ Unsubscribe read_unsubscribe(RecordReader& in) {
 Enqueue read_enqueue(RecordReader& in) {
     Enqueue body;
     const uint8_t flags = in.u8();
-    if (flags > 3) in.fail();
+    if (flags > 4) in.fail();
+    body.promoted = flags == 4;
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
     if ((flags & 2U) != 0) {
         Restriction only;
@@ -620,6 +622,10 @@ LaneClass lane_class_of(std::string_view in) {
 
 bool is_attach(std::string_view in) {
     return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Attach;
+}
+
+bool is_enqueue(std::string_view in) {
+    return in.size() > 1 && static_cast<Kind>(in[1]) == Kind::Enqueue;
 }
 
 bool is_enqueue_group(std::string_view in) {

@@ -140,6 +140,9 @@ struct Enqueue {
     std::string_view message;
     std::optional<OutboxSource> source;  // none: a publish whose owner repeats it under its lane
     std::optional<Restriction> only;
+    // Proposed by the leader for a message that it has delivered live: it reaches only the sessions
+    // that queue it (QueueLimits::queue_qos0), at QoS 1. Needs Feature::Connectors.
+    bool promoted = false;
 };
 
 struct EnqueueGroup {
@@ -182,7 +185,8 @@ struct OutboxPut {
     std::string_view message;
 };
 
-// PUBREL from a durable session.
+// PUBREL from a durable session. Packet ID 0 frees all IDs that the session holds, and needs
+// Feature::Connectors.
 struct Release {
     SessionId session;
     Epoch epoch;
@@ -348,6 +352,7 @@ void encode_command(std::string& out, const CommandHeader& header, const OutboxP
 // Of an encoded command, without decoding the rest; Control for bytes that are no command.
 [[nodiscard]] LaneClass lane_class_of(std::string_view in);
 [[nodiscard]] bool is_attach(std::string_view in);
+[[nodiscard]] bool is_enqueue(std::string_view in);
 [[nodiscard]] bool is_enqueue_group(std::string_view in);
 struct DeferrableAck {
     SessionId session;

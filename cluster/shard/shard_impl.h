@@ -95,6 +95,7 @@ class ShardState::Impl {
         std::string_view flat;
         mqtt::MessageView view;
         ClusterTime expires_at;
+        bool promoted = false;  // see Enqueue
     };
 
     // In shard_state.cpp: answering.

@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
 #include "proto/mqtt/topic.h"
@@ -49,7 +50,7 @@ void ShardState::Impl::on(const Enqueue& body) {
     EnqueueResult repeat;
     repeat.repeat = true;
     if (!take_from_outbox(body.source, repeat)) return;
-    const Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s)};
+    const Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted};
     EnqueueResult result;
     deliveries_.clear();
     ids_.clear();
@@ -83,6 +84,8 @@ void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from,
                                      EnqueueResult& result) {
     Delivery delivery;
     delivery.session = hits_[from].session;
+    const SessionFlow& flow = delivery.session->durable->flow;
+    if (!flow.takes(incoming.view.topic)) return;
     delivery.first_id = ids_.size();
     bool any = false;
     for (std::size_t i = from; i < to; ++i) {
@@ -101,7 +104,10 @@ void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from,
         return;
     }
     delivery.id_count = ids_.size() - delivery.first_id;
+    const bool promotes = flow.promotes(delivery.qos);
+    if (incoming.promoted && !promotes && !mutated(RuleMutant::PromotedForAll)) return;
     delivery.qos = std::min(delivery.qos, incoming.view.qos);
+    if (promotes) delivery.qos = std::max(delivery.qos, mqtt::QoS::AtLeastOnce);
     delivery.retain = delivery.retain && incoming.view.retain;
     deliveries_.push_back(delivery);
 }
@@ -264,6 +270,8 @@ void ShardState::Impl::settle(Session& session, MessageNumber number) {
 }
 
 void ShardState::Impl::on(const Ack& body) {
+    if (mutated(RuleMutant::StaleAckApplied) && body.items.empty())
+        return answer(AnswerCode::Applied, AckResult{});
     Session* session = attached_session(body.session, body.epoch);
     if (session == nullptr) return;
     AckResult result;

@@ -76,6 +76,11 @@ void ShardState::Impl::on(const Release& body) {
     Session* session = attached_session(body.session, body.epoch);
     if (session == nullptr) return;
     auto& received = session->durable->received;
+    if (body.packet_id.value() == 0 && !mutated(RuleMutant::ReleaseAllIgnored)) {
+        received.clear();
+        sessions_.mark(*session, SessionTable::kReceived);
+        return answer(AnswerCode::Applied, ReleaseResult{true});
+    }
     const auto found = std::ranges::lower_bound(received, body.packet_id.value());
     ReleaseResult result;
     result.found = found != received.end() && *found == body.packet_id.value();

@@ -2,6 +2,7 @@
 // Long, because it is all that anybody reads of a shard.
 #include <algorithm>
 
+#include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/state_key.h"
 #include "proto/base/assert.h"
@@ -84,6 +85,10 @@ SessionView view_of(const Session& session, const State& state) {
         view.dropped = session.durable->flow.dropped;
         view.evicted = session.durable->flow.evicted;
         view.offline_since = state.offline_since(session);
+        queue.for_each(MessageNumber(), [&view](MessageNumber, const QueuedMessage& entry) {
+            view.oldest_queued_at_s = entry.queued_at_s;
+            return false;
+        });
         view.subscriptions = static_cast<uint32_t>(session.durable->subscriptions.size());
     }
     return view;
@@ -152,11 +157,11 @@ bool ShardState::may_refuse(const Command& command) const {
     const bool own = lane.lane_class == LaneClass::Leader;
     if (!own && command.header.number < impl_->producers_.expected(lane)) return false;
     const CommandBody& body = command.body;
-    if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
     // Hand-overs of an outbox and replays were accepted elsewhere.
     if (const auto* enqueue = std::get_if<Enqueue>(&body)) {
-        return !enqueue->source && !enqueue->only;
+        return own ? enqueue->promoted : !enqueue->source && !enqueue->only;
     }
+    if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
     if (const auto* enqueue = std::get_if<EnqueueGroup>(&body)) return !enqueue->source;
     // Who is owed something must be able to take it; Session Expiry 0 leaves with its connection.
     if (const auto* attach = std::get_if<Attach>(&body)) {
@@ -262,8 +267,12 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
                 match.retain_as_published || subscription.retain_as_published;
             if (subscription.id != 0) ids.push_back(subscription.id);
         }
+        const SessionFlow& flow = session->durable->flow;
+        if (!any || !flow.takes(topic)) continue;
         match.away = !session->attached();
-        if (!any || (match.away && !impl_->options_.queue_qos0)) continue;
+        match.promotes =
+            flow.promotes(match.qos) && !(match.away && mutated(RuleMutant::PromotedOnlyAttached));
+        if (match.away && !match.promotes && !impl_->options_.queue_qos0) continue;
         match.session = session->id;
         match.epoch = session->epoch;
         if (!match.away) match.connection = session->attachment->connection;
@@ -277,6 +286,7 @@ std::vector<SessionId> ShardState::subscribers(std::string_view topic) const {
     impl_->subscriptions_.match(topic, hits);
     std::vector<SessionId> out;
     for (const Hit& hit : hits) {
+        if (!hit.session->durable->flow.takes(topic)) continue;
         if (out.empty() || out.back() != hit.session->id) out.push_back(hit.session->id);
     }
     return out;

@@ -47,6 +47,7 @@ struct ShardOptions : ShardLimits {
     uint32_t queue_span_slack = 65'536;
     uint32_t kept_qos0_max = 1000;               // of a session; may differ between replicas,
     uint64_t kept_qos0_bytes_max = 4ULL << 20U;  // as may the bytes of all sessions of the shard
+    uint64_t promoted_bytes_max = 16ULL << 20U;  // of the leader, see PromotionBudget
     uint32_t sessions_max = 10'000'000;
     uint32_t received_ids_max = 65'535;  // unreleased QoS 2 packet ids per session
     uint64_t outbox_bytes_max = 256ULL << 20U;
@@ -178,9 +179,10 @@ struct SessionView {
     bool must_let_go = false;  // another Attach, or an administrator, waits for its connection
     // Of durable sessions (G11):
     QueueLimits queue_limits;
-    uint64_t dropped = 0;                      // by limits and budgets, since the session began
-    bool evicted = false;                      // since its last CONNECT
-    std::optional<ClusterTime> offline_since;  // none: connected, or not known
+    uint64_t dropped = 0;                        // by limits and budgets, since the session began
+    bool evicted = false;                        // since its last CONNECT
+    std::optional<ClusterTime> offline_since;    // none: connected, or not known
+    std::optional<uint32_t> oldest_queued_at_s;  // cluster time; none: the queue is empty
 };
 
 struct SubscriptionView {
@@ -198,7 +200,8 @@ struct SubscriptionView {
 // A durable session that a live QoS 0 message matches; overlapping subscriptions merged.
 struct MatchedSession {
     SessionId session;
-    bool away = false;  // with queue_qos0 only; then without a connection
+    bool away = false;      // with either queue_qos0 only; then without a connection
+    bool promotes = false;  // it takes the message from an Enqueue::promoted, not live
     Epoch epoch;
     ConnectionRef connection;
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;  // best granted

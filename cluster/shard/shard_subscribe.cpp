@@ -286,15 +286,19 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         Delivery delivery;
         delivery.session = &session;
         delivery.qos = std::min(subscription.qos, view->qos);
+        const SessionFlow& flow = session.durable->flow;
+        if (flow.promotes(subscription.qos))
+            delivery.qos = std::max(delivery.qos, mqtt::QoS::AtLeastOnce);
         delivery.retain = true;
         delivery.id_count = ids_.size();
         // Of an empty queue the first message may have all.
         const bool fits = queue.messages() == 0 ||
                           (replay_room(session) > 0 &&
                            queue.bytes() + flat.size() <= replay_share(session).bytes_max);
-        if (delivery.qos != mqtt::QoS::AtMostOnce && !fits) return false;
+        const bool taken = flow.takes(view->topic);
+        if (taken && delivery.qos != mqtt::QoS::AtMostOnce && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
-        deliveries_.assign(own ? 0 : 1, delivery);
+        deliveries_.assign(own || !taken ? 0 : 1, delivery);
         EnqueueResult counted;
         deliver({flat, *view, expiry_of(view->message_expiry_s)}, counted);
         left.shard = shard_of_topic(view->topic, identity_.layout);

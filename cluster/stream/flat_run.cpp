@@ -13,7 +13,9 @@ constexpr std::size_t kSharedBytesMax = 256;
 constexpr std::size_t kPayloadsMax = 2 * kRunBytes / kLengthBytes;
 
 bool may_share(const mqtt::MessageView& message) {
-    return message.topic.size() + message.forward.size() + message.author.size() <= kSharedBytesMax;
+    return message.topic.size() + message.forward.size() + message.author.size() +
+               message.origin.size() <=
+           kSharedBytesMax;
 }
 
 void set_length(char* at, std::size_t length) {

@@ -15,8 +15,9 @@ constexpr uint8_t kRetainBit = 0x04;
 constexpr uint8_t kExpiryBit = 0x08;
 constexpr uint8_t kAuthorBit = 0x10;
 constexpr uint8_t kStampBit = 0x20;
+constexpr uint8_t kOriginBit = 0x40;
 constexpr std::size_t kStampBytes = 8;
-constexpr std::size_t kAuthorSizeBytes = 4;
+constexpr std::size_t kTrailerSizeBytes = 4;
 
 template <typename Integer>
 void store(char*& at, Integer value) {
@@ -40,15 +41,26 @@ void copy(char*& at, std::string_view bytes) {
     at += bytes.size();
 }
 
-// Off the end of `in`; never an empty one.
-std::optional<std::string_view> take_author(std::string_view& in) {
-    if (in.size() < kHeaderBytes + kAuthorSizeBytes) return std::nullopt;
-    const std::size_t end = in.size() - kAuthorSizeBytes;
+// A trailer is an origin or an author: its bytes, then their number. An empty one is left out.
+std::size_t trailer_size(std::string_view trailer) {
+    return trailer.empty() ? 0 : trailer.size() + kTrailerSizeBytes;
+}
+
+void store_trailer(char*& at, std::string_view trailer) {
+    if (trailer.empty()) return;
+    copy(at, trailer);
+    store(at, static_cast<uint32_t>(trailer.size()));
+}
+
+// Off the end of `in`.
+bool take_trailer(std::string_view& in, std::string_view& trailer) {
+    if (in.size() < kHeaderBytes + kTrailerSizeBytes) return false;
+    const std::size_t end = in.size() - kTrailerSizeBytes;
     const auto size = fetch<uint32_t>(in.data() + end);
-    if (size == 0 || size > end - kHeaderBytes) return std::nullopt;
-    const std::string_view author = in.substr(end - size, size);
+    if (size == 0 || size > end - kHeaderBytes) return false;
+    trailer = in.substr(end - size, size);
     in = in.substr(0, end - size);
-    return author;
+    return true;
 }
 
 }  // namespace
@@ -61,10 +73,11 @@ Message::Message(const MessageView& view)
       qos(view.qos),
       retain(view.retain),
       publisher(view.publisher),
-      stamp(view.stamp) {}
+      stamp(view.stamp),
+      origin(view.origin) {}
 
 MessageView Message::view() const {
-    return {topic, payload, forward, message_expiry_s, qos, retain, publisher, {}, stamp};
+    return {topic, payload, forward, message_expiry_s, qos, retain, publisher, {}, stamp, origin};
 }
 
 MessageView message_of(const PublishView& publish, std::string_view topic, uint64_t publisher) {
@@ -73,9 +86,9 @@ MessageView message_of(const PublishView& publish, std::string_view topic, uint6
 }
 
 std::size_t encoded_message_size(const MessageView& message) {
-    const std::size_t author = message.author.size();
     return kHeaderBytes + message.topic.size() + message.forward.size() + message.payload.size() +
-           (message.stamp == 0 ? 0 : kStampBytes) + (author == 0 ? 0 : author + kAuthorSizeBytes);
+           (message.stamp == 0 ? 0 : kStampBytes) + trailer_size(message.origin) +
+           trailer_size(message.author);
 }
 
 void encode_message(std::string& out, const MessageView& message) {
@@ -90,7 +103,8 @@ void encode_message(std::string& out, const MessageView& message) {
     store(at,
           static_cast<uint8_t>(static_cast<uint8_t>(message.qos) |
                                (message.retain ? kRetainBit : 0) | (expires ? kExpiryBit : 0) |
-                               (authored ? kAuthorBit : 0) | (message.stamp != 0 ? kStampBit : 0)));
+                               (authored ? kAuthorBit : 0) | (message.stamp != 0 ? kStampBit : 0) |
+                               (message.origin.empty() ? 0 : kOriginBit)));
     store(at, static_cast<uint16_t>(message.topic.size()));
     store(at, static_cast<uint32_t>(message.forward.size()));
     store(at, static_cast<uint32_t>(message.payload.size()));
@@ -104,9 +118,8 @@ void encode_message(std::string& out, const MessageView& message) {
     copy(to, message.forward);
     copy(to, message.payload);
     if (message.stamp != 0) store(to, message.stamp);
-    if (!authored) return;
-    copy(to, message.author);
-    store(to, static_cast<uint32_t>(message.author.size()));
+    store_trailer(to, message.origin);
+    store_trailer(to, message.author);
 }
 
 std::optional<MessageView> decode_message(std::string_view in) {
@@ -114,13 +127,14 @@ std::optional<MessageView> decode_message(std::string_view in) {
     const auto flags = fetch<uint8_t>(in.data() + 1);
     const unsigned qos = flags & kQosBits;
     const bool expires = (flags & kExpiryBit) != 0;
-    constexpr uint8_t kBits = kQosBits | kRetainBit | kExpiryBit | kAuthorBit | kStampBit;
+    constexpr uint8_t kBits =
+        kQosBits | kRetainBit | kExpiryBit | kAuthorBit | kStampBit | kOriginBit;
     if (qos > 2 || (flags & ~kBits) != 0) return std::nullopt;
     std::string_view author;
-    if ((flags & kAuthorBit) != 0) [[unlikely]] {
-        const auto taken = take_author(in);
-        if (!taken) return std::nullopt;
-        author = *taken;
+    std::string_view origin;
+    if ((flags & (kAuthorBit | kOriginBit)) != 0) [[unlikely]] {
+        if ((flags & kAuthorBit) != 0 && !take_trailer(in, author)) return std::nullopt;
+        if ((flags & kOriginBit) != 0 && !take_trailer(in, origin)) return std::nullopt;
     }
     uint64_t stamp = 0;
     if ((flags & kStampBit) != 0) [[unlikely]] {
@@ -148,7 +162,8 @@ std::optional<MessageView> decode_message(std::string_view in) {
                        (flags & kRetainBit) != 0,
                        fetch<uint64_t>(in.data() + 16),
                        author,
-                       stamp};
+                       stamp,
+                       origin};
 }
 
 }  // namespace quorate::mqtt

@@ -3,9 +3,10 @@
 //
 // Encoding, integers little-endian:
 //   u8 version (1) | u8 flags | u16 topic | u32 forward | u32 payload | u32 expiry | u64 publisher
-//   topic bytes | forward bytes | payload bytes [| u64 stamp] [| author bytes | u32 their number]
+//   topic bytes | forward bytes | payload bytes [| u64 stamp] [| origin bytes | u32 their number]
+//   [| author bytes | u32 their number]
 // flags: bits 0-1 QoS, bit 2 retain, bit 3 "expiry is set", bit 4 "has an author", bit 5 "has a
-// stamp". Thread: any.
+// stamp", bit 6 "has an origin". Thread: any.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +20,9 @@
 namespace quorate::mqtt {
 
 struct PublishView;
+
+// The author of a will that is published without being judged: a client inside the process.
+inline constexpr std::string_view kTrustedAuthor{"\0", 1};
 
 // Views into bytes owned by someone else; lives as long as they do.
 struct MessageView {
@@ -34,6 +38,8 @@ struct MessageView {
     // When it was read from its client, in nanoseconds since the Unix epoch: of the few messages
     // whose delivery is timed, and of those that logs follow, as their name. 0: it has none.
     uint64_t stamp = 0;
+    // For connectors, see origin.h. It is stored with the message and never sent to a client.
+    std::string_view origin{};
 
     bool operator==(const MessageView&) const = default;
 };
@@ -48,6 +54,7 @@ struct Message {
     bool retain = false;
     uint64_t publisher = 0;
     uint64_t stamp = 0;
+    std::string origin;
 
     Message() = default;
     explicit Message(const MessageView& view);

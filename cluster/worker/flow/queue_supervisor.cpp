@@ -47,6 +47,8 @@ std::string_view option_of(QueueLimit limit) {
             return "limits.queue_disk_bytes or limits.queue_index_bytes";
         case QueueLimit::Outbox:
             return "mqtt.max_outbox_messages";
+        case QueueLimit::Promotion:
+            return "QoS 0 messages that wait to be stored for a connector (not configurable)";
         case QueueLimit::Qos0:
             break;
     }

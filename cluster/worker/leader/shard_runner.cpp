@@ -8,6 +8,7 @@
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
 namespace {
@@ -36,6 +37,16 @@ bool waits(const CommandResult& result) {
     }
     const auto* route = std::get_if<RouteResult>(&result);
     return route != nullptr && route->wait_for.value() != 0;
+}
+
+// The origin of a will, which counts as received when it is published.
+std::string origin_as_of(std::string_view stored, std::chrono::microseconds wall) {
+    std::string stamped;
+    if (auto origin = mqtt::decode_origin(stored)) {
+        origin->received_us = static_cast<uint64_t>(wall.count());
+        mqtt::encode_origin(stamped, *origin);
+    }
+    return stamped;
 }
 
 }  // namespace
@@ -291,6 +302,10 @@ void ShardRunner::send_answers() {
                          answer.lane.incarnation == services_.incarnation();
         if (own && answer.token == kOrderToken) {
             if (order_done_) std::exchange(order_done_, nullptr)(answer.code);
+        } else if (own && PromotionBudget::owns(answer.token)) {
+            promotions_.release(answer.token);
+            if (answer.code != AnswerCode::Applied) ++counted_.offline_qos0;
+            continue;
         } else if (own && answer.token != 0) {
             shared_.on_own_answer(answer, *state_);
         }
@@ -369,6 +384,8 @@ void ShardRunner::end_leading() {
     routes_.stop();
     feed_.clear();
     kept_qos0_.clear();
+    // Some may yet be committed; alone, all are.
+    if (policy().lanes_resend) services_.exchange().count_lost(promotions_.clear());
     let_gos_.clear();
     if (policy().lanes_resend) claims_.clear();  // alone, what waits is still proposed
     supervisor_.clear();
@@ -497,9 +514,18 @@ void ShardRunner::want(const Want& want) {
 void ShardRunner::publish_live(const mqtt::MessageView& message) {
     schedule_work();
     if (!leading()) return;
-    SharedBytes flat;  // made for the first session that is away
+    SharedBytes flat;              // made for the first session that is away
+    std::optional<bool> promoted;  // one command serves all sessions that queue it
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
     state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
+        if (match.promotes) {
+            if (!promoted) promoted = promote(message);
+            if (*promoted) return;
+            ++counted_.offline_qos0;
+            const LimitAction drop{
+                LimitAction::Kind::Dropped, QueueLimit::Promotion, match.session, {}, 1};
+            return supervisor_.note(*state_, drop, group_->time());
+        }
         if (match.away || kept_qos0_.holds(match.session)) {
             if (flat.empty()) {
                 std::string bytes;
@@ -522,6 +548,18 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
         delivery.subscription_ids = match.subscription_ids;
         services_.outbound().at(match.connection).deliveries.add(delivery);
     });
+}
+
+bool ShardRunner::promote(const mqtt::MessageView& message) {
+    const auto token = promotions_.take(mqtt::encoded_message_size(message));
+    if (!token) return false;
+    std::string flat;
+    mqtt::encode_message(flat, message);
+    Enqueue command;
+    command.message = flat;
+    command.promoted = true;
+    propose_own(command, *token);
+    return true;
 }
 
 void ShardRunner::publish_group(const GroupPublish& publish) {
@@ -567,8 +605,8 @@ bool ShardRunner::defers(std::string_view command) {
     }
     if (defer_ack(command)) return true;
     if (gate_.open()) return false;
-    const bool publishes =
-        lane_class_of(command) == LaneClass::Publish || is_enqueue_group(command);
+    const bool publishes = lane_class_of(command) == LaneClass::Publish || is_enqueue(command) ||
+                           is_enqueue_group(command);
     return publishes && !gate_.admit(command);
 }
 
@@ -781,6 +819,11 @@ void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& 
     }
     std::string flat;
     mqtt::MessageView message = entry.message;
+    std::string origin;
+    if (!message.author.empty() && !message.origin.empty() && worker_ != nullptr) {
+        origin = origin_as_of(message.origin, worker_->clock().wall());
+        message.origin = origin;
+    }
     message.author = {};
     mqtt::encode_message(flat, message);
     switch (target.kind) {

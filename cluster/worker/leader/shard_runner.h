@@ -28,6 +28,7 @@
 #include "cluster/worker/leader/kept_qos0.h"
 #include "cluster/worker/leader/let_go_driver.h"
 #include "cluster/worker/leader/outbox_watch.h"
+#include "cluster/worker/leader/promotion_budget.h"
 #include "cluster/worker/leader/route_driver.h"
 #include "cluster/worker/leader/session_feed.h"
 #include "cluster/worker/leader/shared_leader.h"
@@ -143,6 +144,8 @@ class ShardRunner final : public GroupRunnerBase {
     void keep_qos0(SessionId session, const SharedBytes& flat, bool retain,
                    std::span<const uint32_t> subscription_ids, std::optional<uint32_t> expiry_s);
     void send_kept(const Want& want);
+    // Proposes a live message for the sessions that queue QoS 0. False: it is dropped.
+    [[nodiscard]] bool promote(const mqtt::MessageView& message);
     void send_answers();
     // Whether the target is an incarnation that is down.
     [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
@@ -171,6 +174,7 @@ class ShardRunner final : public GroupRunnerBase {
     OutboxWatch outbox_watch_{services_};
     SharedLeader shared_;
     KeptQos0 kept_qos0_;
+    PromotionBudget promotions_{options_.promoted_bytes_max};
     QueueSupervisor supervisor_;
     PublishGate gate_;
     SessionClaims claims_;

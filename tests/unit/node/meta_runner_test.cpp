@@ -56,7 +56,10 @@ TEST_CASE("a change of users or rules is answered when every node obeys it, by t
         REQUIRE(meta.apply({{}, ClusterTime(1), CommandReader(data.text())}, batch).ok());
         meta.applied(LogIndex(++index));
     };
-    const auto obey = [&] { meta.obey(meta.view().state->users(), meta.view().state->rules()); };
+    const auto obey = [&] {
+        meta.obey(meta.view().state->users(), meta.view().state->rules(),
+                  meta.view().state->connectors());
+    };
     meta.on_leader(Term(1));
     apply(1, FormCluster{7, {1, 0}, 1, {{"n", ""}}, founding_groups(1, 1, 1)});
     apply(2, PutUser{"alice", "x"});

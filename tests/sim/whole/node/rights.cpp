@@ -58,7 +58,9 @@ void Rights::follow() {
 }
 
 void Rights::obey(const cluster::MetaView& view) {
-    worker_->post_reserved([this, view] { meta_.obey(view.state->users(), view.state->rules()); });
+    worker_->post_reserved([this, view] {
+        meta_.obey(view.state->users(), view.state->rules(), view.state->connectors());
+    });
 }
 
 }  // namespace quorate::sim::whole

@@ -1,0 +1,54 @@
+// Bounds the QoS 0 messages that a shard's leader has proposed for QueueLimits::queue_qos0 and not
+// yet applied. Their publishers wait for no answer, so nothing else limits them.
+//
+// Each proposal carries its cost in its token, which comes back in the answer.
+//
+// Pure. Thread: the shard's worker. Owner: ShardRunner.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+namespace quorate::cluster {
+
+class PromotionBudget {
+  public:
+    explicit PromotionBudget(uint64_t bytes_max) : bytes_max_(bytes_max) {}
+
+    // The token for a message of this size; nothing if there is no room. One message always fits.
+    [[nodiscard]] std::optional<uint64_t> take(uint64_t message_bytes) {
+        const uint64_t cost = message_bytes + kCommandBytes;
+        if (messages_ > 0 && bytes_ + cost > bytes_max_) return std::nullopt;
+        ++messages_;
+        bytes_ += cost;
+        return kTokenTag << kTagShift | cost;
+    }
+
+    [[nodiscard]] static bool owns(uint64_t token) { return token >> kTagShift == kTokenTag; }
+
+    // Requires: owns(token). It may have been taken before clear().
+    void release(uint64_t token) {
+        messages_ -= std::min<uint64_t>(messages_, 1);
+        bytes_ -= std::min(bytes_, token & ((uint64_t{1} << kTagShift) - 1));
+    }
+
+    // Returns how many messages were still unanswered.
+    uint64_t clear() {
+        bytes_ = 0;
+        return std::exchange(messages_, 0);
+    }
+
+  private:
+    static constexpr uint64_t kCommandBytes = 64;
+    // Apart from the leader's other tokens: picks of shared groups count from 1.
+    static constexpr uint64_t kTokenTag = 0xFE;
+    static constexpr unsigned kTagShift = 56;
+
+    uint64_t bytes_max_;
+    uint64_t bytes_ = 0;
+    uint64_t messages_ = 0;
+};
+
+}  // namespace quorate::cluster
