@@ -21,7 +21,7 @@ namespace quorate::broker::connector {
 
 struct Value {
     enum class Kind : uint8_t {
-        Null,     // JSON null, or a level, pointer or property that the message lacks; no text
+        Null,     // JSON null, or what the message lacks, such as a level or a user; no text
         Boolean,  // true or false
         Integer,  // exact digits, also above 2^53
         Real,

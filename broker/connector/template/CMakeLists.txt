@@ -1,0 +1,4 @@
+quorate_library(quorate_connector_template
+    SOURCES condition.cpp json_document.cpp json_output.cpp template.cpp
+    DEPS quorate_connector_api
+    PRIVATE_DEPS fmt::fmt nlohmann_json::nlohmann_json)

@@ -1,0 +1,52 @@
+// A parsed JSON text in two flat buffers. Unlike nlohmann's tree it keeps the digits of every
+// number, and it needs no allocation per value.
+//
+// Pure. Errors: InvalidArgument with a cause that does not quote the text.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/template/template.h"
+
+namespace quorate::broker::connector {
+
+// RFC 6901.
+[[nodiscard]] bool valid_json_pointer(std::string_view pointer);
+
+class JsonDocument {
+  public:
+    [[nodiscard]] static Result<JsonDocument> parse(std::string_view text);
+
+    // Null if there is no such value. Of equal keys, the last one counts.
+    [[nodiscard]] Value find(std::string_view pointer) const;
+
+  private:
+    class Builder;
+    struct Span {
+        uint32_t at = 0;
+        uint32_t size = 0;
+    };
+    // In the order of the text, so the children of a container follow it.
+    struct Node {
+        Span key;
+        Span text;
+        uint32_t next = 0;  // the index after its last descendant
+        Value::Kind kind = Value::Kind::Null;
+        bool object = false;
+    };
+
+    [[nodiscard]] std::string_view view(Span span) const {
+        return std::string_view(strings_).substr(span.at, span.size);
+    }
+    [[nodiscard]] std::optional<uint32_t> child(uint32_t parent, std::string_view token) const;
+    void serialize(uint32_t index, std::string& out) const;
+
+    std::vector<Node> nodes_;
+    std::string strings_;
+};
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,229 @@
+#include "broker/connector/template/template.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "broker/connector/api/dead_letter.h"
+#include "broker/connector/template/json_document.h"
+#include "proto/mqtt/properties.h"
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+// Bounds what a template can make of one message.
+constexpr std::size_t kPlaceholdersMax = 64;
+
+Error bad_placeholder(std::string_view name, std::string_view cause) {
+    constexpr std::size_t kShownBytesMax = 64;
+    return {ErrorCode::InvalidArgument,
+            fmt::format("${{{}}}: {}", printable(name, kShownBytesMax), cause)};
+}
+
+Value::Kind kind_of_bytes(std::string_view bytes) {
+    return mqtt::valid_utf8_payload(bytes) ? Value::Kind::Text : Value::Kind::Bytes;
+}
+
+Value text_or_null(std::string text) {
+    if (text.empty()) return {};
+    return {Value::Kind::Text, std::move(text)};
+}
+
+Value topic_level(std::string_view topic, uint32_t wanted) {
+    uint32_t level = 1;
+    for (mqtt::Levels levels(topic); !levels.done(); levels.next()) {
+        if (level++ == wanted) return {Value::Kind::Text, std::string(*levels)};
+    }
+    return {};
+}
+
+Value user_property(std::string_view properties, std::string_view name) {
+    for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
+        if (each.id == mqtt::PropertyId::UserProperty && each.text == name)
+            return {Value::Kind::Text, std::string(each.value)};
+    }
+    return {};
+}
+
+Value time_value(uint64_t time_us) {
+    constexpr uint64_t kSecondUs = 1'000'000;
+    constexpr uint64_t kDaySeconds = 86'400;
+    constexpr uint64_t kEndOfYear9999 = 253'402'300'800 * kSecondUs - 1;
+    time_us = std::min(time_us, kEndOfYear9999);
+    const uint64_t seconds = time_us / kSecondUs;
+    const std::chrono::year_month_day date{
+        std::chrono::sys_days(std::chrono::days(static_cast<int>(seconds / kDaySeconds)))};
+    std::string text = "0000-00-00T00:00:00.000000Z";
+    const auto put = [&text](std::size_t last, uint64_t number) {
+        for (; number != 0; number /= 10)
+            text[last--] = static_cast<char>('0' + number % 10);
+    };
+    put(3, static_cast<uint64_t>(static_cast<int>(date.year())));
+    put(6, static_cast<unsigned>(date.month()));
+    put(9, static_cast<unsigned>(date.day()));
+    put(12, seconds % kDaySeconds / 3600);
+    put(15, seconds % 3600 / 60);
+    put(18, seconds % 60);
+    put(25, time_us % kSecondUs);
+    return {Value::Kind::Time, std::move(text), time_us};
+}
+
+}  // namespace
+
+struct Fields::Document {
+    Result<JsonDocument> parsed;
+};
+
+Fields::Fields(const Message& message, std::string_view stream)
+    : message_(message), stream_(stream) {}
+
+Fields::~Fields() = default;
+
+Result<Value> Fields::json(const std::string& pointer) {
+    if (document_ == nullptr) {
+        document_ =
+            std::make_unique<Document>(Document{JsonDocument::parse(message_.content.payload)});
+    }
+    if (!document_->parsed.ok()) return document_->parsed.error();
+    return document_->parsed->find(pointer);
+}
+
+Result<Template::Part> Template::parse_placeholder(std::string_view name) {
+    constexpr std::string_view kJson = "json:";
+    constexpr std::string_view kProperty = "property:";
+    constexpr std::string_view kLevel = "topic[";
+    constexpr std::array<std::pair<std::string_view, Source>, 8> kPlain{{
+        {"topic", Source::Topic},
+        {"payload", Source::Payload},
+        {"client_id", Source::ClientId},
+        {"user", Source::User},
+        {"received_at", Source::ReceivedAt},
+        {"qos", Source::Qos},
+        {"retain", Source::Retain},
+        {"id", Source::Id},
+    }};
+    for (const auto& [known, source] : kPlain) {
+        if (name == known) return Part{source, {}, 0};
+    }
+    if (name.starts_with(kJson)) {
+        const std::string_view pointer = name.substr(kJson.size());
+        if (valid_json_pointer(pointer)) return Part{Source::Json, std::string(pointer), 0};
+        return bad_placeholder(name,
+                               "expected a JSON pointer such as ${json:/a/0/b}; in a key, write ~0 "
+                               "for ~ and ~1 for /");
+    }
+    if (name.starts_with(kProperty) && name != kProperty)
+        return Part{Source::Property, std::string(name.substr(kProperty.size())), 0};
+    if (name.starts_with(kLevel) && name.ends_with(']')) {
+        uint32_t level = 0;
+        const char* end = &name.back();
+        const auto [stop, failure] = std::from_chars(name.data() + kLevel.size(), end, level);
+        if (failure == std::errc() && stop == end && level > 0)
+            return Part{Source::TopicLevel, {}, level};
+        return bad_placeholder(name, "expected the number of a topic level; the first is 1");
+    }
+    return bad_placeholder(name,
+                           "unknown placeholder; expected topic, topic[N], payload, json:/POINTER, "
+                           "client_id, user, received_at, qos, retain, id or property:NAME");
+}
+
+Result<Template> Template::parse(std::string_view text) {
+    Template out;
+    std::size_t placeholders = 0;
+    while (!text.empty()) {
+        if (!text.starts_with("${")) {
+            if (out.parts_.empty() || out.parts_.back().source != Source::Literal)
+                out.parts_.emplace_back();
+            out.parts_.back().argument += text.front();
+            text.remove_prefix(text.starts_with("$$") ? 2 : 1);
+            continue;
+        }
+        const std::size_t end = text.find('}');
+        if (end == text.npos)
+            return Error{ErrorCode::InvalidArgument, "${ lacks its }; write $$ for a literal $"};
+        if (++placeholders > kPlaceholdersMax) {
+            return Error{ErrorCode::InvalidArgument,
+                         fmt::format("a template has at most {} placeholders", kPlaceholdersMax)};
+        }
+        Result<Part> part = parse_placeholder(text.substr(2, end - 2));
+        if (!part.ok()) return part.error();
+        out.parts_.push_back(std::move(part).value());
+        text.remove_prefix(end + 1);
+    }
+    return out;
+}
+
+Result<Value> Template::value_of(const Part& part, Fields& fields) {
+    const Message& message = fields.message();
+    const mqtt::Message& content = message.content;
+    switch (part.source) {
+        case Source::Literal:
+            return Value{kind_of_bytes(part.argument), part.argument};
+        case Source::Topic:
+            return Value{Value::Kind::Text, content.topic};
+        case Source::TopicLevel:
+            return topic_level(content.topic, part.level);
+        case Source::Payload:
+            return Value{kind_of_bytes(content.payload), content.payload};
+        case Source::Json:
+            return fields.json(part.argument);
+        case Source::ClientId:
+            return text_or_null(message.client_id);
+        case Source::User:
+            return text_or_null(message.user);
+        case Source::ReceivedAt:
+            return time_value(message.received_us);
+        case Source::Qos:
+            return Value{Value::Kind::Integer, std::to_string(static_cast<int>(content.qos))};
+        case Source::Retain:
+            return Value{Value::Kind::Boolean, content.retain ? "true" : "false"};
+        case Source::Id:
+            return text_or_null(message_id(fields.stream(), message));
+        case Source::Property:
+            return user_property(content.forward, part.argument);
+    }
+    return Value{};
+}
+
+Result<Value> Template::evaluate(Fields& fields) const {
+    if (parts_.size() == 1) return value_of(parts_.front(), fields);
+    Value out;
+    const Status expanded =
+        expand(fields, out.text, [](std::string& to, const Value& value) { to += value.text; });
+    if (!expanded.ok()) return expanded.error();
+    out.kind = kind_of_bytes(out.text);
+    return out;
+}
+
+Status Template::expand(Fields& fields, std::string& out, const Escape& escape) const {
+    for (const Part& part : parts_) {
+        if (part.source == Source::Literal) {
+            out += part.argument;
+            continue;
+        }
+        const Result<Value> value = value_of(part, fields);
+        if (!value.ok()) return value.error();
+        escape(out, *value);
+    }
+    return {};
+}
+
+bool Template::constant() const {
+    return std::ranges::all_of(parts_,
+                               [](const Part& part) { return part.source == Source::Literal; });
+}
+
+bool Template::needs_origin() const {
+    return std::ranges::any_of(parts_, [](const Part& part) {
+        return part.source == Source::ClientId || part.source == Source::User ||
+               part.source == Source::ReceivedAt;
+    });
+}
+
+}  // namespace quorate::broker::connector
