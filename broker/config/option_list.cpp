@@ -8,6 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "proto/base/edit_distance.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -543,24 +545,6 @@ constexpr auto kRows = std::to_array<OptionRow>({
 #undef CHOICE
 #undef FILTERS
 
-// Levenshtein distance; paths are short.
-size_t edits(std::string_view from, std::string_view to) {
-    std::vector<size_t> row(to.size() + 1);
-    for (size_t i = 0; i <= to.size(); ++i)
-        row[i] = i;
-    for (size_t i = 1; i <= from.size(); ++i) {
-        size_t diagonal = row[0];
-        row[0] = i;
-        for (size_t j = 1; j <= to.size(); ++j) {
-            const size_t above = row[j];
-            const size_t change = diagonal + (from[i - 1] == to[j - 1] ? 0U : 1U);
-            row[j] = std::min({row[j - 1] + 1, above + 1, change});
-            diagonal = above;
-        }
-    }
-    return row[to.size()];
-}
-
 }  // namespace
 
 std::span<const OptionRow> option_rows() {
@@ -612,14 +596,15 @@ std::string_view nearest_option(std::string_view path) {
         const std::string_view name = row.path.substr(row.path.rfind('.') + 1);
         const std::string_view given = path.substr(path.rfind('.') + 1);
         const size_t moved = name == given ? 1 : std::numeric_limits<size_t>::max();
-        const size_t cost = std::min(edits(path, row.path), moved);
+        const size_t cost = std::min(levenshtein_distance(path, row.path), moved);
         if (cost < best_edits) {
             best_edits = cost;
             best = row.path;
         }
         // A whole section may be misspelt.
         const std::string_view section = row.path.substr(0, row.path.find('.'));
-        if (const size_t section_cost = edits(path, section); section_cost < best_edits) {
+        if (const size_t section_cost = levenshtein_distance(path, section);
+            section_cost < best_edits) {
             best_edits = section_cost;
             best = section;
         }

@@ -18,6 +18,8 @@ namespace quorate::broker::connector {
 inline constexpr std::size_t kConnectorsMax = 256;
 inline constexpr std::size_t kDefinitionBytesMax = std::size_t{128} << 10U;
 inline constexpr uint32_t kPartitionsMax = 16;
+inline constexpr std::size_t kSubscriptionsMax = 1000;
+inline constexpr uint64_t kQueueMessagesMax = uint64_t{1} << 24U;  // what a queue can span
 
 struct Definition {
     Settings settings;
@@ -33,6 +35,8 @@ struct DefinitionSource {
     std::string_view file;  // for messages
     // It is a node's configuration: other top-level keys are ignored, and it may define nothing.
     bool configuration = false;
+    // For generated text, messages name [i] in place of line i + 1, or `file` alone without one.
+    std::span<const std::string> places{};
 };
 
 [[nodiscard]] Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,

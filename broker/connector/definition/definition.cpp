@@ -1,0 +1,210 @@
+#include "broker/connector/definition/definition.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "broker/connector/api/dead_letter.h"
+#include "broker/connector/definition/reading.h"
+#include "proto/base/text.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+constexpr mqtt::TopicLimits kDefaultTopicLimits;
+
+bool has_key(const Element& connector, std::string_view key) {
+    return std::ranges::count(connector.children, key, &Element::key) > 0;
+}
+
+// Null after a mistake.
+const Kind* read_kind(Section& connector, const Element& element, std::span<const Kind> kinds) {
+    const Kind* found = nullptr;
+    std::vector<std::string_view> keys;
+    for (const Kind& kind : kinds) {
+        keys.push_back(kind.key);
+        if (!has_key(element, kind.key)) continue;
+        if (found != nullptr) {
+            connector.fail(kind.key,
+                           fmt::format("it has both {} and {}; define a connector for each",
+                                       found->key, kind.key));
+        }
+        found = &kind;
+    }
+    if (found == nullptr) {
+        if (has_key(element, "opcua")) connector.fail("opcua", "OPC UA (opcua) is not supported");
+        if (has_key(element, "bacnet"))
+            connector.fail("bacnet", "BACnet (bacnet) is not supported");
+        // Only here may a misspelt key be taken for that of a kind.
+        for (const std::string_view key : keys)
+            (void)connector.has(key);
+        connector.fail("", fmt::format("it needs one of the keys {}", fmt::join(keys, ", ")));
+    } else if (found->read == nullptr) {
+        connector.fail(found->key,
+                       found->build_option.empty()
+                           ? fmt::format("this build lacks {}", found->key)
+                           : fmt::format("this build lacks {}; it needs the build option -D{}=ON",
+                                         found->key, found->build_option));
+    }
+    return connector.failed() ? nullptr : found;
+}
+
+std::vector<std::string> read_nodes(Section& connector) {
+    constexpr std::size_t kNodeNameBytesMax = 255;
+    std::vector<std::string> nodes = connector.texts("nodes");
+    for (const std::string& node : nodes) {
+        if (!is_printable_name(node, kNodeNameBytesMax) || node.find(',') != std::string::npos)
+            connector.fail("nodes", "nodes: expected a list of node names, such as [n1, n2]");
+    }
+    return nodes;
+}
+
+cluster::QueueLimits read_queue(Section& connector, bool bytes_required) {
+    constexpr uint64_t kMessagesDefault = 1'000'000;
+    constexpr uint64_t kBytesDefault = uint64_t{16} << 20U;
+    constexpr std::array kPolicies{cluster::QueuePolicy::DropOldest,
+                                   cluster::QueuePolicy::DropNewest, cluster::QueuePolicy::Reject};
+    Section queue = connector.section("queue");
+    if (bytes_required && !queue.has("bytes")) {
+        queue.fail("bytes",
+                   "queue.bytes is required: it limits the disk space that messages take while "
+                   "the far side is down, as in queue: {bytes: 1GiB}");
+    }
+    cluster::QueueLimits limits;
+    limits.messages_max =
+        static_cast<uint32_t>(queue.number("messages", {1, kQueueMessagesMax}, kMessagesDefault));
+    limits.bytes_max = queue.size("bytes", {1024, uint64_t{1} << 40U},
+                                  bytes_required ? std::nullopt : std::optional(kBytesDefault));
+    limits.policy = kPolicies[queue.choice("full", {"drop_oldest", "drop_newest", "reject"}, 0)];
+    return limits;
+}
+
+std::string read_dead_letter(Section& connector, const std::string& name) {
+    std::string topic = connector.text("dead_letter", fmt::format("$dead-letter/{}", name));
+    if (!mqtt::valid_topic_name(topic) || !mqtt::within_limits(topic, kDefaultTopicLimits)) {
+        connector.fail("dead_letter",
+                       fmt::format("dead_letter: expected a topic without wildcards, of at most {} "
+                                   "bytes and {} levels",
+                                   kDefaultTopicLimits.bytes_max, kDefaultTopicLimits.levels_max));
+    } else if (*mqtt::Levels(topic) == "$SYS") {
+        connector.fail("dead_letter", "dead_letter: only the broker publishes below $SYS");
+    }
+    return topic;
+}
+
+Condition read_where(Section& connector) {
+    Result<Condition> where = Condition::parse(connector.text("where", ""));
+    if (where.ok()) return std::move(where).value();
+    connector.fail("where", fmt::format("where: {}", where.error().message));
+    return {};
+}
+
+RetrySettings read_retry(Section& connector) {
+    constexpr Section::Range<Section::Milliseconds> kDelays{Section::Milliseconds(1),
+                                                            std::chrono::hours(1)};
+    Section retry = connector.section("retry");
+    RetrySettings out;
+    out.min = retry.duration("min", kDelays, out.min);
+    out.max = retry.duration("max", kDelays, std::max(out.min, out.max));
+    if (out.min > out.max && retry.has("min")) retry.fail("max", "retry.max is below retry.min");
+    out.min = std::min(out.min, out.max);
+    return out;
+}
+
+Settings read_settings(Section& connector, const Element& element, std::string_view kind) {
+    // These kinds queue the data of an outage; others queue only commands.
+    const bool forwards = kind == "postgres" || kind == "kafka" || kind == "http" ||
+                          (kind == "mqtt" && has_key(element, "out"));
+    Settings out;
+    out.name = element.key;
+    out.nodes = read_nodes(connector);
+    out.partitions = static_cast<uint32_t>(connector.number("partitions", {1, kPartitionsMax}, 1));
+    out.queue = read_queue(connector, forwards);
+    out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, 0) == 1;
+    out.dead_letter = read_dead_letter(connector, out.name);
+    out.where = read_where(connector);
+    out.retry = read_retry(connector);
+    return out;
+}
+
+void check_subscriptions(Section& connector, const Element& element, const Definition& definition) {
+    constexpr std::size_t kFilterShownBytesMax = 64;
+    const std::string_view key = has_key(element, "out") ? "out" : "from";
+    const SessionPlan plan = definition.driver->plan();
+    if (plan.subscriptions.size() > kSubscriptionsMax) {
+        connector.fail(key,
+                       fmt::format("a connector has at most {} topic filters", kSubscriptionsMax));
+    }
+    for (const Subscription& each : plan.subscriptions) {
+        const std::string filter = printable(each.filter, kFilterShownBytesMax);
+        if (!mqtt::valid_topic_filter(each.filter)) {
+            connector.fail(key, fmt::format("\"{}\" is not a valid topic filter", filter));
+        } else if (!mqtt::within_limits(each.filter, kDefaultTopicLimits)) {
+            connector.fail(key, fmt::format("the topic filter \"{}\" has more than {} bytes or {} "
+                                            "levels",
+                                            filter, kDefaultTopicLimits.bytes_max,
+                                            kDefaultTopicLimits.levels_max));
+        } else if (mqtt::filter_matches(each.filter, definition.settings.dead_letter)) {
+            connector.fail(has_key(element, "dead_letter") ? "dead_letter" : key,
+                           fmt::format("its own filter \"{}\" matches its dead-letter topic; set "
+                                       "dead_letter to a topic that it does not subscribe to",
+                                       filter));
+        }
+    }
+}
+
+Result<Definition> read_definition(const DefinitionSource& source, Element& element,
+                                   std::span<const Kind> kinds) {
+    Reading reading(source, element);
+    Section connector = reading.root();
+    Definition out;
+    if (const Kind* kind = read_kind(connector, element, kinds)) {
+        out.kind = kind->key;
+        (void)connector.section(kind->key);  // a kind need not have keys of its own
+        out.settings = read_settings(connector, element, kind->key);
+        out.driver = kind->read(connector, out.settings);
+    }
+    if (out.driver == nullptr) connector.fail("", "the definition is incomplete");
+    if (const Status read = reading.finish(); !read.ok()) return read.error();
+    check_subscriptions(connector, element, out);
+    out.text = canonical_text(element);
+    if (out.text.size() > kDefinitionBytesMax) {
+        connector.fail("", fmt::format("the definition is larger than the limit of {} KiB",
+                                       kDefinitionBytesMax >> 10U));
+    }
+    if (const Status checked = reading.finish(); !checked.ok()) return checked.error();
+    return out;
+}
+
+}  // namespace
+
+Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
+                                                 std::span<const Kind> kinds) {
+    Result<std::vector<Element>> elements = read_elements(source);
+    if (!elements.ok()) return elements.error();
+    std::vector<Definition> out;
+    for (Element& element : *elements) {
+        Result<Definition> definition = read_definition(source, element, kinds);
+        if (!definition.ok()) return definition.error();
+        out.push_back(std::move(definition).value());
+    }
+    return out;
+}
+
+TlsFiles read_tls_files(Section& tls) {
+    TlsFiles out{tls.text("ca", ""), tls.text("cert", ""), tls.text("key", "")};
+    for (const std::string_view key : {"ca", "cert", "key"}) {
+        if (tls.text(key, "").find("-----BEGIN") != std::string::npos)
+            tls.fail(key,
+                     fmt::format("tls.{}: expected the name of a file, not its contents", key));
+    }
+    if (out.cert.empty() != out.key.empty())
+        tls.fail(out.cert.empty() ? "cert" : "key", "tls.cert and tls.key must be set together");
+    return out;
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,173 @@
+#include "broker/connector/definition/section.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "broker/config/units.h"
+#include "broker/connector/definition/reading.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+// `parse` returns nothing for a text that is not `what`.
+template <typename T, typename Parse>
+T read_scalar(Section::Impl& map, std::string_view key, std::string_view what,
+              const std::optional<T>& fallback, T harmless, const Parse& parse) {
+    if (const std::string* text = map.scalar(key, !fallback, what)) {
+        if (const std::optional<T> value = parse(*text)) return *value;
+        map.expected(key, what);
+    }
+    return fallback.value_or(harmless);
+}
+
+template <typename T>
+std::optional<T> within(const std::optional<T>& value, const Section::Range<T>& range) {
+    if (!value || *value < range.min || *value > range.max) return std::nullopt;
+    return value;
+}
+
+std::optional<double> parse_real(std::string_view text) {
+    if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+    double value = 0;
+    const char* end = text.data() + text.size();
+    const auto [stop, failure] = std::from_chars(text.data(), end, value);
+    if (failure != std::errc() || stop != end || !std::isfinite(value)) return std::nullopt;
+    return value;
+}
+
+// A single value stands for a list of one.
+std::span<Element> items_of(Element* value) {
+    if (value == nullptr) return {};
+    return value->type == Element::Type::List ? std::span(value->children) : std::span(value, 1);
+}
+
+}  // namespace
+
+bool Section::has(std::string_view key) const {
+    return impl_->look_for(key) != nullptr;
+}
+
+std::vector<std::string> Section::keys() const {
+    std::vector<std::string> out;
+    Element* map = impl_->map();
+    if (map == nullptr) return out;
+    map->ordered = true;
+    out.reserve(map->children.size());
+    for (const Element& child : map->children)
+        out.push_back(child.key);
+    return out;
+}
+
+std::string Section::text(std::string_view key, std::optional<std::string_view> fallback) {
+    const std::string* found = impl_->scalar(key, !fallback, "a text");
+    if (found == nullptr) return std::string(fallback.value_or(""));
+    if (found->empty() && !fallback) impl_->expected(key, "a text that is not empty");
+    return *found;
+}
+
+std::vector<std::string> Section::texts(std::string_view key) {
+    std::vector<std::string> out;
+    for (const Element& item : items_of(impl_->ask(key))) {
+        if (item.text.empty()) {
+            impl_->expected(item, key, "texts that are not empty, in quotes if they start with #");
+            return {};
+        }
+        out.push_back(item.text);
+    }
+    return out;
+}
+
+bool Section::flag(std::string_view key, bool fallback) {
+    return read_scalar<bool>(*impl_, key, "true or false", fallback, fallback, parse_boolean);
+}
+
+uint64_t Section::number(std::string_view key, Range<uint64_t> range,
+                         std::optional<uint64_t> fallback) {
+    const std::string what = fmt::format("a whole number from {} to {}", range.min, range.max);
+    return read_scalar(*impl_, key, what, fallback, range.min, [&range](std::string_view written) {
+        return within(parse_integer(written), range);
+    });
+}
+
+double Section::real(std::string_view key, double fallback) {
+    return read_scalar<double>(*impl_, key, "a number", fallback, fallback, parse_real);
+}
+
+uint64_t Section::size(std::string_view key, Range<uint64_t> range,
+                       std::optional<uint64_t> fallback) {
+    const std::string what =
+        fmt::format("a size from {} to {}", size_text({range.min}), size_text({range.max}));
+    return read_scalar(*impl_, key, what, fallback, range.min, [&range](std::string_view written) {
+        const std::optional<ByteSize> bytes = parse_size(written);
+        return bytes ? within<uint64_t>(bytes->value, range) : std::nullopt;
+    });
+}
+
+Section::Milliseconds Section::duration(std::string_view key, Range<Milliseconds> range,
+                                        std::optional<Milliseconds> fallback) {
+    const std::string what =
+        fmt::format("a duration from {} to {}", duration_text(range.min), duration_text(range.max));
+    return read_scalar(*impl_, key, what, fallback, range.min, [&range](std::string_view written) {
+        return within(parse_duration(written), range);
+    });
+}
+
+std::size_t Section::choice(std::string_view key, std::initializer_list<std::string_view> names,
+                            std::optional<std::size_t> fallback) {
+    const auto index_of = [&names](std::string_view written) -> std::optional<std::size_t> {
+        const auto* found = std::ranges::find(names, lower_case(written), lower_case);
+        if (found == names.end()) return std::nullopt;
+        return static_cast<std::size_t>(found - names.begin());
+    };
+    const std::string what = fmt::format("one of {}", fmt::join(names, ", "));
+    return read_scalar<std::size_t>(*impl_, key, what, fallback, 0, index_of);
+}
+
+Template Section::templated(std::string_view key, std::optional<std::string_view> fallback) {
+    Result<Template> parsed = Template::parse(text(key, fallback));
+    if (parsed.ok()) return std::move(parsed).value();
+    fail(key, fmt::format("{}: {}", impl_->path(key), parsed.error().message));
+    return {};
+}
+
+Section Section::section(std::string_view key) {
+    Element* found = impl_->ask(key);
+    if (found != nullptr && found->type != Element::Type::Map) {
+        impl_->expected(*found, key, "a mapping");
+        found = nullptr;
+    }
+    return impl_->child(key, found);
+}
+
+std::vector<Section> Section::sections(std::string_view key) {
+    std::vector<Section> out;
+    for (Element& item : items_of(impl_->ask(key))) {
+        if (item.type != Element::Type::Map) {
+            impl_->expected(item, key, "a list of mappings");
+            return {};
+        }
+        out.push_back(impl_->child(key, &item));
+    }
+    return out;
+}
+
+void Section::fail(std::string_view key, std::string_view cause) {
+    impl_->fail(key, cause);
+}
+
+void Section::refuse_secret(std::string_view key, std::string_view file_key) {
+    if (impl_->find(key) == nullptr) return;
+    fail(key, fmt::format("{}: a definition holds no secrets; put it into a file and name that "
+                          "file in {}",
+                          impl_->path(key), file_key));
+}
+
+bool Section::failed() const {
+    return impl_->failed();
+}
+
+}  // namespace quorate::broker::connector
