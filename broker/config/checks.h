@@ -11,7 +11,7 @@
 namespace quorate::broker {
 
 struct ConfigProblem {
-    std::string option;
+    std::string option;  // empty: `expected` names its own place
     std::string expected;
     std::string because{};  // the option it conflicts with, when that may be the one that was set
     bool warning = false;   // it is reported, and the configuration is used all the same

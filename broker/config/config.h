@@ -368,6 +368,17 @@ struct ResolvedPath {
     std::string used;
 };
 
+// The key `connectors`, which broker/connector reads from the text.
+struct ConnectorsConfig {
+    std::string file;  // for messages
+    // The whole document, so that line numbers hold; empty if it defines no connector.
+    std::string text;
+    std::vector<std::string> places;  // the origins of its lines, if it is generated
+    std::string value;                // of the key alone, to tell whether the connectors changed
+
+    bool operator==(const ConnectorsConfig&) const = default;
+};
+
 struct Config {
     NodeConfig node;
     std::vector<ListenerConfig> listeners = {
@@ -383,6 +394,7 @@ struct Config {
     LogConfig log;
     AuditConfig audit;
     TracingConfig tracing;
+    ConnectorsConfig connectors{};
     std::vector<ResolvedPath> resolved_paths{};
 
     // auth.allow_anonymous with `auto` decided: true only while clients have no other way to

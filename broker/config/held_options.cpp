@@ -34,6 +34,11 @@ Result<std::vector<OptionChange>> HeldOptions::carry_out(const OptionOrder& orde
     ConfigPlaces named;
     auto fresh = changed_config(std::move(base), order.document, order.set, named);
     if (!fresh.ok()) return fresh.error();
+    if (fresh->connectors.value != running.connectors.value) {
+        return Error{ErrorCode::InvalidArgument,
+                     "connectors can only be changed in the configuration file or with quoratectl "
+                     "connector put"};
+    }
     for (const std::string& path : unset)
         named.emplace(path, "");
 

@@ -66,6 +66,9 @@ Reload merge_reload(const Config& running, const Config& fresh, const ConfigPlac
             out.refused.push_back(change);
         }
     }
+    out.config.connectors = fresh.connectors;
+    if (fresh.connectors.value != running.connectors.value)
+        out.applied.push_back({"connectors", place_of(places, "connectors")});
     return out;
 }
 

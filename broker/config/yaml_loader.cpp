@@ -18,6 +18,7 @@
 #include "broker/config/scalar.h"
 #include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
+#include "proto/base/edit_distance.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -26,6 +27,7 @@ namespace {
 constexpr size_t kProblemsMax = 20;
 constexpr size_t kShownBytesMax = 64;
 constexpr size_t kFileBytesMax = 1U << 20U;
+constexpr std::string_view kConnectorsKey = "connectors";
 
 // Client-proof for a terminal: short, and without control characters.
 std::string shown(std::string_view text) {
@@ -71,12 +73,14 @@ struct Loading {
 class Reader {
   public:
     // `place` says where a node stands: the file with its line, or the name of the setting.
-    Reader(Loading& into, std::string place, bool lines)
+    // `text` is that of the document.
+    Reader(Loading& into, std::string_view text, std::string place, bool lines)
         : config_(into.config),
           problems_(into.problems),
           warnings_(into.warnings),
           places_(into.places),
           line_places_(into.line_places),
+          text_(text),
           place_(std::move(place)),
           lines_(lines) {}
 
@@ -86,6 +90,7 @@ class Reader {
             if (!node.IsNull()) assign(*row, node);
             return;
         }
+        if (path == kConnectorsKey) return assign_connectors(node);
         if (!path.empty() && !is_section(path)) {
             unknown(node, path, nearest_option(path));
             return;
@@ -113,6 +118,7 @@ class Reader {
 
   private:
     static bool is_section(const std::string& path) {
+        if (path == kConnectorsKey) return true;
         const std::string prefix = path + ".";
         return std::ranges::any_of(
             option_rows(), [&](const OptionRow& row) { return row.path.starts_with(prefix); });
@@ -138,6 +144,12 @@ class Reader {
         wrong(node, option, fmt::format("expected {}, got {}", expected, yaml_value_text(node)));
     }
     void unknown(const YAML::Node& node, std::string_view option, std::string_view nearest) {
+        if (option.substr(0, option.find('.')) == kConnectorsKey) {
+            return wrong(node, option,
+                         "connectors are set as a whole, in a mapping from names to definitions");
+        }
+        if (levenshtein_distance(option.substr(0, kShownBytesMax), kConnectorsKey) <= 2)
+            nearest = kConnectorsKey;
         wrong(node, option,
               nearest.empty() ? std::string("unknown option")
                               : fmt::format("unknown option; did you mean {}?", nearest));
@@ -162,6 +174,28 @@ class Reader {
         } else {
             assign_single(row, ref, node);
         }
+    }
+
+    // Their keys are checked by broker/connector: see check_surroundings.
+    void assign_connectors(const YAML::Node& node) {
+        if (node.IsNull()) return;
+        if (!node.IsMap())
+            return wrong(node, kConnectorsKey, "expected a mapping from names to definitions");
+        places_[std::string(kConnectorsKey)] = place_of(node);
+        ConnectorsConfig& out = config_.connectors;
+        out = {};
+        if (node.size() == 0) return;
+        out.file = place_;
+        out.value = YAML::Dump(node);
+        if (lines_) {
+            out.text = text_;
+            out.places = line_places_;
+            return;
+        }
+        YAML::Node document;
+        document[std::string(kConnectorsKey)] = node;
+        out.text = YAML::Dump(document);
+        out.places = {place_};
     }
 
     void assign_single(const OptionRow& row, const OptionRef& ref, const YAML::Node& node) {
@@ -454,6 +488,7 @@ class Reader {
     std::vector<std::string>& warnings_;
     ConfigPlaces& places_;
     const std::vector<std::string>& line_places_;
+    std::string_view text_;
     std::string place_;
     bool lines_;
     std::set<std::string_view> assigned_;
@@ -468,7 +503,7 @@ void read_text(std::string_view yaml, const std::string& path, const std::string
     const Result<YAML::Node> document =
         filter ? YAML::Node(std::string(yaml)) : read_yaml({yaml, place, lines});
     if (document) {
-        Reader(into, place, lines).read(*document, path);
+        Reader(into, yaml, place, lines).read(*document, path);
     } else {
         into.problems.push_back(document.error().message);
     }
@@ -544,6 +579,7 @@ Status read_file(const ConfigSources& sources, Loading& into) {
 }  // namespace
 
 std::string problem_text(const ConfigProblem& problem, const ConfigPlaces& places) {
+    if (problem.option.empty()) return problem.expected;
     const std::string text = problem.option + ": " + problem.expected;
     for (std::string option : {problem.option, problem.because}) {
         for (;;) {

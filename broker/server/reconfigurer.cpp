@@ -105,6 +105,8 @@ ReloadOutcome Reconfigurer::reload() {
     }
     Reload merged = merge_reload(node_.config, *loaded, places);
     ReloadOutcome outcome = reload_files(merged.config);
+    if (merged.config.connectors == node_.config.connectors)
+        std::erase_if(merged.applied, [](const auto& each) { return each.option == "connectors"; });
     for (const ReloadChange& change : merged.refused) {
         outcome.problems.push_back(change.option + " cannot be changed without a restart");
         node_.log.warn({"option_needs_restart",
@@ -205,7 +207,8 @@ void Reconfigurer::follow_rights() {
 }
 
 Status Reconfigurer::load_connectors(const Config& config) {
-    return parts_.connectors.load_file({config.connectors.text, config.connectors.file, true});
+    return parts_.connectors.load_file(
+        {config.connectors.text, config.connectors.file, true, config.connectors.places});
 }
 
 void Reconfigurer::note_will_rights() {

@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_access.h"
+#include "broker/connector/definition/definition.h"
+#include "broker/connector/kinds/kinds.h"
 #include "broker/content/content_rules.h"
 #include "broker/security/access_file.h"
 #include "broker/security/settings_auth.h"
@@ -92,6 +94,13 @@ void check_rule_file(const Rules& rules, const std::string& option,
     } else if (*rules != nullptr) {
         add_warnings((*rules)->warnings(), option, problems);
     }
+}
+
+void check_connectors(const ConnectorsConfig& config, std::vector<ConfigProblem>& problems) {
+    if (config.text.empty()) return;
+    const auto read = connector::read_definitions({config.text, config.file, true, config.places},
+                                                  connector::all_kinds());
+    if (!read.ok()) problems.push_back({"", read.error().message});
 }
 
 void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {
@@ -184,6 +193,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     check_rule_file(read_content_rules(config), "mqtt.content_rules", problems);
     check_rule_file(read_queue_rules(config), "mqtt.queue_rules", problems);
     check_ordered_topics(config, problems);
+    check_connectors(config.connectors, problems);
     if (const auto rule = ClientIdRule::parse(config.auth.client_ids); !rule.ok()) {
         problems.push_back({"auth.client_ids", rule.error().message});
     }
