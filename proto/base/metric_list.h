@@ -144,7 +144,10 @@
     EACH(VALUE, OptionExplain) EACH(VALUE, OptionSet) EACH(VALUE, ListenerSwitch) \
     EACH(VALUE, Snapshot) EACH(VALUE, MetricList) EACH(VALUE, ThreadList) EACH(VALUE, TraceStart) \
     EACH(VALUE, TraceStop) EACH(VALUE, TokenIssue) EACH(VALUE, TokenRevoke) EACH(VALUE, TokenList) \
-    EACH(VALUE, RoleShow) EACH(VALUE, SessionDeleteAway) EACH(VALUE, SharedQueueList)
+    EACH(VALUE, RoleShow) EACH(VALUE, SessionDeleteAway) EACH(VALUE, SharedQueueList) \
+    EACH(VALUE, ConnectorList) EACH(VALUE, ConnectorShow) EACH(VALUE, ConnectorPut) \
+    EACH(VALUE, ConnectorTest) EACH(VALUE, ConnectorPause) EACH(VALUE, ConnectorResume) \
+    EACH(VALUE, ConnectorRemove)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")

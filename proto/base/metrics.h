@@ -29,14 +29,18 @@ enum class MetricUnit : uint8_t { None, Seconds, Bytes, Items };
 template <typename Label>
 struct LabelInfo;
 
+template <size_t Values>
+using LabelIndex = std::conditional_t<(Values > 256), uint16_t, uint8_t>;
+
 #define QUORATE_LABEL_ENUMERATOR(name, text) name,
 #define QUORATE_LABEL_TEXT(name, text) std::string_view(text),
-#define QUORATE_DEFINE_LABEL(type, label_key, list)                               \
-    enum class type : uint8_t { list(QUORATE_LABEL_ENUMERATOR) };                 \
-    template <>                                                                   \
-    struct LabelInfo<type> {                                                      \
-        static constexpr std::string_view key = label_key;                        \
-        static constexpr auto values = std::to_array({list(QUORATE_LABEL_TEXT)}); \
+#define QUORATE_DEFINE_LABEL(type, label_key, list)                                 \
+    enum class type : LabelIndex<std::to_array({list(QUORATE_LABEL_TEXT)}).size()>{ \
+        list(QUORATE_LABEL_ENUMERATOR)};                                            \
+    template <>                                                                     \
+    struct LabelInfo<type> {                                                        \
+        static constexpr std::string_view key = label_key;                          \
+        static constexpr auto values = std::to_array({list(QUORATE_LABEL_TEXT)});   \
     };
 QUORATE_METRIC_LABELS(QUORATE_DEFINE_LABEL)
 #undef QUORATE_DEFINE_LABEL
