@@ -7,6 +7,7 @@ quorate_library(quorate_admin
     SOURCES admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp http_endpoint.cpp metrics_text.cpp node_asker.cpp node_views.cpp
             services/hash_samples.cpp services/leader_moves.cpp services/node_service.cpp
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
+            connector_views.cpp services/connector_service.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_runtime quorate_link quorate_auth quorate_base

@@ -19,6 +19,7 @@
 #include "broker/admin/node_views.h"
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/services/call_meter.h"
+#include "broker/admin/services/connector_service.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
@@ -359,6 +360,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         builder.RegisterService(shard_service_.get());
         builder.RegisterService(node_service_.get());
         builder.RegisterService(upkeep_service_.get());
+        if (target_.connectors != nullptr) builder.RegisterService(connector_service_.get());
         builder.RegisterService(health_service_.get());
         if (target_.metrics != nullptr) meter_calls(builder, target_.metrics->make_shard());
     }
@@ -462,6 +464,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const std::unique_ptr<grpc::Service> shard_service_ = make_shard_service(target_, gate_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
     const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> connector_service_ =
+        make_connector_service(target_, gate_);
     const std::unique_ptr<grpc::Service> health_service_ = make_health_service(target_.health);
 };
 

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "broker/admin/admin_access.h"
+#include "broker/admin/connector_target.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/health_service.h"
 #include "cluster/runtime/cluster.h"
@@ -108,6 +109,7 @@ struct AdminTarget {
     IssuedTokens tokens;
     // Without a hash it is revoked.
     std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;
+    std::unique_ptr<ConnectorTarget> connectors;  // null: their service is not offered
     HealthProbes health;
     Metrics* metrics = nullptr;  // null: calls are not counted
     NodeDoor nodes;

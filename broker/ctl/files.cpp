@@ -12,7 +12,9 @@
 
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/text.h"
 #include "proto/base/text_file.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
 
@@ -51,6 +53,17 @@ Answer<std::string> read_text_input(const std::string& path, std::size_t bytes_m
     Result<std::string> text = decode_text(std::get<std::string>(bytes), input_name(path));
     if (!text) return Refusal{ExitCode::Usage, text.error().message};
     return std::move(*text);
+}
+
+Result<std::string> utf8_text(std::string_view bytes, std::string_view name) {
+    Result<std::string> text = decode_text(bytes, name);
+    if (!text) return text;
+    std::string_view rest = *text;
+    for (std::size_t number = 1; !rest.empty(); ++number) {
+        if (!mqtt::valid_utf8_payload(take_line(rest)))
+            return TextLine{name, number, {}}.error("invalid UTF-8; save the file as UTF-8");
+    }
+    return text;
 }
 
 Answer<std::string> read_secret_input(const std::string& path, std::size_t bytes_max) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "broker/ctl/request.h"
+#include "proto/base/result.h"
 
 namespace quorate::ctl {
 
@@ -24,6 +25,8 @@ using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
 [[nodiscard]] Answer<std::string> read_input(const std::string& path, std::size_t bytes_max);
 // The same, decoded by decode_text.
 [[nodiscard]] Answer<std::string> read_text_input(const std::string& path, std::size_t bytes_max);
+// By decode_text, and checked: the API carries only UTF-8. `name` is for errors.
+[[nodiscard]] Result<std::string> utf8_text(std::string_view bytes, std::string_view name);
 // The first line, by read_secret_line.
 [[nodiscard]] Answer<std::string> read_secret_input(const std::string& path, std::size_t bytes_max);
 // A path that this process and its children can read more than once. Standard input is copied to

@@ -168,12 +168,14 @@ std::string cell_of(const Json& value) {
 }
 
 // The headings for people that differ from the field's name.
-const std::map<std::string, const char*> kHeadings{{"away_seconds", "away"},
+const std::map<std::string, const char*> kHeadings{{"age_seconds", "age"},
+                                                   {"away_seconds", "away"},
                                                    {"bytes", "size"},
                                                    {"connected_at", "age"},
                                                    {"disk_bytes", "disk size"},
                                                    {"disk_used_bytes", "disk used"},
                                                    {"expiry_seconds", "session expiry"},
+                                                   {"lag_bytes", "lag size"},
                                                    {"log_bytes", "log size"},
                                                    {"log_bytes_before", "log size before"},
                                                    {"memory_bytes", "memory"},

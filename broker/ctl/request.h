@@ -140,13 +140,13 @@ struct Request {
     bool wait = false;        // until the order is carried out
     bool yes = false;         // what cannot be taken back is not asked about
     bool dry_run = false;     // say what would be done
-    bool raw = false;         // of a message: its payload alone
+    bool raw = false;         // of a message: its payload alone; of a connector: its definition
     bool follow = false;      // a log
     bool of_clients = false;  // of the audit logs: theirs
     bool quiet = false;
     bool headers = true;
     bool differing = false;  // of options: not the same on all nodes
-    bool all = false;        // of options: also those that are specific to a node
+    bool all = false;        // of options: also those specific to a node; of tests: all nodes
     bool once = false;       // of a live view: one look
     std::optional<std::chrono::milliseconds> watch;    // ask again and again, so far apart
     std::optional<std::chrono::milliseconds> refresh;  // the same for `top`, which repeats itself

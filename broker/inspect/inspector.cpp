@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/connector/runtime/manager.h"
 #include "broker/inspect/client_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/node_report.h"
@@ -73,20 +74,32 @@ void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
 
 }  // namespace
 
-Inspector::Inspector(Parts parts) : parts_(std::move(parts)), loops_(parts_.loops, kWithin) {}
+Inspector::Inspector(Parts parts)
+    : parts_(std::move(parts)),
+      loops_(parts_.loops, kWithin),
+      tester_(parts_.connectors.secrets()) {}
+
+void Inspector::stop() {
+    threads_.stop();
+    tester_.stop();
+}
 
 void Inspector::ask(std::string question, cluster::BrokerReply reply) {
-    const bool taken =
-        threads_.submit([this, question = std::move(question), reply] { reply(answer(question)); });
+    const bool taken = threads_.submit(
+        [this, question = std::move(question), reply] { dispatch(question, reply); });
     if (!taken)
         reply(Error{ErrorCode::Unavailable, "too many concurrent admin requests; try again"});
 }
 
-Result<std::string> Inspector::answer(const std::string& bytes) {
+void Inspector::dispatch(const std::string& bytes, const cluster::BrokerReply& reply) {
     v1::NodeQuestion question;
-    if (!question.ParseFromString(bytes)) {
-        return Error{ErrorCode::InvalidArgument, "malformed admin request"};
-    }
+    if (!question.ParseFromString(bytes))
+        return reply(Error{ErrorCode::InvalidArgument, "malformed admin request"});
+    if (question.about_case() != v1::NodeQuestion::kConnectorTest) return reply(answer(question));
+    tester_.start(question.connector_test(), node_of(parts_.cluster.incarnation()), reply);
+}
+
+Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
     switch (question.about_case()) {
         case v1::NodeQuestion::kClients:
             return clients(question.clients());
@@ -115,6 +128,10 @@ Result<std::string> Inspector::answer(const std::string& bytes) {
             return answer_of_node(parts_.cluster, parts_.own, question.own());
         case v1::NodeQuestion::kRulesTrial:
             return try_rules(parts_.loops, parts_.own, question.rules_trial());
+        case v1::NodeQuestion::kConnectorStatus:
+            return connector_status(parts_.connectors, node_of(parts_.cluster.incarnation()),
+                                    question.connector_status().name());
+        case v1::NodeQuestion::kConnectorTest:  // see dispatch()
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }

@@ -15,6 +15,8 @@
 
 #include "broker/auth/work_pool.h"
 #include "broker/frontend/front_end.h"
+#include "broker/inspect/connector_reader.h"
+#include "broker/inspect/connector_tester.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/inspect/own_facts.h"
 #include "cluster/runtime/cluster.h"
@@ -22,6 +24,7 @@
 
 namespace quorate::v1 {
 class ClientPageQuestion;
+class NodeQuestion;
 class SessionQuestion;
 class TraceQuestion;
 class UpkeepQuestion;
@@ -44,14 +47,16 @@ class Inspector {
         std::function<std::string()> metrics_page;
         std::string build;  // for people
         OwnFacts own;
+        const connector::Manager& connectors;
     };
     explicit Inspector(Parts parts);
 
     void ask(std::string question, cluster::BrokerReply reply);
-    void stop() { threads_.stop(); }
+    void stop();
 
   private:
-    [[nodiscard]] Result<std::string> answer(const std::string& bytes);
+    void dispatch(const std::string& bytes, const cluster::BrokerReply& reply);
+    [[nodiscard]] Result<std::string> answer(const v1::NodeQuestion& question);
     [[nodiscard]] Result<std::string> clients(const v1::ClientPageQuestion& question);
     [[nodiscard]] Result<std::string> sessions(const v1::SessionQuestion& question) const;
     [[nodiscard]] Result<std::string> disconnect(const std::string& client_id);
@@ -62,6 +67,7 @@ class Inspector {
 
     const Parts parts_;
     const LoopVisit loops_;
+    ConnectorTester tester_;
     WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
 };
 

@@ -1,5 +1,5 @@
 quorate_library(quorate_server
-    SOURCES admin_target.cpp broker.cpp drainer.cpp listener_set.cpp loop_group.cpp
+    SOURCES admin_target.cpp broker.cpp connector_admin.cpp drainer.cpp listener_set.cpp loop_group.cpp
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
             sys_publisher.cpp watchdog.cpp

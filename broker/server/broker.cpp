@@ -13,6 +13,7 @@
 #include "broker/admin/status_page.h"
 #include "broker/metrics/memory_watch.h"
 #include "broker/server/admin_target.h"
+#include "broker/server/connector_admin.h"
 #include "cluster/link/transport.h"
 #include "proto/base/assert.h"
 
@@ -372,7 +373,7 @@ void Broker::open_inspector() {
                          node_.metrics, [this] { return metrics_page(); },
                          fmt::format("quorate {} {} {}\n", node_.build.version,
                                      node_.build.revision, node_.build.compiler),
-                         std::move(own)});
+                         std::move(own), *connectors_});
     cluster_->answer_brokers(std::bind_front(&Inspector::ask, inspector_.get()));
 }
 
@@ -388,6 +389,7 @@ Status Broker::open_admin() {
                                admin.tls.verify_client == VerifyClient::Require};
     }
     AdminTarget target = admin_target(node_, *cluster_, *credentials_, *acl_, audit_);
+    target.connectors = make_connector_target(*cluster_, *connectors_);
     target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
     if (opened.ok()) {

@@ -21,18 +21,20 @@ NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
           "ACTION": "publish", "GROUP": "meta", "OPTION": "log", "SETTING": "a=1",
           "FILE": "-", "METHOD": "NodeList"}
 MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("--yes",),
-        "acl test": ("a/b",), "top": ("--once",),
+        "acl test": ("a/b",), "top": ("--once",), "connector remove": ("--yes",),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
 ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", "client unban",
                      "debug bundle", "config list", "config get", "config diff", "config reload",
                      "limits show", "tls reload", "raft transfer-leader", "raft snapshot",
                      "node logs", "node loglevel", "node config", "config export", "debug dump",
-                     "listener enable", "listener disable", "trace start", "trace stop"),
+                     "listener enable", "listener disable", "trace start", "trace stop",
+                     "connector pause", "connector resume"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
                    "backup create", "session delete", "queue purge", "retained get",
                    "retained delete", "queue peek", "config set", "config unset", "config apply",
-                   "limits set", "audit tail", "token issue", "token revoke", "token list")}
+                   "limits set", "audit tail", "token issue", "token revoke", "token list",
+                   "connector put", "connector test", "connector remove")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
              "role list", "config validate", "cert", "help")

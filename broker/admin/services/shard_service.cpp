@@ -162,8 +162,11 @@ class ShardService final : public v1::Shards::Service {
         const auto act = [&]() -> grpc::Status {
             if (request->away_seconds() == 0)
                 return {grpc::StatusCode::INVALID_ARGUMENT, "away_seconds must be at least 1"};
+            // Callers that delete in bulk skip a session on NOT_FOUND, and stop on other errors.
             grpc::Status status =
-                all_know(cluster::Feature::FlowControl, "filtering by offline time");
+                spare_connector(request->client_id(), grpc::StatusCode::NOT_FOUND);
+            if (status.ok())
+                status = all_know(cluster::Feature::FlowControl, "filtering by offline time");
             if (!status.ok()) return status;
             v1::NodeQuestion question = of(client_shard(request->client_id()));
             v1::RemoveAwayRequest& asked = *question.mutable_shard()->mutable_end_away_session();
@@ -281,6 +284,15 @@ class ShardService final : public v1::Shards::Service {
                             "upgrade all nodes and check cluster.feature_level",
                             summary->feature_level, what)};
     }
+    [[nodiscard]] grpc::Status spare_connector(const std::string& client_id,
+                                               grpc::StatusCode code) const {
+        const std::string name =
+            target_.connectors != nullptr ? target_.connectors->owner_of(client_id) : "";
+        if (name.empty()) return grpc::Status::OK;
+        return {code, fmt::format("this session is the queue of connector {0}; use `quoratectl "
+                                  "connector remove {0}`, or `quoratectl queue purge`",
+                                  name)};
+    }
     // For what a node from before flow control would ignore or refuse.
     grpc::Status may_list(const grpc::ServerContext& context, const char* what) const {
         if (grpc::Status refused = gate_.may_look(context); !refused.ok()) return refused;
@@ -312,7 +324,10 @@ class ShardService final : public v1::Shards::Service {
             // A dry run first: it can be repeated until a leader is found that answers.
             asked.set_dry_run(true);
             Leaders leaders(target_);
-            grpc::Status status = read(leaders.ask(question, true), reply);
+            grpc::Status status;
+            if (question.shard().has_end_session())
+                status = spare_connector(request.name(), grpc::StatusCode::FAILED_PRECONDITION);
+            if (status.ok()) status = read(leaders.ask(question, true), reply);
             if (status.ok() && question.shard().has_purge_queue())
                 status = all_know(cluster::Feature::PurgeQueue, "purging a queue");
             if (!status.ok() || request.dry_run()) return status;

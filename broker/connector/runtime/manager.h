@@ -59,6 +59,8 @@ class Manager {
     // Thread: any, for all that follow.
     [[nodiscard]] Store& store() { return store_; }
     [[nodiscard]] const Secrets& secrets() const { return secrets_; }
+    // The names of the nodes among which partitions are placed.
+    [[nodiscard]] std::vector<std::string> serving_nodes() const { return members().serving; }
     // Waits for the workers.
     [[nodiscard]] LocalStatus status() const;
     // Does not wait; the queues are as of the last second.

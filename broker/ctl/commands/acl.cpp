@@ -5,9 +5,6 @@
 
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
-#include "proto/base/text.h"
-#include "proto/base/text_file.h"
-#include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
 namespace {
@@ -44,22 +41,10 @@ Answer<ExitCode> change_list(AdminClient& client, const Request& request, const 
     return ExitCode::Ok;
 }
 
-// The API carries only UTF-8.
-Result<std::string> list_text(std::string_view bytes, std::string_view name) {
-    Result<std::string> text = decode_text(bytes, name);
-    if (!text) return text;
-    std::string_view rest = *text;
-    for (std::size_t number = 1; !rest.empty(); ++number) {
-        if (!mqtt::valid_utf8_payload(take_line(rest)))
-            return TextLine{name, number, {}}.error("invalid UTF-8; save the file as UTF-8");
-    }
-    return text;
-}
-
 Answer<ExitCode> put_acl(AdminClient& client, const Request& request) {
     const Answer<std::string> bytes = read_input(request.file, kBytesMax);
     if (const auto* refusal = std::get_if<Refusal>(&bytes)) return *refusal;
-    const Result<std::string> text = list_text(std::get<std::string>(bytes), request.name);
+    const Result<std::string> text = utf8_text(std::get<std::string>(bytes), request.name);
     if (!text) return Refusal{ExitCode::Usage, text.error().message};
     v1::AclPutRequest asked;
     asked.set_text(*text);

@@ -40,9 +40,12 @@ Answer<ExitCode> list_roles(AdminClient& /*client*/, const Request& request) {
         entry.set_meaning(meaning);
     };
     add("read", "View status, lists, metrics and live traces; no payloads, logs or options");
-    add("operate", "Also drain, kick, ban, reload and switch listeners; view logs and options");
+    add("operate",
+        "Also drain, kick, ban, reload, switch listeners and pause connectors; view logs and "
+        "options");
     add("admin",
-        "Everything: removals, payloads, backups, users, ACLs, tokens, config set, the audit log");
+        "Everything: removals, payloads, backups, users, ACLs, tokens, connectors, config set, the "
+        "audit log");
     return tell_list(request, out, {"name", "meaning"}, RowOrder::AsListed);
 }
 

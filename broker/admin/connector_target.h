@@ -1,0 +1,72 @@
+// What the administration service needs of the cluster's connectors.
+//
+// Thread: gRPC's; a change blocks until every node follows it. Owner: the AdminTarget.
+// Errors: texts for operators; Unavailable without a quorum.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker {
+
+// What can be read without parsing the definition.
+struct ConnectorVersion {
+    uint64_t revision = 0;
+    bool removing = false;
+};
+
+struct ConnectorEntry {
+    std::string name;
+    ConnectorVersion version;
+    uint32_t partitions = 1;
+    bool paused = false;
+    bool withdrawn = false;
+    std::string source;  // the node whose configuration file defines it
+    std::string text;
+    // The next three are empty if this node cannot read the text, and `error` says why.
+    std::string kind;
+    std::string target;
+    std::vector<std::string> allowed_nodes;
+    std::string error;
+};
+
+struct ConnectorsPut {
+    struct Entry {
+        std::string name;
+        std::string change;  // created, updated or unchanged
+        uint64_t revision = 0;
+    };
+    std::vector<Entry> entries;
+    std::vector<std::string> warnings;
+};
+
+class ConnectorTarget {
+  public:
+    virtual ~ConnectorTarget() = default;
+
+    // From this node's replica of `meta`, sorted by name.
+    [[nodiscard]] virtual std::vector<ConnectorEntry> all() const = 0;
+    [[nodiscard]] virtual std::optional<ConnectorEntry> find(const std::string& name) const = 0;
+    [[nodiscard]] virtual std::optional<ConnectorVersion> version_of(
+        const std::string& name) const = 0;
+    // The name of the stored connector whose queue this session is; empty: none.
+    [[nodiscard]] virtual std::string owner_of(std::string_view client_id) const = 0;
+    // The names of the nodes that should run its partitions; empty: no serving node may.
+    [[nodiscard]] virtual std::vector<std::string> placement(const ConnectorEntry& entry) const = 0;
+    // Stores nothing. `file` is for errors.
+    [[nodiscard]] virtual Result<std::vector<ConnectorEntry>> parse(
+        std::string_view text, std::string_view file) const = 0;
+
+    [[nodiscard]] virtual Result<ConnectorsPut> put(std::string_view text, std::string_view file,
+                                                    bool dry_run) = 0;
+    // Both return the revision that has the change.
+    [[nodiscard]] virtual Result<uint64_t> set_paused(const std::string& name, bool paused) = 0;
+    [[nodiscard]] virtual Result<uint64_t> begin_removal(const std::string& name) = 0;
+};
+
+}  // namespace quorate::broker

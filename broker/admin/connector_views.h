@@ -1,0 +1,28 @@
+// Joins what the nodes report of connectors into one view of each.
+//
+// Pure. Thread: any. Errors: none.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "broker/admin/connector_target.h"
+
+namespace quorate::v1 {
+class ConnectorShowReply;
+class ConnectorStatusPart;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+// Fills `connector` and `partitions`. `complete`: every running node has answered.
+void describe_connector(const ConnectorEntry& entry, const v1::ConnectorStatusPart& status,
+                        bool complete, v1::ConnectorShowReply& out);
+
+// Why some partition is not subscribed with `revision` or a later one; empty: all are.
+[[nodiscard]] std::string why_not_in_force(const ConnectorEntry& entry, uint64_t revision,
+                                           const v1::ConnectorStatusPart& status);
+// Whether some node still runs a partition of it.
+[[nodiscard]] bool runs_anywhere(const std::string& name, const v1::ConnectorStatusPart& status);
+
+}  // namespace quorate::broker

@@ -1,0 +1,363 @@
+#include "broker/admin/services/connector_service.h"
+
+#include <algorithm>
+#include <thread>
+
+#include <quorate/v1/connectors.grpc.pb.h>
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/connector_views.h"
+#include "broker/admin/services/gathering.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kConnectorErrorBytesMax = 2000;  // gRPC refuses larger metadata
+
+// Paces the polls of a call that waits for a change to take effect.
+class ChangeWait {
+  public:
+    explicit ChangeWait(const grpc::ServerContext& context) : context_(context) {}
+
+    // False: the caller has gone, or there is just enough time left to answer.
+    [[nodiscard]] bool pause() {
+        using namespace std::chrono_literals;
+        const bool late = std::chrono::steady_clock::now() - began_ > 60s ||
+                          std::chrono::system_clock::now() + pause_ + 250ms > context_.deadline();
+        if (late || context_.IsCancelled()) return false;
+        std::this_thread::sleep_for(pause_);
+        pause_ = std::min(pause_ + 5ms, 200ms);
+        return true;
+    }
+
+  private:
+    const grpc::ServerContext& context_;
+    const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+    std::chrono::milliseconds pause_{5};
+};
+
+grpc::Status connector_refusal(Error error) {
+    error.message.resize(std::min(error.message.size(), kConnectorErrorBytesMax));
+    if (error.code != ErrorCode::LimitExceeded) return status_of(error);
+    return {grpc::StatusCode::FAILED_PRECONDITION, error.message};
+}
+
+std::string why_unplaced(const ConnectorEntry& entry) {
+    if (entry.allowed_nodes.empty()) return "no node is serving";
+    return fmt::format("none of its nodes ({:.512}) is running and undrained",
+                       fmt::format("{}", fmt::join(entry.allowed_nodes, ", ")));
+}
+
+std::string source_name(const std::string& file) {
+    return file.empty() ? "definition" : file;
+}
+
+v1::ConnectorChangeReply::Entry& add_change(v1::ConnectorChangeReply& reply,
+                                            const std::string& name, const std::string& change,
+                                            uint64_t revision) {
+    v1::ConnectorChangeReply::Entry& entry = *reply.add_connectors();
+    entry.set_name(name);
+    entry.set_change(change);
+    entry.set_revision(revision);
+    return entry;
+}
+
+class ConnectorService final : public v1::Connectors::Service {
+  public:
+    ConnectorService(const AdminTarget& target, const AdminGate& gate)
+        : target_(target), gate_(gate), nodes_(target.nodes) {}
+
+    grpc::Status ConnectorList(grpc::ServerContext* context, const v1::ConnectorListRequest*,
+                               v1::ConnectorListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const std::vector<ConnectorEntry> entries = store().all();
+        if (entries.empty()) return grpc::Status::OK;
+        const Reports reports = gather("");
+        for (const ConnectorEntry& entry : entries) {
+            v1::ConnectorShowReply view;
+            describe_connector(entry, reports.status, reports.complete, view);
+            reply->add_connectors()->Swap(view.mutable_connector());
+        }
+        *reply->mutable_missing() = reports.status.missing();
+        return grpc::Status::OK;
+    }
+    grpc::Status ConnectorShow(grpc::ServerContext* context, const v1::ConnectorRequest* request,
+                               v1::ConnectorShowReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const std::optional<ConnectorEntry> entry = store().find(request->name());
+        if (!entry) return not_found("connector", request->name());
+        const Reports reports = gather(entry->name);
+        describe_connector(*entry, reports.status, reports.complete, *reply);
+        reply->set_definition(entry->text);
+        *reply->mutable_missing() = reports.status.missing();
+        return grpc::Status::OK;
+    }
+
+    grpc::Status ConnectorPut(grpc::ServerContext* context, const v1::ConnectorPutRequest* request,
+                              v1::ConnectorChangeReply* reply) override {
+        Audited audited;
+        return gate_.perform(
+            *context, AdminRole::Admin, act_name("connector put", request->dry_run()), audited.on,
+            [&] { return put(*context, *request, *reply, audited); }, audited.change);
+    }
+    // A definition names files of a node and where to send them, so this needs the role of put.
+    grpc::Status ConnectorTest(grpc::ServerContext* context,
+                               const v1::ConnectorTestRequest* request,
+                               v1::ConnectorTestReply* reply) override {
+        Audited audited{request->name()};
+        return gate_.perform(
+            *context, AdminRole::Admin, "connector test", audited.on,
+            [&] { return test(*context, *request, *reply, audited); }, audited.change);
+    }
+    grpc::Status ConnectorPause(grpc::ServerContext* context, const v1::ConnectorRequest* request,
+                                v1::ConnectorChangeReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Operate, act_name("connector pause", request->dry_run()),
+            request->name(), [&] { return set_paused(*context, *request, true, *reply, change); },
+            change);
+    }
+    grpc::Status ConnectorResume(grpc::ServerContext* context, const v1::ConnectorRequest* request,
+                                 v1::ConnectorChangeReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Operate, act_name("connector resume", request->dry_run()),
+            request->name(), [&] { return set_paused(*context, *request, false, *reply, change); },
+            change);
+    }
+    grpc::Status ConnectorRemove(grpc::ServerContext* context, const v1::ConnectorRequest* request,
+                                 v1::ConnectorChangeReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Admin, act_name("connector remove", request->dry_run()),
+            request->name(), [&] { return remove(*context, *request, *reply, change); }, change);
+    }
+
+  private:
+    struct Reports {
+        v1::ConnectorStatusPart status;
+        bool complete = false;  // every running node has answered
+    };
+    // Known only when the definitions have been read.
+    struct Audited {
+        std::string on{};
+        AdminChange change{};
+
+        void note(const std::vector<ConnectorEntry>& entries) {
+            on.clear();
+            for (const ConnectorEntry& entry : entries) {
+                on += (on.empty() ? "" : ",") + entry.name;
+                change.after += entry.text;
+            }
+        }
+    };
+    struct Awaited {
+        ConnectorEntry entry;
+        uint64_t revision = 0;
+        bool must_run = true;  // false: it is also in force if no node may run it
+    };
+
+    [[nodiscard]] ConnectorTarget& store() const { return *target_.connectors; }
+
+    // An empty name stands for all.
+    [[nodiscard]] Reports gather(const std::string& name) const {
+        Reports out;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return out;
+        v1::NodeQuestion question;
+        question.mutable_connector_status()->set_name(name);
+        out.complete =
+            gather_parts(nodes_, chosen(*summary, ""), question, out.status).failure.ok();
+        return out;
+    }
+
+    [[nodiscard]] grpc::Status check_feature_level() const {
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        if (allows(summary->feature_level, cluster::Feature::Connectors)) return grpc::Status::OK;
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                fmt::format("the cluster is at feature level {}, which does not support "
+                            "connectors; upgrade all nodes and check cluster.feature_level",
+                            summary->feature_level)};
+    }
+
+    // DEADLINE_EXCEEDED: not yet.
+    [[nodiscard]] grpc::Status check_in_force(const Awaited& awaited,
+                                              const v1::ConnectorStatusPart& status) const {
+        const ConnectorEntry& entry = awaited.entry;
+        const std::optional<ConnectorVersion> stored = store().version_of(entry.name);
+        if (!stored || stored->removing) {
+            return {grpc::StatusCode::ABORTED,
+                    fmt::format("connector {} was removed meanwhile", entry.name)};
+        }
+        const std::string why = why_not_in_force(entry, awaited.revision, status);
+        if (why.empty()) return grpc::Status::OK;
+        if (!runs_anywhere(entry.name, status) && store().placement(entry).empty()) {
+            if (!awaited.must_run) return grpc::Status::OK;
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    fmt::format("connector {} is stored, but no node may run it: {}. It takes "
+                                "effect when one of them serves",
+                                entry.name, why_unplaced(entry))};
+        }
+        return {grpc::StatusCode::DEADLINE_EXCEEDED,
+                fmt::format("connector {0} is stored, but not in force yet: {1}. See `quoratectl "
+                            "connector show {0}`",
+                            entry.name, why)};
+    }
+
+    // A connector that cannot run does not end the wait for the others.
+    [[nodiscard]] grpc::Status await_in_force(ChangeWait wait, std::vector<Awaited> open) const {
+        grpc::Status refused;
+        for (;;) {
+            const Reports reports = gather(open.size() == 1 ? open.front().entry.name : "");
+            grpc::Status late;
+            std::erase_if(open, [&](const Awaited& each) {
+                grpc::Status status = check_in_force(each, reports.status);
+                const bool waits = status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
+                if (!status.ok()) (waits ? late : refused) = std::move(status);
+                return !waits;
+            });
+            if (open.empty()) return refused;
+            if (!wait.pause()) return late;
+        }
+    }
+
+    grpc::Status put(const grpc::ServerContext& context, const v1::ConnectorPutRequest& request,
+                     v1::ConnectorChangeReply& reply, Audited& audited) const {
+        const ChangeWait wait(context);
+        const std::string file = source_name(request.file());
+        const auto entries = store().parse(request.text(), file);
+        if (!entries.ok()) return connector_refusal(entries.error());
+        audited.note(*entries);
+        for (const ConnectorEntry& entry : *entries) {
+            if (const auto before = store().find(entry.name)) audited.change.before += before->text;
+        }
+        if (audited.change.before.empty()) audited.change.before = "none";
+        if (grpc::Status refused = check_feature_level(); !refused.ok()) return refused;
+        const Result<ConnectorsPut> result = store().put(request.text(), file, request.dry_run());
+        if (!result.ok()) return connector_refusal(result.error());
+        reply.set_dry_run(request.dry_run());
+        for (const std::string& warning : result->warnings)
+            reply.add_warnings(warning);
+        std::vector<Awaited> awaited;
+        for (const ConnectorsPut::Entry& each : result->entries) {
+            add_change(reply, each.name, each.change, each.revision);
+            const auto entry = std::ranges::find(*entries, each.name, &ConnectorEntry::name);
+            if (entry != entries->end()) awaited.push_back({*entry, each.revision});
+        }
+        return request.dry_run() ? grpc::Status::OK : await_in_force(wait, std::move(awaited));
+    }
+
+    grpc::Status set_paused(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
+                            bool paused, v1::ConnectorChangeReply& reply,
+                            AdminChange& change) const {
+        const ChangeWait wait(context);
+        const std::optional<ConnectorEntry> entry = store().find(request.name());
+        if (!entry || entry->version.removing) return not_found("connector", request.name());
+        if (entry->withdrawn && !paused) {
+            return {grpc::StatusCode::FAILED_PRECONDITION,
+                    fmt::format("connector {} is not in the configuration file of node {} any "
+                                "more; define it again, or remove it",
+                                entry->name, entry->source)};
+        }
+        change = {entry->paused ? "paused" : "active", paused ? "paused" : "active"};
+        const bool same = entry->paused == paused;
+        Result<uint64_t> revision = entry->version.revision + (same ? 0 : 1);
+        if (!request.dry_run()) revision = store().set_paused(entry->name, paused);
+        if (!revision.ok()) return connector_refusal(revision.error());
+        reply.set_dry_run(request.dry_run());
+        const char* const done = paused ? "paused" : "resumed";
+        add_change(reply, entry->name, same ? "unchanged" : done, *revision);
+        if (request.dry_run()) return grpc::Status::OK;
+        return await_in_force(wait, {{*entry, *revision, !paused}});
+    }
+
+    grpc::Status remove(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
+                        v1::ConnectorChangeReply& reply, AdminChange& change) const {
+        ChangeWait wait(context);
+        const std::optional<ConnectorEntry> entry = store().find(request.name());
+        if (!entry) return not_found("connector", request.name());
+        change = {entry->text, "none"};
+        v1::ConnectorShowReply view;
+        describe_connector(*entry, gather(entry->name).status, true, view);
+        reply.set_dry_run(request.dry_run());
+        add_change(reply, entry->name, "removed", 0).set_discarded(view.connector().lag());
+        if (!entry->source.empty() && !entry->withdrawn) {
+            reply.add_warnings(fmt::format(
+                "the configuration file of node {} defines connector {}, and creates it again at "
+                "the next start or reload",
+                entry->source, entry->name));
+        }
+        if (request.dry_run()) return grpc::Status::OK;
+        if (context.IsCancelled()) return cancelled();
+        const Result<uint64_t> begun = store().begin_removal(entry->name);
+        if (!begun.ok()) return connector_refusal(begun.error());
+        do {
+            // Any other revision is that of a new connector with the same name.
+            const std::optional<ConnectorVersion> stored = store().version_of(entry->name);
+            if (!stored || !stored->removing || stored->revision != *begun) return grpc::Status::OK;
+        } while (wait.pause());
+        return {grpc::StatusCode::DEADLINE_EXCEEDED,
+                fmt::format("connector {} is being removed, but its queue is not deleted yet; "
+                            "the removal goes on in the background",
+                            entry->name)};
+    }
+
+    [[nodiscard]] Result<std::vector<ConnectorEntry>> to_test(
+        const v1::ConnectorTestRequest& request) const {
+        std::vector<ConnectorEntry> entries;
+        if (request.text().empty() && !request.name().empty()) {
+            if (auto entry = store().find(request.name())) entries.push_back(std::move(*entry));
+            return entries;
+        }
+        auto parsed = store().parse(request.text(), source_name(request.file()));
+        if (parsed.ok() && !request.name().empty())
+            std::erase_if(*parsed, [&](const auto& each) { return each.name != request.name(); });
+        return parsed;
+    }
+
+    grpc::Status test(const grpc::ServerContext& context, const v1::ConnectorTestRequest& request,
+                      v1::ConnectorTestReply& reply, Audited& audited) const {
+        const auto entries = to_test(request);
+        if (!entries.ok()) return connector_refusal(entries.error());
+        if (entries->empty()) return not_found("connector", request.name());
+        audited.note(*entries);
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        for (const ConnectorEntry& entry : *entries) {
+            if (context.IsCancelled()) return cancelled();
+            const std::vector<std::string> names =
+                request.all_nodes() ? entry.allowed_nodes : store().placement(entry);
+            const bool any = request.all_nodes() && names.empty();
+            std::vector<cluster::NodeSummary> testers = chosen(*summary, "");
+            std::erase_if(testers, [&](const cluster::NodeSummary& node) {
+                return node.replaced_by != NodeId() ||
+                       (!any && std::ranges::count(names, node.name) == 0);
+            });
+            v1::NodeQuestion question;
+            question.set_connector_test(entry.text);
+            gather_parts(nodes_, testers, question, reply);
+            if (!testers.empty()) continue;
+            v1::ConnectorTestReply::Entry& result = *reply.add_results();
+            result.set_name(entry.name);
+            result.set_detail("no node may run it: " + why_unplaced(entry));
+        }
+        return grpc::Status::OK;
+    }
+
+    const AdminTarget& target_;
+    const AdminGate& gate_;
+    const NodeAsker nodes_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> make_connector_service(const AdminTarget& target,
+                                                      const AdminGate& gate) {
+    return std::make_unique<ConnectorService>(target, gate);
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,60 @@
+#include "broker/inspect/connector_reader.h"
+
+#include <quorate/v1/inspect.pb.h>
+
+#include "broker/connector/runtime/manager.h"
+
+namespace quorate::broker {
+namespace {
+
+void fill_run(const connector::RunStatus& run, v1::ConnectorStatusPart::Run& out) {
+    using connector::Counter;
+    const auto count = [&run](Counter which) {
+        return run.counters[static_cast<std::size_t>(which)];
+    };
+    out.set_name(run.name);
+    out.set_partition(run.partition);
+    if (run.state != connector::RunState::Elsewhere) out.set_state(to_string(run.state));
+    out.set_revision(run.revision);
+    out.set_subscribed(run.subscribed);
+    out.set_last_error(run.last_error);
+    out.set_last_error_ms(static_cast<uint64_t>(run.last_error_ms));
+    out.set_sent(count(Counter::Sent));
+    out.set_received(count(Counter::Received));
+    out.set_filtered(count(Counter::Filtered));
+    out.set_dead_letters(count(Counter::DeadLettered));
+    out.set_dropped(count(Counter::Dropped));
+    out.set_retries(count(Counter::Retries));
+    out.set_remote_sessions_lost(count(Counter::SessionsLost));
+}
+
+void fill_queue(const connector::QueueStatus& queue, v1::ConnectorStatusPart::Queue& out) {
+    out.set_name(queue.name);
+    out.set_partition(queue.partition);
+    out.set_messages(queue.messages);
+    out.set_bytes(queue.bytes);
+    out.set_messages_max(queue.messages_max);
+    out.set_bytes_max(queue.bytes_max);
+    out.set_dropped(queue.dropped);
+    out.set_oldest_seconds(queue.oldest_s);
+}
+
+}  // namespace
+
+std::string connector_status(const connector::Manager& manager, NodeId self,
+                             const std::string& name) {
+    const connector::LocalStatus status = manager.status();
+    v1::ConnectorStatusPart part;
+    for (const connector::RunStatus& run : status.runs) {
+        if (!name.empty() && run.name != name) continue;
+        v1::ConnectorStatusPart::Run& added = *part.add_runs();
+        fill_run(run, added);
+        added.set_node(self.value());
+    }
+    for (const connector::QueueStatus& queue : status.queues) {
+        if (name.empty() || queue.name == name) fill_queue(queue, *part.add_queues());
+    }
+    return part.SerializeAsString();
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,73 @@
+#include "broker/inspect/connector_tester.h"
+
+#include <utility>
+
+#include <quorate/v1/connectors.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/connector/api/dead_letter.h"
+#include "broker/connector/definition/definition.h"
+#include "broker/connector/kinds/kinds.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::size_t kTestDetailBytesMax = 1024;
+
+std::string test_answer(const std::string& name, NodeId self, const Result<std::string>& found) {
+    v1::ConnectorTestReply out;
+    v1::ConnectorTestReply::Entry& result = *out.add_results();
+    result.set_name(name);
+    result.set_node(self.value());
+    result.set_ok(found.ok());
+    result.set_detail(
+        connector::printable(found.ok() ? *found : found.error().message, kTestDetailBytesMax));
+    return out.SerializeAsString();
+}
+
+}  // namespace
+
+void ConnectorTester::start(std::string text, NodeId self, const cluster::BrokerReply& reply) {
+    std::unique_lock lock(mutex_);
+    jobs_.remove_if([](const Job& job) {
+        return job.done.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+    });
+    if (stopped_ || jobs_.size() >= kTestsMax) {
+        lock.unlock();
+        return reply(Error{ErrorCode::Unavailable, "too many connector tests at once; try again"});
+    }
+    Job& job = jobs_.emplace_back();
+    job.done = std::async(std::launch::async, [this, &job, text = std::move(text), self, reply] {
+        run(text, self, job.interrupt, reply);
+    });
+}
+
+void ConnectorTester::run(const std::string& text, NodeId self, connector::Interrupt& interrupt,
+                          const cluster::BrokerReply& reply) const {
+    const auto read = connector::read_definitions({text, "definition"}, connector::all_kinds());
+    if (!read.ok()) return reply(read.error());
+    if (read->size() != 1)
+        return reply(Error{ErrorCode::InvalidArgument, "expected one connector"});
+    const connector::Definition& definition = read->front();
+    auto found = std::async(std::launch::async,
+                            [&] { return definition.driver->test(secrets_, interrupt); });
+    if (found.wait_for(kWithin) == std::future_status::ready)
+        return reply(test_answer(definition.settings.name, self, found.get()));
+    // The driver may take another second, which the answer does not wait for.
+    interrupt.request();
+    const Error late{
+        ErrorCode::Unavailable,
+        fmt::format("{} did not answer within {} s", definition.driver->target(), kWithin.count())};
+    reply(test_answer(definition.settings.name, self, late));
+}
+
+void ConnectorTester::stop() {
+    const std::lock_guard lock(mutex_);
+    stopped_ = true;
+    for (Job& job : jobs_)
+        job.interrupt.request();
+    jobs_.clear();
+}
+
+}  // namespace quorate::broker
