@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/sink/mutants.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -51,6 +52,7 @@ void SinkPump::take(Time now, Message message) {
     }
     if (message.number == 0 && live_bytes_ > kLiveBytesMax)
         return reporter_.count(Counter::Dropped, 1);
+    if (mutated(SinkMutant::AckOnReceipt)) session_.acknowledge(message.packet_id, Ack::Done);
     if (queue_.empty()) first_queued_ = now;
     live_bytes_ += live_cost(message);
     queue_bytes_ += message.bytes();
@@ -70,6 +72,7 @@ SinkPump::Step SinkPump::next(Time now) {
         case State::Ready:
             break;
     }
+    if (mutated(SinkMutant::WritePastDeadLetter)) return next_batch(now);
     return dead_letters_.empty() ? next_batch(now) : Step{Step::Kind::Wait, resend};
 }
 
@@ -85,6 +88,7 @@ SinkPump::Step SinkPump::next_batch(Time now) {
         queue_bytes_ -= first.bytes();
         if (first.number != 0 && first.number <= stored_) {
             settle(first, Ack::Done);  // an earlier write stored it and was not acknowledged
+            if (failing_) on_progress();
         } else {
             bytes += first.bytes();
             batch_.push_back(std::move(first));
@@ -92,6 +96,10 @@ SinkPump::Step SinkPump::next_batch(Time now) {
         queue_.pop_front();
     }
     if (batch_.empty()) return {Step::Kind::Wait, Time(0)};
+    if (mutated(SinkMutant::AckBeforeWrite)) {
+        for (const Message& message : batch_)
+            session_.acknowledge(message.packet_id, Ack::Done);
+    }
     return {Step::Kind::Write, Time(0), batch_};
 }
 
@@ -102,22 +110,23 @@ void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
         if (stored.error().code == ErrorCode::Stale) state_ = State::Stopped;
         return;
     }
-    stored_ = *stored;
-    state_ = State::Fencing;
+    stored_ = mutated(SinkMutant::CursorIgnored) ? 0 : *stored;
+    state_ = mutated(SinkMutant::NoFence) ? State::Ready : State::Fencing;
     fence_ = next_token_++;
     session_.fence(fence_);
 }
 
 void SinkPump::on_written(Time now, const WriteResult& result) {
-    if (result.kind == WriteResult::Kind::Retry || result.kind == WriteResult::Kind::Superseded) {
+    if (result.kind == WriteResult::Kind::Retry || result.kind == WriteResult::Kind::Superseded ||
+        (mutated(SinkMutant::RejectionRetried) && result.kind == WriteResult::Kind::Rejected)) {
+        if (result.drop_qos0 && !mutated(SinkMutant::UncertainQos0Resent)) drop_qos0_of_batch();
         unbatch();
         retry(now, result.cause, result.retry_after);
         if (result.kind == WriteResult::Kind::Superseded) state_ = State::Stopped;
         return;
     }
     const bool confirmed = result.kind == WriteResult::Kind::Confirmed;
-    backoff_.reset();
-    if (std::exchange(failing_, false)) reporter_.connected();
+    on_progress();
     std::vector<const std::string*> causes(batch_.size());
     bool named = false;
     for (const WriteResult::Rejection& each : result.rejected) {
@@ -149,6 +158,18 @@ void SinkPump::on_written(Time now, const WriteResult& result) {
     unbatch();
 }
 
+void SinkPump::on_progress() {
+    backoff_.reset();
+    if (std::exchange(failing_, false)) reporter_.connected();
+}
+
+void SinkPump::drop_qos0_of_batch() {
+    for (const Message& message : batch_)
+        live_bytes_ -= live_cost(message);
+    reporter_.count(Counter::Dropped,
+                    std::erase_if(batch_, [](const Message& each) { return each.number == 0; }));
+}
+
 void SinkPump::unbatch() {
     for (const Message& message : batch_)
         queue_bytes_ += message.bytes();
@@ -171,6 +192,8 @@ void SinkPump::settle(const Message& message, Ack kind) {
 
 void SinkPump::reject(Message message, const std::string& cause) {
     reporter_.warn("a message was rejected: " + cause);
+    if (mutated(SinkMutant::AckBeforeDeadLetter))
+        session_.acknowledge(message.packet_id, Ack::Discarded);
     const uint64_t token = next_token_++;
     send_dead_letter(token, dead_letters_[token] = {std::move(message), cause, std::nullopt});
 }

@@ -51,6 +51,9 @@ struct WriteResult {
     // A sink with a cursor never sets it with Confirmed.
     std::vector<Rejection> rejected{};
     std::chrono::milliseconds retry_after{0};  // the least wait that the far side asked for
+    // With Retry, from a sink that never repeats a message: the batch may be stored, so its QoS 0
+    // messages, which no cursor covers, are dropped.
+    bool drop_qos0 = false;
 };
 
 class SinkPump {
@@ -99,6 +102,8 @@ class SinkPump {
     void reject(Message message, const std::string& cause);
     void send_dead_letter(uint64_t token, const DeadLetter& letter);
     void retry(Time now, std::string_view cause, Time at_least);
+    void on_progress();
+    void drop_qos0_of_batch();
     // Puts what is left of the batch back in front of the queue.
     void unbatch();
 
