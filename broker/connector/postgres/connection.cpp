@@ -1,0 +1,275 @@
+#include "broker/connector/postgres/connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <libpq-fe.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <fmt/format.h>
+
+#include "broker/connector/postgres/resolver.h"
+
+namespace quorate::broker::connector::postgres {
+namespace {
+
+// Of each address, so that a dead one does not keep the next waiting.
+constexpr std::chrono::milliseconds kHandshakeTimeMax{5000};
+constexpr const char* kUnexpectedReply = "the server sent an unexpected reply";
+
+std::string_view error_field(const PGresult* result, int field, std::size_t bytes_max) {
+    const char* text = PQresultErrorField(result, field);
+    return std::string_view(text == nullptr ? "" : text).substr(0, bytes_max);
+}
+
+Rows rows_of(const PGresult* result) {
+    Rows rows;
+    for (int row = 0; row < PQntuples(result); ++row) {
+        std::vector<std::string>& values = rows.emplace_back();
+        for (int column = 0; column < PQnfields(result); ++column)
+            values.emplace_back(PQgetvalue(result, row, column));
+    }
+    return rows;
+}
+
+PGconn* start_connecting(const Dsn& dsn, const Dsn::Server& server) {
+    std::vector<const char*> keys;
+    std::vector<const char*> values;
+    const auto set = [&](const char* key, const char* value) {
+        keys.push_back(key);
+        values.push_back(value);
+    };
+    // Defaults: of two values, libpq takes the later one.
+    set("application_name", "quorate");
+    set("target_session_attrs", "read-write");
+    set("keepalives_idle", "30");
+    set("gssencmode", "disable");       // Kerberos calls block
+    set("passfile", "/dev/null/none");  // libpq warns about ~/.pgpass on stderr
+    for (const auto& [key, value] : dsn.options)
+        set(key.c_str(), value.c_str());
+    set("host", server.host.c_str());
+    set("hostaddr", server.address.c_str());
+    set("port", server.port.c_str());
+    set("client_encoding", "UTF8");
+    set(nullptr, nullptr);
+    return PQconnectStartParams(keys.data(), values.data(), 0);
+}
+
+}  // namespace
+
+void Connection::Close::operator()(pg_conn* handle) const {
+    PQfinish(handle);
+}
+
+Status Connection::open(const Dsn& dsn) {
+    dsn_ = dsn;
+    Status status;
+    for (const Dsn::Server& server : dsn.servers) {
+        status = open_server(server);
+        if (status.ok() || interrupt_.requested()) break;
+    }
+    if (status.ok()) return status;
+    return fail("cannot connect: " + status.error().message);
+}
+
+Status Connection::open_server(const Dsn::Server& server) {
+    if (!server.needs_lookup()) return handshake(server);
+    const auto addresses = resolve_host(server.host, interrupt_, timeout_);
+    if (!addresses.ok()) return addresses.error();
+    Status status;
+    for (const std::string& address : *addresses) {
+        status = handshake({server.host, address, server.port});
+        if (status.ok() || interrupt_.requested()) break;
+    }
+    return status;
+}
+
+Status Connection::handshake(const Dsn::Server& server) {
+    handle_.reset(start_connecting(dsn_, server));
+    if (handle_ == nullptr) return fail("out of memory");
+    PQsetNoticeReceiver(
+        handle_.get(), [](void*, const PGresult*) {}, nullptr);
+    if (PQstatus(handle_.get()) == CONNECTION_BAD) return fail_as_libpq_says();
+    begin_exchange(std::min(timeout_, kHandshakeTimeMax), 0);
+    PostgresPollingStatusType state = PGRES_POLLING_WRITING;
+    while (state != PGRES_POLLING_OK) {
+        if (state == PGRES_POLLING_FAILED) return fail_as_libpq_says();
+        if (Status ready = await(state == PGRES_POLLING_READING ? POLLIN : POLLOUT); !ready.ok())
+            return ready;
+        state = PQconnectPoll(handle_.get());
+    }
+    if (PQsetnonblocking(handle_.get(), 1) != 0) return fail_as_libpq_says();
+    return {};
+}
+
+std::string Connection::server_version() const {
+    const int version = PQserverVersion(handle_.get());
+    return fmt::format("{}.{}", version / 10'000, version % 10'000);
+}
+
+Result<Rows> Connection::query(const std::string& sql, std::size_t width,
+                               std::span<const std::string> parameters) {
+    Result<Reply> reply = exchange(sql, parameters);
+    if (!reply.ok()) return reply.error();
+    if (reply->awaits_copy || (!reply->rows.empty() && reply->rows[0].size() != width))
+        return fail(kUnexpectedReply);
+    return std::move(reply->rows);
+}
+
+Result<Rows> Connection::begin_copy(const std::string& sql) {
+    Result<Reply> reply = exchange(sql, {});
+    if (!reply.ok()) return reply.error();
+    if (!reply->awaits_copy) return fail(kUnexpectedReply);
+    return std::move(reply->rows);
+}
+
+Status Connection::finish_copy(std::string_view data) {
+    // The server parses one piece while the next is sent.
+    constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
+    begin_exchange(timeout_, data.size());
+    while (!data.empty()) {
+        const std::size_t size = std::min(data.size(), kPieceBytes);
+        if (PQputCopyData(handle_.get(), data.data(), static_cast<int>(size)) != 1)
+            return fail_as_libpq_says();
+        data.remove_prefix(size);
+        if (data.empty()) break;
+        if (Status sent = flush(); !sent.ok()) return sent;
+    }
+    if (PQputCopyEnd(handle_.get(), nullptr) != 1) return fail_as_libpq_says();
+    const Result<Reply> reply = read_reply();
+    if (!reply.ok()) return reply.error();
+    if (!reply->committed) return fail(kUnexpectedReply);
+    return {};
+}
+
+void Connection::begin_exchange(std::chrono::milliseconds limit, std::size_t sent_bytes) {
+    constexpr uint64_t kReplyBytesMax = uint64_t{1} << 20U;
+    sqlstate_.clear();
+    deadline_ = std::chrono::steady_clock::now() + limit;
+    // An error may quote a value several times.
+    received_max_ = received_bytes() + kReplyBytesMax + 4 * sent_bytes;
+}
+
+Result<Connection::Reply> Connection::exchange(const std::string& sql,
+                                               std::span<const std::string> parameters) {
+    if (handle_ == nullptr) return fail("the connection is closed");
+    // An error leaves its transaction open. The ROLLBACK shares this round trip.
+    const bool aborted = PQtransactionStatus(handle_.get()) == PQTRANS_INERROR;
+    if (aborted && !parameters.empty()) {
+        if (Result<Reply> ended = exchange({}, {}); !ended.ok()) return ended;
+    }
+    begin_exchange(timeout_, 0);
+    std::vector<const char*> values;
+    values.reserve(parameters.size());
+    for (const std::string& each : parameters)
+        values.push_back(each.c_str());
+    const int sent =
+        values.empty()
+            ? PQsendQuery(handle_.get(), (aborted ? "ROLLBACK; " + sql : sql).c_str())
+            : PQsendQueryParams(handle_.get(), sql.c_str(), static_cast<int>(values.size()),
+                                nullptr, values.data(), nullptr, nullptr, 0);
+    if (sent != 1) return fail_as_libpq_says();
+    return read_reply();
+}
+
+Result<Connection::Reply> Connection::read_reply() {
+    if (const Status sent = flush(); !sent.ok()) return sent.error();
+    Reply reply;
+    while (!reply.awaits_copy) {
+        while (PQisBusy(handle_.get()) == 1) {
+            const Status received = receive(POLLIN);
+            if (received.ok()) continue;
+            // A server that ends the connection says why before it does.
+            return reply.refusal.empty() ? received.error() : fail(reply.refusal);
+        }
+        const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(handle_.get()),
+                                                                   PQclear);
+        if (result == nullptr) break;
+        if (take_result(result.get(), reply)) continue;
+        if (!reply.refusal.empty()) return fail(reply.refusal);
+        if (PQresultStatus(result.get()) == PGRES_FATAL_ERROR) return fail_as_libpq_says();
+        return fail(kUnexpectedReply);
+    }
+    // Nothing listens, but libpq would keep them for ever.
+    while (PGnotify* notification = PQnotifies(handle_.get()))
+        PQfreemem(notification);
+    if (!reply.refusal.empty()) return Error{ErrorCode::Unavailable, std::move(reply.refusal)};
+    return reply;
+}
+
+bool Connection::take_result(pg_result* result, Reply& reply) {
+    constexpr std::size_t kFieldBytesMax = 200;
+    reply.committed = false;
+    switch (PQresultStatus(result)) {
+        case PGRES_TUPLES_OK:
+            reply.rows = rows_of(result);
+            return true;
+        case PGRES_COMMAND_OK:
+            reply.committed = std::string_view(PQcmdStatus(result)) == "COMMIT";
+            return true;
+        case PGRES_COPY_IN:
+            reply.awaits_copy = true;
+            return true;
+        case PGRES_FATAL_ERROR:
+            break;
+        default:
+            return false;
+    }
+    sqlstate_ = error_field(result, PG_DIAG_SQLSTATE, 5);
+    if (sqlstate_.empty()) return false;
+    reply.refusal =
+        fmt::format("{} (SQLSTATE {})",
+                    error_field(result, PG_DIAG_MESSAGE_PRIMARY, kFieldBytesMax), sqlstate_);
+    if (const auto context = error_field(result, PG_DIAG_CONTEXT, kFieldBytesMax); !context.empty())
+        reply.refusal += fmt::format("; {}", context);
+    return true;
+}
+
+Status Connection::flush() {
+    while (true) {
+        const int pending = PQflush(handle_.get());
+        if (pending == 0) return {};
+        if (pending < 0) return fail_as_libpq_says();
+        // The server may not read before it has written.
+        if (Status received = receive(POLLIN | POLLOUT); !received.ok()) return received;
+    }
+}
+
+Status Connection::receive(short events) {
+    if (Status ready = await(events); !ready.ok()) return ready;
+    if (PQconsumeInput(handle_.get()) != 1) return fail_as_libpq_says();
+    return {};
+}
+
+Status Connection::await(short events) {
+    if (PQsocket(handle_.get()) < 0) return fail_as_libpq_says();
+    if (received_bytes() > received_max_) return fail("the server sent too much data");
+    const auto left =
+        std::chrono::ceil<std::chrono::milliseconds>(deadline_ - std::chrono::steady_clock::now());
+    if (left.count() > 0 && interrupt_.wait(PQsocket(handle_.get()), events, left)) return {};
+    return fail(interrupt_.requested() ? "interrupted" : "the server did not answer in time");
+}
+
+// libpq buffers whatever arrives and does not say how much. 0 for a Unix socket.
+uint64_t Connection::received_bytes() const {
+    tcp_info info{};
+    socklen_t size = sizeof(info);
+    if (::getsockopt(PQsocket(handle_.get()), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
+    return info.tcpi_bytes_received;
+}
+
+Error Connection::fail(std::string cause) {
+    close();
+    sqlstate_.clear();
+    return {ErrorCode::Unavailable, std::move(cause)};
+}
+
+Error Connection::fail_as_libpq_says() {
+    const std::string cause = dsn_.redact(PQerrorMessage(handle_.get()));
+    return fail(cause.empty() ? "the connection was lost" : cause);
+}
+
+}  // namespace quorate::broker::connector::postgres

@@ -1,0 +1,87 @@
+// A libpq connection in non-blocking mode. Each exchange has a time limit, a limit on what the
+// server may send, and ends at the interrupt.
+//
+// Thread: one. Errors: Unavailable. After one without an SQLSTATE the connection is closed.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/api/interrupt.h"
+#include "broker/connector/postgres/dsn.h"
+#include "proto/base/result.h"
+
+struct pg_conn;
+struct pg_result;
+
+namespace quorate::broker::connector::postgres {
+
+// In text form; NULL is empty.
+using Rows = std::vector<std::vector<std::string>>;
+
+class Connection {
+  public:
+    // `timeout`: of one exchange.
+    Connection(const Interrupt& interrupt, std::chrono::milliseconds timeout)
+        : interrupt_(interrupt), timeout_(timeout) {}
+
+    // Tries the servers in turn.
+    [[nodiscard]] Status open(const Dsn& dsn);
+    // The server rolls back what is open.
+    void close() { handle_.reset(); }
+
+    // The rows of the last statement that returns any, which must have `width` columns. With
+    // parameters, `sql` is a single statement.
+    [[nodiscard]] Result<Rows> query(const std::string& sql, std::size_t width,
+                                     std::span<const std::string> parameters = {});
+    // Runs `sql` up to its COPY FROM STDIN, and returns the rows before that.
+    [[nodiscard]] Result<Rows> begin_copy(const std::string& sql);
+    // Sends the data, and succeeds if the rest of that `sql` ends with a COMMIT.
+    [[nodiscard]] Status finish_copy(std::string_view data);
+
+    // Of the last exchange, if the server refused it.
+    [[nodiscard]] const std::string& sqlstate() const { return sqlstate_; }
+    [[nodiscard]] std::string server_version() const;
+
+  private:
+    struct Close {
+        void operator()(pg_conn* handle) const;
+    };
+    struct Reply {
+        Rows rows;
+        std::string refusal;  // the server's error
+        bool awaits_copy = false;
+        bool committed = false;
+    };
+
+    [[nodiscard]] Status open_server(const Dsn::Server& server);
+    [[nodiscard]] Status handshake(const Dsn::Server& server);
+    void begin_exchange(std::chrono::milliseconds limit, std::size_t sent_bytes);
+    [[nodiscard]] Result<Reply> exchange(const std::string& sql,
+                                         std::span<const std::string> parameters);
+    [[nodiscard]] Result<Reply> read_reply();
+    [[nodiscard]] bool take_result(pg_result* result, Reply& reply);
+    [[nodiscard]] Status flush();
+    [[nodiscard]] Status receive(short events);
+    [[nodiscard]] Status await(short events);
+    [[nodiscard]] uint64_t received_bytes() const;
+    // Both close the connection.
+    [[nodiscard]] Error fail(std::string cause);
+    [[nodiscard]] Error fail_as_libpq_says();
+
+    const Interrupt& interrupt_;
+    const std::chrono::milliseconds timeout_;
+    std::unique_ptr<pg_conn, Close> handle_;
+    Dsn dsn_;
+    std::string sqlstate_;
+    std::chrono::steady_clock::time_point deadline_;
+    uint64_t received_max_ = 0;
+};
+
+}  // namespace quorate::broker::connector::postgres

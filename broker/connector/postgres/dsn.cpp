@@ -1,0 +1,90 @@
+#include "broker/connector/postgres/dsn.h"
+
+#include <algorithm>
+#include <memory>
+
+#include <libpq-fe.h>
+
+namespace quorate::broker::connector::postgres {
+namespace {
+
+Error bad_dsn(std::string cause) {
+    return {ErrorCode::InvalidArgument, std::move(cause)};
+}
+
+std::vector<std::string> split_at_commas(std::string_view list) {
+    std::vector<std::string> items;
+    if (list.empty()) return items;
+    for (std::size_t begin = 0; begin <= list.size();) {
+        const std::size_t end = std::min(list.find(',', begin), list.size());
+        items.emplace_back(list.substr(begin, end - begin));
+        begin = end + 1;
+    }
+    return items;
+}
+
+}  // namespace
+
+Result<Dsn> Dsn::parse(const std::string& text) {
+    constexpr std::size_t kServersMax = 16;
+    // libpq's own message would quote the string.
+    const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> parsed(
+        PQconninfoParse(text.c_str(), nullptr), PQconninfoFree);
+    if (parsed == nullptr)
+        return bad_dsn("expected a postgresql:// URI or libpq's keyword=value pairs");
+    Dsn dsn;
+    std::vector<std::string> hosts;
+    std::vector<std::string> addresses;
+    std::vector<std::string> ports;
+    for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
+        if (option->val == nullptr) continue;
+        const std::string_view key = option->keyword;
+        if (key == "service") return bad_dsn("service files are not supported");
+        auto* list = key == "host"       ? &hosts
+                     : key == "hostaddr" ? &addresses
+                     : key == "port"     ? &ports
+                                         : nullptr;
+        if (list != nullptr) {
+            *list = split_at_commas(option->val);
+        } else {
+            dsn.options.emplace_back(key, option->val);
+        }
+    }
+    const std::size_t count = std::max(hosts.size(), addresses.size());
+    if (count == 0) return bad_dsn("the connection string names no host");
+    if (count > kServersMax) return bad_dsn("the connection string names more than 16 hosts");
+    if (hosts.empty()) hosts.resize(count);
+    if (addresses.empty()) addresses.resize(count);
+    if (ports.size() <= 1) ports.assign(count, ports.empty() ? std::string() : ports[0]);
+    if (hosts.size() != count || addresses.size() != count || ports.size() != count)
+        return bad_dsn("the lists host, hostaddr and port differ in length");
+    for (std::size_t i = 0; i < count; ++i) {
+        if (hosts[i].empty() && addresses[i].empty()) return bad_dsn("a host is empty");
+        dsn.servers.push_back({hosts[i], addresses[i], ports[i]});
+    }
+    return dsn;
+}
+
+// Not only the password goes: in a URI that is not escaped, parts of it become the host or port.
+std::string Dsn::redact(std::string_view message) const {
+    constexpr std::string_view kFailed = " failed: ";
+    constexpr std::size_t kBytesMax = 1000;
+    message = message.substr(0, message.find('\n'));
+    const std::size_t failed = message.find(kFailed);
+    if (message.starts_with("connection to server") && failed != std::string_view::npos)
+        message.remove_prefix(failed + kFailed.size());
+    std::string out(message);
+    for (const auto& [key, value] : options) {
+        if (!key.ends_with("password") || value.empty()) continue;
+        for (std::size_t at = out.find(value); at != std::string::npos;
+             at = out.find(value, at + 3))
+            out.replace(at, value.size(), "***");
+    }
+    if (const std::size_t first = out.find('"'); first != std::string::npos) {
+        const std::size_t last = out.rfind('"');
+        out.replace(first, last == first ? std::string::npos : last - first + 1, "\"...\"");
+    }
+    return out.substr(0, kBytesMax);
+}
+
+}  // namespace quorate::broker::connector::postgres

@@ -1,0 +1,35 @@
+// A libpq connection string, split by server so that each gets a lookup and a time limit of its
+// own.
+//
+// Thread: any. Errors: InvalidArgument; they never quote the string.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker::connector::postgres {
+
+struct Dsn {
+    struct Server {
+        std::string host;     // a name, an address or the directory of a Unix socket
+        std::string address;  // from `hostaddr`
+        std::string port;
+
+        [[nodiscard]] bool needs_lookup() const {
+            return address.empty() && !host.starts_with('/') && !host.starts_with('@');
+        }
+    };
+
+    [[nodiscard]] static Result<Dsn> parse(const std::string& text);
+    // The first line of an error of libpq, without the parts of the string that it quotes.
+    [[nodiscard]] std::string redact(std::string_view message) const;
+
+    std::vector<Server> servers;                               // not empty
+    std::vector<std::pair<std::string, std::string>> options;  // all others
+};
+
+}  // namespace quorate::broker::connector::postgres
