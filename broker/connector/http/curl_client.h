@@ -1,0 +1,63 @@
+// One HTTP request at a time, over a connection that it keeps. It follows no redirect and uses no
+// proxy.
+//
+// Thread: one. Calls block until the time limit or the interrupt. Errors: Unavailable.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "broker/connector/api/interrupt.h"
+#include "broker/connector/definition/definition.h"
+#include "proto/base/result.h"
+
+namespace quorate::broker::connector {
+
+// Visible ASCII that libcurl takes for a URL, without a fragment.
+[[nodiscard]] bool is_request_url(const std::string& url);
+
+class CurlClient {
+  public:
+    using Headers = std::vector<std::pair<std::string, std::string>>;
+    struct Options {
+        TlsFiles tls;     // paths
+        Headers headers;  // of every request
+        bool put = false;
+        std::chrono::milliseconds connect_timeout{0};
+        std::chrono::milliseconds timeout{0};
+        std::size_t body_bytes_max = 0;
+    };
+    struct Response {
+        long status = 0;
+        std::string body;
+        bool truncated = false;  // the body was longer than body_bytes_max
+        std::string content_type;
+        std::chrono::milliseconds retry_after{0};
+    };
+
+    CurlClient(Options options, const Interrupt& interrupt);
+    ~CurlClient();
+    CurlClient(const CurlClient&) = delete;
+    CurlClient& operator=(const CurlClient&) = delete;
+
+    // Connects, with the TLS handshake, and sends nothing.
+    [[nodiscard]] Status probe(const std::string& url);
+    // Requires: no control characters in `headers`.
+    [[nodiscard]] Result<Response> send(const std::string& url, const Headers& headers,
+                                        std::string_view body);
+
+  private:
+    class Transfer;
+    struct Pool;
+
+    const Options options_;
+    const Interrupt& interrupt_;
+    std::unique_ptr<Pool> pool_;
+};
+
+}  // namespace quorate::broker::connector

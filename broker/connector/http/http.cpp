@@ -1,0 +1,61 @@
+#include "broker/connector/http/http.h"
+
+#include <utility>
+
+#include "broker/connector/http/http_sink.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+class HttpSinkDriver final : public SinkDriver {
+  public:
+    // Without `session` it cannot run.
+    HttpSinkDriver(const HttpSinkSettings& http, ResponseLink* session)
+        : SinkDriver(http.sink), http_(http), session_(session) {}
+
+    [[nodiscard]] std::string target() const override { return http_.target; }
+    [[nodiscard]] Result<std::string> test(const Secrets& secrets,
+                                           const Interrupt& interrupt) const override {
+        return HttpSink(http_, secrets, interrupt, nullptr).test();
+    }
+
+  private:
+    [[nodiscard]] std::unique_ptr<Sink> make_sink(const RunContext& context) const override {
+        return std::make_unique<HttpSink>(http_, context.secrets, context.interrupt, session_);
+    }
+    [[nodiscard]] bool needs_origin() const override { return http_.needs_origin(); }
+
+    const HttpSinkSettings& http_;
+    ResponseLink* session_;
+};
+
+// Puts a ResponseLink between the session and the sink's driver.
+class HttpDriver final : public Driver {
+  public:
+    explicit HttpDriver(HttpSinkSettings http) : http_(std::move(http)), idle_(http_, nullptr) {}
+
+    [[nodiscard]] SessionPlan plan() const override { return idle_.plan(); }
+    [[nodiscard]] std::string target() const override { return idle_.target(); }
+    [[nodiscard]] Result<std::string> test(const Secrets& secrets,
+                                           const Interrupt& interrupt) const override {
+        return idle_.test(secrets, interrupt);
+    }
+    void run(const RunContext& context) const override {
+        ResponseLink session(context);
+        HttpSinkDriver(http_, &session)
+            .run({context.settings, context.partition, session, context.interrupt, context.secrets,
+                  context.reporter, context.retired_filters});
+    }
+
+  private:
+    const HttpSinkSettings http_;
+    const HttpSinkDriver idle_;
+};
+
+}  // namespace
+
+std::unique_ptr<Driver> read_http(Section& connector, const Settings& /*settings*/) {
+    return std::make_unique<HttpDriver>(read_http_settings(connector));
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,230 @@
+#include "broker/connector/http/http_settings.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <charconv>
+#include <set>
+
+#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/request_encoder.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+using HttpFormat = HttpSinkSettings::Format;
+
+std::string in_lower_case(std::string text) {
+    for (char& each : text)
+        each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
+    return text;
+}
+
+// The text with x for each placeholder, for checks of its literal parts.
+std::string literal_shape(const Template& source) {
+    Message sample;
+    sample.content.payload = "{}";
+    Fields fields(sample, {});
+    std::string shape;
+    source.expand(fields, shape, [](std::string& out, const Value&) { out += 'x'; })
+        .ignore_because("only a payload that is not JSON fails");
+    return shape;
+}
+
+void read_http_url(Section& http, HttpSinkSettings& out) {
+    const std::string text = http.text("url");
+    out.url = http.templated("url");
+    if (!text.starts_with("http://") && !text.starts_with("https://"))
+        return http.fail("url", "url must begin with http:// or https://");
+    out.origin = text.substr(0, text.find_first_of("/?#", text.find("//") + 2));
+    out.target = text.substr(0, text.find('?'));
+    const std::string shape = literal_shape(out.url);
+    if (out.origin.find('$') != std::string::npos) {
+        http.fail("url", "url takes placeholders only in its path and query");
+    } else if (out.origin.find('@') != std::string::npos) {
+        http.fail("url", "url must not hold credentials; use username and password_file");
+    } else if (out.origin.ends_with('/') || !is_request_url(shape) || !check_url_limits(shape)) {
+        http.fail("url", "url is malformed, or has a space, a fragment or a dot segment");
+    }
+}
+
+void check_header_name(Section& map, const std::string& name, std::set<std::string>& seen) {
+    constexpr std::array<std::string_view, 5> kReserved{"connection", "content-length", "expect",
+                                                        "transfer-encoding", "upgrade"};
+    const std::string lower = in_lower_case(name);
+    if (lower.empty() ||
+        lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
+        map.fail(name, "a header name consists of letters, digits, -, _ and .");
+    } else if (std::ranges::find(kReserved, lower) != kReserved.end()) {
+        map.fail(name, "the connector sets the header " + name + " itself");
+    } else if (!seen.insert(lower).second) {
+        map.fail(name, "the header " + name + " is set twice");
+    }
+}
+
+void read_http_headers(Section& http, HttpSinkSettings& out) {
+    std::set<std::string> seen;
+    if (!out.token_file.empty() || !out.username.empty()) seen.insert("authorization");
+    Section headers = http.section("headers");
+    for (const std::string& name : headers.keys()) {
+        if (in_lower_case(name) == "authorization")
+            headers.refuse_secret(name, "token_file, password_file or header_files");
+        check_header_name(headers, name, seen);
+        Template value = headers.templated(name);
+        if (mqtt::traits_of(literal_shape(value)).control)
+            headers.fail(name, "a header value must not hold control characters");
+        if (in_lower_case(name) == "host" && !value.constant())
+            headers.fail(name, "the header Host takes no placeholders");
+        out.headers.emplace_back(name, std::move(value));
+    }
+    Section files = http.section("header_files");
+    for (const std::string& name : files.keys()) {
+        check_header_name(files, name, seen);
+        out.header_files.emplace_back(name, files.text(name));
+    }
+    const auto by_default = [&](const std::string& name, std::string_view value) {
+        if (!seen.contains(in_lower_case(name)))
+            out.headers.emplace_back(name, Template::parse(value).value());
+    };
+    constexpr std::array<std::string_view, 3> kContentTypes{
+        "application/json", "application/octet-stream", "text/plain; charset=utf-8"};
+    by_default("Content-Type", kContentTypes.at(static_cast<std::size_t>(out.format)));
+    if (out.format != HttpFormat::Raw) return;
+    by_default("Quorate-Id", "${id}");
+    by_default("Quorate-Topic", "${topic}");
+}
+
+void read_http_credentials(Section& http, HttpSinkSettings& out) {
+    http.refuse_secret("token", "token_file");
+    http.refuse_secret("password", "password_file");
+    out.token_file = http.text("token_file", "");
+    out.username = http.text("username", "");
+    out.password_file = http.text("password_file", "");
+    if (out.username.empty() != out.password_file.empty()) {
+        http.fail(out.username.empty() ? "password_file" : "username",
+                  "username and password_file are needed together");
+    }
+    if (out.username.find(':') != std::string::npos)
+        http.fail("username", "username must not hold a colon");
+    if (!out.username.empty() && !out.token_file.empty())
+        http.fail("token_file", "use either token_file or username");
+    if (http.has("tls") && !out.origin.starts_with("https:"))
+        http.fail("tls", "tls needs a url that begins with https://");
+    Section tls = http.section("tls");
+    out.tls = read_tls_files(tls);
+}
+
+JsonRecord read_json_record(Section& http) {
+    if (!http.has("fields")) return JsonRecord::standard();
+    Section fields = http.section("fields");
+    JsonRecord::Members members;
+    for (const std::string& name : fields.keys())
+        members.emplace_back(name, fields.templated(name));
+    if (members.empty()) http.fail("fields", "fields needs at least one field");
+    return JsonRecord(std::move(members));
+}
+
+std::vector<InfluxPoint::Column> read_influx_columns(Section map) {
+    std::vector<InfluxPoint::Column> columns;
+    for (const std::string& key : map.keys()) {
+        if (!is_influx_name(key) || key == "time")
+            map.fail(key, "InfluxDB does not take this name for a tag or field");
+        columns.push_back({key, map.templated(key)});
+    }
+    return columns;
+}
+
+bool asks_for_coarse_precision(const std::string& url) {
+    constexpr std::string_view kKey = "precision=";
+    std::size_t at = url.find("?precision=");
+    if (at == std::string::npos) at = url.find("&precision=");
+    if (at == std::string::npos) return false;
+    at += 1 + kKey.size();
+    const std::string value = url.substr(at, url.find('&', at) - at);
+    return value != "n" && value != "ns" && value != "nanosecond";
+}
+
+InfluxPoint read_influx_point(Section& http, const Template& url) {
+    InfluxPoint point;
+    point.measurement = http.templated("measurement");
+    const std::string shape = literal_shape(point.measurement);
+    if (!is_influx_name(shape) || shape.starts_with('#'))
+        http.fail("measurement", "InfluxDB does not take this name for a measurement");
+    point.tags = read_influx_columns(http.section("tags"));
+    std::ranges::sort(point.tags, {}, &InfluxPoint::Column::key);
+    point.values = read_influx_columns(http.section("fields"));
+    if (point.values.empty()) http.fail("fields", "fields needs at least one field");
+    Section types = http.section("types");
+    for (InfluxPoint::Column& field : point.values) {
+        field.type = static_cast<InfluxPoint::Type>(
+            types.choice(field.key, {"float", "integer", "string", "boolean"}, 0));
+    }
+    if (http.has("time")) {
+        constexpr std::array<int64_t, 4> kUnits{1'000'000'000, 1'000'000, 1000, 1};
+        point.timestamp = http.templated("time");
+        point.unit_ns = kUnits.at(http.choice("time_unit", {"s", "ms", "us", "ns"}));
+        if (point.timestamp.constant()) http.fail("time", "time needs a placeholder");
+    }
+    if (asks_for_coarse_precision(literal_shape(url)))
+        http.fail("url", "timestamps are sent in nanoseconds; remove precision from url");
+    return point;
+}
+
+void read_http_responses(Section& http, HttpSinkSettings& out) {
+    for (const std::string& text : http.texts("reject_statuses")) {
+        long status = 0;
+        const char* const end = text.data() + text.size();
+        if (std::from_chars(text.data(), end, status).ptr != end || status < 400 || status > 599)
+            http.fail("reject_statuses", "reject_statuses takes statuses from 400 to 599");
+        out.reject_statuses.push_back(status);
+    }
+    if (!http.has("response")) {
+        out.response_bytes_max = std::size_t{64} << 10U;
+        return;
+    }
+    Section response = http.section("response");
+    out.response_topic = response.templated("topic");
+    out.response_bytes_max =
+        response.size("max_size", {1024, uint64_t{16} << 20U}, out.response_bytes_max);
+    const Status usable = check_response_topic(literal_shape(out.response_topic), out.sink.from);
+    if (!usable) response.fail("topic", usable.error().message);
+}
+
+}  // namespace
+
+bool HttpSinkSettings::needs_origin() const {
+    return url.needs_origin() || response_topic.needs_origin() || record.needs_origin() ||
+           (format == Format::Influx && point.needs_origin()) ||
+           std::ranges::any_of(headers,
+                               [](const auto& each) { return each.second.needs_origin(); });
+}
+
+bool HttpSinkSettings::constant_route() const {
+    return url.constant() && (response_topic.empty() || response_topic.constant()) &&
+           std::ranges::all_of(headers, [](const auto& each) { return each.second.constant(); });
+}
+
+HttpSinkSettings read_http_settings(Section& connector) {
+    using namespace std::chrono_literals;
+    HttpSinkSettings out;
+    out.sink = read_sink_settings(connector);
+    Section http = connector.section("http");
+    read_http_url(http, out);
+    out.put = http.choice("method", {"POST", "PUT"}, 0) == 1;
+    out.format = static_cast<HttpFormat>(http.choice("format", {"json", "raw", "influx"}, 0));
+    if (out.format == HttpFormat::Json) out.record = read_json_record(http);
+    if (out.format == HttpFormat::Influx) out.point = read_influx_point(http, out.url);
+    if (out.format == HttpFormat::Raw) {
+        if (connector.has("batch")) connector.fail("batch", "format raw sends no batches");
+        out.sink.batch.messages = 1;
+    }
+    read_http_credentials(http, out);
+    read_http_headers(http, out);
+    read_http_responses(http, out);
+    out.connect_timeout = http.duration("connect_timeout", {100ms, 600'000ms}, out.connect_timeout);
+    out.timeout = http.duration("timeout", {100ms, 600'000ms}, out.timeout);
+    return out;
+}
+
+}  // namespace quorate::broker::connector

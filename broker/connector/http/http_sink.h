@@ -1,0 +1,46 @@
+// Sends batches to an HTTP server, one request at a time.
+//
+// Thread: one.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "broker/connector/http/curl_client.h"
+#include "broker/connector/http/request_encoder.h"
+#include "broker/connector/http/response_link.h"
+
+namespace quorate::broker::connector {
+
+class HttpSink final : public Sink {
+  public:
+    // All outlive it. Without `session` it cannot write.
+    HttpSink(const HttpSinkSettings& settings, const Secrets& secrets, const Interrupt& interrupt,
+             ResponseLink* session)
+        : settings_(settings), secrets_(secrets), interrupt_(interrupt), session_(session) {}
+
+    [[nodiscard]] Result<uint64_t> connect() override;
+    [[nodiscard]] WriteResult write(std::span<const Message> batch) override;
+    // See Driver::test.
+    [[nodiscard]] Result<std::string> test();
+
+  private:
+    [[nodiscard]] Result<CurlClient::Headers> read_secret_headers();
+    [[nodiscard]] Result<std::string> read_secret(const std::string& file);
+    [[nodiscard]] Status respond(const EncodedRequest& request, std::span<const Message> batch,
+                                 CurlClient::Response response);
+    [[nodiscard]] std::string describe(const CurlClient::Response& response) const;
+
+    const HttpSinkSettings& settings_;
+    const Secrets& secrets_;
+    const Interrupt& interrupt_;
+    ResponseLink* session_;
+    std::optional<CurlClient> client_;
+    std::vector<std::string> hidden_;  // secrets, which a server may quote in an error
+    bool reached_ = false;
+    BatchProgress progress_;
+};
+
+}  // namespace quorate::broker::connector

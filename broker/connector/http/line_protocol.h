@@ -1,0 +1,38 @@
+// A message as one line of InfluxDB's line protocol.
+//
+// Pure. Errors: InvalidArgument when the line protocol cannot express a value of the message.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/template/template.h"
+
+namespace quorate::broker::connector {
+
+// Whether it can be a tag key, a tag value or a field key.
+[[nodiscard]] bool is_influx_name(std::string_view text);
+
+struct InfluxPoint {
+    // Declared, because the first value of a field fixes its type in the database.
+    enum class Type : uint8_t { Float, Integer, String, Boolean };
+    struct Column {
+        std::string key;  // passes is_influx_name()
+        Template value;
+        Type type = Type::Float;  // not of tags
+    };
+
+    Template measurement;
+    std::vector<Column> tags;
+    std::vector<Column> values;
+    Template timestamp;  // empty: the receive time
+    int64_t unit_ns = 1;
+
+    // With its line end. After a failure `out` may end in a part of the line.
+    [[nodiscard]] Status append(Fields& fields, std::string& out) const;
+    [[nodiscard]] bool needs_origin() const;
+};
+
+}  // namespace quorate::broker::connector
