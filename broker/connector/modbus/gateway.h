@@ -1,0 +1,64 @@
+// One attachment of a Modbus connector: decides what is asked of the device, one request at a time,
+// and publishes its status.
+//
+// A fence follows each connect and precedes each write. Nothing else is asked of the device in
+// between, so a write leaves as soon as its holder is known to be the current one.
+//
+// Pure. Thread: the connector's.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "broker/connector/modbus/poller.h"
+#include "broker/connector/modbus/writer.h"
+
+namespace quorate::broker::connector::modbus {
+
+class Gateway {
+  public:
+    struct Step {
+        enum class Kind : uint8_t {
+            Wait,      // for an event, at most `wait`
+            Connect,   // answer with on_connected()
+            Exchange,  // answer with on_reply()
+        };
+        Kind kind = Kind::Wait;
+        Milliseconds wait{0};
+        Request request{};
+    };
+
+    Gateway(const GatewayParts& parts, uint64_t seed);
+    Gateway(const Gateway&) = delete;
+    Gateway& operator=(const Gateway&) = delete;
+
+    void on_event(Now now, SessionEvent event);
+    // Requires: the last step has been answered.
+    [[nodiscard]] Step next(Now now);
+    void on_connected(Now now, const Status& status);
+    void on_reply(Now now, const Reply& reply);
+
+  private:
+    enum class Link : uint8_t { Closed, Open, Answering };
+
+    void fence();
+    void fail(Now now, std::string_view cause);
+    // An empty cause means online.
+    void set_status(Now now, std::string_view cause);
+
+    const GatewayParts parts_;
+    Outlet outlet_;
+    Poller poller_;
+    Writer writer_;
+    Backoff backoff_;
+    Link link_ = Link::Closed;
+    Milliseconds connect_at_{0};
+    std::optional<bool> online_;  // as last published
+    uint64_t last_fence_ = 0;
+    bool fencing_ = false;
+    bool writing_ = false;
+    bool commands_had_turn_ = false;  // so that a flood of them does not stop polling
+};
+
+}  // namespace quorate::broker::connector::modbus

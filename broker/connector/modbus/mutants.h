@@ -1,0 +1,30 @@
+// Deliberate bugs in the write protocol, which its simulation must catch. In the product
+// `mutated` is constant false; see cluster/mutants.h.
+//
+// Thread: one; the test's.
+#pragma once
+
+#include <cstdint>
+
+namespace quorate::broker::connector::modbus {
+
+enum class WriteMutant : uint8_t {
+    None,
+    WriteBeforeCommit,  // a command is acknowledged after its write, as a sink does it
+    NoFence,            // the write does not wait until the acknowledgement is committed
+    AgeCheckedOnce,     // the age of a command is not checked again after the fence
+    RetryUnanswered,    // a write without an answer is repeated
+};
+
+#ifdef QUORATE_MUTANTS
+inline WriteMutant write_mutant = WriteMutant::None;
+[[nodiscard]] inline bool mutated(WriteMutant mutant) {
+    return write_mutant == mutant;
+}
+#else
+[[nodiscard]] constexpr bool mutated(WriteMutant /*mutant*/) {
+    return false;
+}
+#endif
+
+}  // namespace quorate::broker::connector::modbus

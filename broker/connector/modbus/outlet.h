@@ -1,0 +1,62 @@
+// Publishes a gateway's messages at QoS 1 and follows them until the broker has answered.
+//
+// Pure. Bounded: its callers produce nothing while it has no room.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "broker/connector/api/reporter.h"
+#include "broker/connector/api/session.h"
+#include "broker/connector/modbus/point.h"
+
+namespace quorate::broker::connector::modbus {
+
+class Outlet {
+  public:
+    static constexpr std::size_t kUnansweredMax = 1024;
+    static constexpr Milliseconds kResendDelay{1000};
+
+    struct RefusedReading {
+        std::size_t point = 0;
+        bool permanent = false;
+    };
+
+    Outlet(Session& session, Reporter& reporter) : session_(session), reporter_(reporter) {}
+
+    [[nodiscard]] bool has_room() const;
+    // Never sent again, since it could pass a newer one.
+    void publish_reading(std::size_t point, std::string topic, std::string payload, bool retain);
+    // Retained. After a refusal it is sent again until the next one replaces it.
+    void publish_status(std::string topic, std::string payload);
+    // These two are sent again a few times after a refusal.
+    void publish_result(std::string topic, std::string payload);
+    void publish_dead_letter(Outgoing letter);
+
+    [[nodiscard]] std::optional<RefusedReading> on_published(Milliseconds now,
+                                                             const Published& answer);
+    // Sends again what is due. True: more waits for its time.
+    [[nodiscard]] bool resend(Milliseconds now);
+
+  private:
+    struct Kept {
+        Outgoing outgoing;
+        uint32_t refusals = 0;
+        std::optional<Milliseconds> resend_at{};  // none: it awaits its answer
+    };
+
+    void send_and_keep(Outgoing outgoing);
+    void report_refusal(mqtt::ReasonCode reason, bool dropped);
+
+    Session& session_;
+    Reporter& reporter_;
+    uint64_t last_token_ = 0;
+    uint64_t status_token_ = 0;
+    std::map<uint64_t, std::size_t> readings_;  // their points, by token
+    std::map<uint64_t, Kept> kept_;             // by token
+};
+
+}  // namespace quorate::broker::connector::modbus

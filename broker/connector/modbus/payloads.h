@@ -1,0 +1,42 @@
+// The JSON of commands, readings, results and the status.
+//
+// Pure. Errors: causes never quote a payload.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "broker/connector/modbus/point.h"
+
+namespace quorate::broker::connector::modbus {
+
+inline constexpr std::size_t kCommandBytesMax = 1024;
+inline constexpr std::string_view kWillPayload = R"({"state":"offline"})";
+
+struct CommandPayload {
+    std::string id;  // as JSON, also of an invalid command if it has one; or empty
+    Result<PointValue> value;
+};
+// A number, true or false, alone or as {"value": ..., "id": ...}.
+[[nodiscard]] CommandPayload parse_command(std::string_view payload);
+
+enum class Outcome : uint8_t {
+    Written,
+    Rejected,  // invalid, and not sent
+    Expired,   // too old, and not sent
+    Failed,    // the device refused it
+    Unknown,   // sent, and not confirmed
+};
+
+// Times are since the Unix epoch.
+[[nodiscard]] std::string reading_payload(const Result<PointValue>& value, Milliseconds time,
+                                          bool gap);
+// `value`: an error for every outcome but Written.
+[[nodiscard]] std::string result_payload(Outcome outcome, const Result<PointValue>& value,
+                                         std::string_view id, Milliseconds time);
+// An empty cause means online.
+[[nodiscard]] std::string status_payload(std::string_view cause, Milliseconds time);
+
+}  // namespace quorate::broker::connector::modbus

@@ -1,0 +1,161 @@
+#include "broker/connector/modbus/point.h"
+
+#include <array>
+#include <bit>
+#include <charconv>
+#include <cmath>
+
+#include <fmt/format.h>
+
+namespace quorate::broker::connector::modbus {
+namespace {
+
+// On x86-64 and arm64 it holds every 64-bit integer exactly.
+using Wide = long double;
+
+Wide widen(const PointValue& value) {
+    return std::visit([](auto each) { return static_cast<Wide>(each); }, value);
+}
+
+bool is_scaled(const Point& point) {
+    return point.scale != 1 || point.offset != 0;
+}
+
+// Going through decimal text drops binary noise: 0.1f stays 0.1, and 3 * 0.1 becomes 0.3.
+template <typename T, typename... Format>
+double through_decimal(T number, Format... format) {
+    std::array<char, 64> text{};
+    const char* end = std::to_chars(text.data(), text.data() + text.size(), number, format...).ptr;
+    double out = number;
+    std::from_chars(text.data(), end, out);
+    return out;
+}
+
+PointValue raw_value(Type type, uint64_t bits) {
+    switch (type) {
+        case Type::Bit:
+            return bits != 0;
+        case Type::Int16:
+            return int64_t{static_cast<int16_t>(bits)};
+        case Type::Int32:
+            return int64_t{static_cast<int32_t>(bits)};
+        case Type::Int64:
+            return static_cast<int64_t>(bits);
+        case Type::Float32:
+            return through_decimal(std::bit_cast<float>(static_cast<uint32_t>(bits)));
+        case Type::Float64:
+            return std::bit_cast<double>(bits);
+        default:
+            return bits;
+    }
+}
+
+Error unfit(std::string cause) {
+    return {ErrorCode::InvalidArgument, std::move(cause)};
+}
+
+// Nothing when `raw` is outside the range of the type.
+std::optional<uint64_t> raw_bits(Type type, Wide raw) {
+    if (type == Type::Float32) {
+        // Up to half a step above the largest float rounds to it, as its decimal form needs.
+        if (std::fabs(raw) >= 0x1.ffffffp127L) return std::nullopt;
+        return std::bit_cast<uint32_t>(static_cast<float>(raw));
+    }
+    if (type == Type::Float64) {
+        if (std::fabs(raw) > std::numeric_limits<double>::max()) return std::nullopt;
+        return std::bit_cast<uint64_t>(static_cast<double>(raw));
+    }
+    const bool is_signed = type == Type::Int16 || type == Type::Int32 || type == Type::Int64;
+    const Wide end = std::ldexp(Wide{1}, 16 * width_of(type) - (is_signed ? 1 : 0));
+    const Wide whole = std::round(raw);
+    if (whole >= end || whole < (is_signed ? -end : 0)) return std::nullopt;
+    return is_signed ? static_cast<uint64_t>(static_cast<int64_t>(whole))
+                     : static_cast<uint64_t>(whole);
+}
+
+Status check_limits(const WriteRule& rule, const PointValue& value) {
+    if (widen(value) < rule.min)
+        return unfit(fmt::format("{} is below the minimum of {}", value_text(value), rule.min));
+    if (widen(value) > rule.max)
+        return unfit(fmt::format("{} is above the maximum of {}", value_text(value), rule.max));
+    return {};
+}
+
+Status check_number(const Point& point, const PointValue& value) {
+    if (std::holds_alternative<bool>(value)) return unfit("the value must be a number");
+    const double* real = std::get_if<double>(&value);
+    if (real == nullptr) return {};
+    if (!std::isfinite(*real)) return unfit("the value must be finite");
+    if (point.type == Type::Float32 || point.type == Type::Float64 || is_scaled(point)) return {};
+    if (*real != std::trunc(*real)) return unfit("the value must be an integer");
+    // Parsing may have rounded it.
+    if (std::fabs(*real) >= 0x1p53)
+        return unfit("a large integer must fit 64 bits and have no fraction or exponent");
+    return {};
+}
+
+}  // namespace
+
+const char* key_of(Table table) {
+    constexpr std::array kKeys{"holding", "input", "coil", "discrete"};
+    return kKeys[static_cast<std::size_t>(table)];
+}
+
+bool holds_bits(Table table) {
+    return table == Table::Coil || table == Table::Discrete;
+}
+
+uint16_t width_of(Type type) {
+    if (type == Type::Uint64 || type == Type::Int64 || type == Type::Float64) return 4;
+    if (type == Type::Uint32 || type == Type::Int32 || type == Type::Float32) return 2;
+    return 1;
+}
+
+Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> words) {
+    constexpr int kDigits = std::numeric_limits<double>::digits10;
+    uint64_t bits = 0;
+    for (std::size_t i = 0; i < words.size(); ++i)
+        bits = bits << 16U | words[point.low_word_first ? words.size() - 1 - i : i];
+    PointValue value = raw_value(point.type, bits);
+    if (is_scaled(point)) {
+        value = through_decimal(static_cast<double>(widen(value)) * point.scale + point.offset,
+                                std::chars_format::general, kDigits);
+    }
+    if (!std::isfinite(widen(value))) return unfit("the value is not a finite number");
+    return value;
+}
+
+Result<std::vector<uint16_t>> encode_value(const Point& point, const PointValue& value) {
+    const Wide wanted = widen(value);
+    if (point.type == Type::Bit) {
+        if (wanted != 0 && wanted != 1) return unfit("the value must be true, false, 1 or 0");
+        return std::vector<uint16_t>(1, wanted == 1 ? uint16_t{1} : uint16_t{0});
+    }
+    if (Status status = check_number(point, value); !status.ok()) return status.error();
+    if (Status status = check_limits(*point.write, value); !status.ok()) return status.error();
+    const std::optional<uint64_t> bits =
+        raw_bits(point.type, (wanted - point.offset) / point.scale);
+    if (!bits) return unfit(value_text(value) + " is outside the range of the point's type");
+    std::vector<uint16_t> words(width_of(point.type));
+    for (std::size_t i = 0; i < words.size(); ++i) {
+        words[point.low_word_first ? i : words.size() - 1 - i] =
+            static_cast<uint16_t>(*bits >> (16 * i));
+    }
+    const Result<PointValue> rounded = decode_value(point, words);
+    if (!rounded.ok()) return rounded.error();
+    if (Status status = check_limits(*point.write, *rounded); !status.ok())
+        return unfit("after rounding, " + status.error().message);
+    return words;
+}
+
+bool beyond_deadband(const Point& point, const PointValue& a, const PointValue& b) {
+    // Without the margin, the step from 0.3 to 0.4 would exceed a deadband of 0.1.
+    constexpr Wide kMargin = 1 + 1e-9L;
+    return std::fabs(widen(a) - widen(b)) > point.deadband * kMargin;
+}
+
+std::string value_text(const PointValue& value) {
+    return std::visit([](auto each) { return fmt::to_string(each); }, value);
+}
+
+}  // namespace quorate::broker::connector::modbus

@@ -1,0 +1,61 @@
+// A named value of a device, and its conversion from and to registers.
+//
+// Pure. Errors: InvalidArgument with a cause for operators.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker::connector::modbus {
+
+using Milliseconds = std::chrono::milliseconds;
+
+enum class Table : uint8_t { Holding, Input, Coil, Discrete };
+enum class Type : uint8_t { Uint16, Int16, Uint32, Int32, Uint64, Int64, Float32, Float64, Bit };
+
+// Integers stay exact; a scale or an offset makes them double.
+using PointValue = std::variant<bool, int64_t, uint64_t, double>;
+
+struct WriteRule {
+    Milliseconds max_age{0};
+    double min = std::numeric_limits<double>::lowest();
+    double max = std::numeric_limits<double>::max();
+};
+
+struct Point {
+    std::string name;
+    Table table = Table::Holding;
+    uint16_t address = 0;  // as on the wire, from 0
+    Type type = Type::Uint16;
+    bool low_word_first = false;
+    double scale = 1;  // value = raw * scale + offset
+    double offset = 0;
+    double deadband = 0;
+    std::optional<WriteRule> write{};  // none: read-only
+};
+
+// The key of a table in a definition.
+[[nodiscard]] const char* key_of(Table table);
+[[nodiscard]] bool holds_bits(Table table);
+// How many registers or bits it takes.
+[[nodiscard]] uint16_t width_of(Type type);
+
+// Requires: width_of(point.type) words. Fails for NaN and infinity.
+[[nodiscard]] Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> words);
+// Rounds to the nearest step of a scaled integer. Fails for a value that does not fit the type or
+// the limits of the point, before or after rounding. Requires: point.write.
+[[nodiscard]] Result<std::vector<uint16_t>> encode_value(const Point& point,
+                                                         const PointValue& value);
+[[nodiscard]] bool beyond_deadband(const Point& point, const PointValue& a, const PointValue& b);
+// As JSON.
+[[nodiscard]] std::string value_text(const PointValue& value);
+
+}  // namespace quorate::broker::connector::modbus
