@@ -19,6 +19,7 @@ add_subdirectory(raft)
 add_subdirectory(search)
 add_subdirectory(replicated)
 add_subdirectory(crashes)
+add_subdirectory(modbus)
 add_subdirectory(whole)
 quorate_executable(quorate-sim SOURCES sim_main.cpp
                    DEPS quorate_whole_sim quorate_shard_sim quorate_raft_sim quorate_replicated_sim

@@ -1,0 +1,293 @@
+#include "broker/connector/modbus/gateway.h"
+
+#include <utility>
+
+#include "tests/unit/catch.h"
+
+namespace quorate::broker::connector::modbus {
+namespace {
+
+using Texts = std::vector<std::string>;
+
+// A gateway between a scripted session and a device with one register, which is the point "p".
+class Rig final : public Session, public Reporter {
+  public:
+    Rig() {
+        device.to = "d";
+        device.every = Milliseconds(100);
+        device.points.push_back({"p"});
+        device.points[0].deadband = 2;
+        device.points[0].write = WriteRule{Milliseconds(5000)};
+        settings.dead_letter = "dead";
+        settings.retry = {Milliseconds(50), Milliseconds(50)};
+        gateway.emplace(GatewayParts{device, settings, *this, *this}, 1);
+    }
+
+    const SessionInfo& info() const override { return info_; }
+    void acknowledge(uint16_t /*packet_id*/, Ack /*kind*/) override { calls.emplace_back("ack"); }
+    void fence(uint64_t token) override {
+        calls.emplace_back("fence");
+        fences_.push_back(token);
+    }
+    void publish(Outgoing outgoing) override {
+        tokens_.push_back(outgoing.token);
+        published_.push_back(std::move(outgoing.message));
+    }
+    void release(uint16_t /*packet_id*/) override {}
+    std::size_t publish_backlog() const override { return 0; }
+    void count(Counter counter, uint64_t amount) override { counts[counter] += amount; }
+    void connected() override {}
+    void failed(std::string_view /*cause*/) override { ++counts[Counter::Retries]; }
+    void warn(std::string_view /*cause*/) override {}
+
+    [[nodiscard]] Message command(const std::string& payload) {
+        Message message;
+        message.number = message.packet_id = ++last_id_;
+        message.content.topic = "d/p/set";
+        message.content.payload = payload;
+        message.client_id = "operator";
+        message.received_us = 1000 * static_cast<uint64_t>(now.wall.count());
+        return message;
+    }
+    void deliver(Message message) { gateway->on_event(now, Delivered{std::move(message)}); }
+
+    // In steps of 10 ms.
+    void run(int milliseconds) {
+        for (int passed = 0; passed < milliseconds; passed += 10) {
+            while (turn()) {
+            }
+            now.steady += Milliseconds(10);
+            now.wall += Milliseconds(10);
+        }
+    }
+
+    // Removes what was published to a topic. Of JSON, it returns the first value and the gap flag.
+    Texts take(const std::string& topic) {
+        Texts out;
+        for (const mqtt::Message& message : published_) {
+            if (message.topic != topic) continue;
+            const std::string& text = message.payload;
+            std::string first = text.substr(0, text.find(',')).substr(text.find(':') + 1);
+            std::erase(first, '"');
+            out.push_back(first + (text.find("gap") == std::string::npos ? "" : " gap"));
+        }
+        std::erase_if(published_, [&](const mqtt::Message& each) { return each.topic == topic; });
+        return out;
+    }
+
+    DeviceSettings device;
+    Settings settings;
+    std::optional<Gateway> gateway;
+    Now now{Milliseconds(10'000), Milliseconds(1'000'000)};
+    Texts calls;
+    std::map<Counter, uint64_t> counts;
+    uint16_t value = 10;
+    int reads = 0;
+    bool counts_up = false;
+    bool reachable = true;
+    bool commits = true;
+    std::optional<mqtt::ReasonCode> puback = mqtt::ReasonCode::Success;  // none: no answer
+    std::optional<Reply> write_reply;                                    // of the next write
+
+  private:
+    // False: the gateway waits.
+    bool turn() {
+        for (const uint64_t token : commits ? std::exchange(fences_, {}) : Tokens())
+            gateway->on_event(now, Fenced{token});
+        for (const uint64_t token : puback ? std::exchange(tokens_, {}) : Tokens())
+            gateway->on_event(now, Published{token, *puback});
+        const Gateway::Step step = gateway->next(now);
+        if (step.kind == Gateway::Step::Kind::Wait) return step.wait == Milliseconds(0);
+        if (step.kind == Gateway::Step::Kind::Connect) {
+            calls.emplace_back("connect");
+            gateway->on_connected(now, reachable ? Status() : Error{ErrorCode::Io, "down"});
+        } else {
+            gateway->on_reply(now, answer(step.request));
+        }
+        return true;
+    }
+
+    Reply answer(const Request& request) {
+        if (!reachable) return {Reply::Kind::Lost, {}, "down"};
+        if (request.words.empty()) {
+            ++reads;
+            if (counts_up) value += 3;
+            return {Reply::Kind::Ok, {value}};
+        }
+        calls.push_back("write " + std::to_string(request.words[0]));
+        return std::exchange(write_reply, std::nullopt).value_or(Reply{});
+    }
+
+    using Tokens = std::vector<uint64_t>;
+    SessionInfo info_;
+    Tokens fences_;
+    Tokens tokens_;
+    std::vector<mqtt::Message> published_;
+    uint16_t last_id_ = 0;
+};
+
+// One that has published its first reading.
+struct Running {
+    Running() {
+        rig.run(50);
+        REQUIRE(rig.take("d/p") == Texts{"10 gap"});
+        REQUIRE(rig.take("d/status") == Texts{"online"});
+        REQUIRE(std::exchange(rig.calls, {}) == Texts{"connect", "fence"});
+    }
+    Rig rig;
+};
+
+TEST_CASE("nothing is read before the fence that follows a connect") {
+    Rig rig;
+    rig.commits = false;
+    rig.run(500);
+    CHECK(rig.reads == 0);
+    rig.commits = true;
+    rig.run(1000);
+    CHECK(rig.reads == 10);
+}
+
+TEST_CASE_METHOD(Running, "the deadband counts from the last published value") {
+    for (rig.value = 11; rig.value <= 16; ++rig.value)
+        rig.run(100);
+    CHECK(rig.take("d/p") == Texts{"13", "16"});
+}
+
+TEST_CASE_METHOD(Running, "an outage is published once, and the next reading has the gap flag") {
+    rig.reachable = false;
+    rig.run(1000);
+    CHECK(rig.counts[Counter::Retries] > 10);
+    CHECK(rig.counts[Counter::Retries] < 30);
+    rig.reachable = true;
+    rig.run(200);
+    CHECK(rig.take("d/status") == Texts{"offline", "online"});
+    CHECK(rig.take("d/p") == Texts{"null", "10 gap"});
+}
+
+TEST_CASE_METHOD(Running, "polling stops while the broker does not answer, and reports the gap") {
+    rig.puback.reset();
+    rig.counts_up = true;
+    rig.run(100 * (Outlet::kUnansweredMax + 50));
+    CHECK(rig.take("d/p").size() == Outlet::kUnansweredMax);
+    rig.counts_up = false;
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(300);
+    CHECK(rig.take("d/p") == Texts{std::to_string(rig.value) + " gap"});
+}
+
+TEST_CASE_METHOD(Running, "a refused reading is made up for unless the refusal is permanent") {
+    const bool permanent = GENERATE(false, true);
+    rig.puback = permanent ? mqtt::ReasonCode::NotAuthorized : mqtt::ReasonCode::QuotaExceeded;
+    rig.value = 20;
+    rig.run(100);
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(300);
+    CHECK(rig.take("d/p") == (permanent ? Texts{"20"} : Texts{"20", "20 gap"}));
+}
+
+TEST_CASE("a refused status is sent again, but never after a newer one") {
+    Rig rig;
+    rig.puback = mqtt::ReasonCode::QuotaExceeded;
+    rig.run(1500);
+    rig.reachable = false;
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(3000);
+    CHECK(rig.take("d/status") == Texts{"online", "online", "offline"});
+}
+
+TEST_CASE_METHOD(Running, "a refused result is sent again a bounded number of times") {
+    rig.puback = mqtt::ReasonCode::QuotaExceeded;
+    rig.deliver(rig.command("1"));
+    rig.run(20'000);
+    CHECK(rig.take("d/p/result") == Texts(10, "written"));
+    CHECK(rig.calls == Texts{"ack", "fence", "write 1"});
+}
+
+TEST_CASE_METHOD(Running, "each command is acknowledged and fenced before its write") {
+    rig.commits = false;
+    rig.deliver(rig.command("1"));
+    rig.deliver(rig.command("2"));
+    rig.run(500);
+    CHECK(rig.calls == Texts{"ack", "fence"});
+    rig.commits = true;
+    rig.run(10);
+    CHECK(rig.calls == Texts{"ack", "fence", "write 1", "ack", "fence", "write 2"});
+    CHECK(rig.take("d/p/result") == Texts{"written", "written"});
+}
+
+TEST_CASE_METHOD(Running, "invalid commands share a fence, and their results wait for it") {
+    std::vector<Message> commands(5, rig.command("1"));
+    commands[0].content.payload = "70000";
+    commands[1].content.retain = true;
+    commands[2].client_id.clear();
+    commands[3].content.topic = "d/other/set";
+    commands[4].received_us += 60'000'000;
+    rig.commits = false;
+    for (Message& each : commands)
+        rig.deliver(std::move(each));
+    rig.run(10);
+    CHECK(rig.take("d/p/result").empty());
+    rig.commits = true;
+    rig.run(10);
+    CHECK(rig.calls == Texts{"ack", "ack", "ack", "ack", "ack", "fence"});
+    CHECK(rig.take("d/p/result") == Texts{"rejected", "rejected", "rejected", "expired"});
+    CHECK(rig.counts[Counter::DeadLettered] == 5);
+}
+
+TEST_CASE_METHOD(Running, "a command expires while it waits for the device or for its fence") {
+    bool& works = GENERATE(false, true) ? rig.reachable : rig.commits;
+    works = false;
+    rig.run(100);
+    rig.deliver(rig.command("1"));
+    rig.run(5100);
+    works = true;
+    rig.run(200);
+    CHECK(rig.take("d/p/result") == Texts{"expired"});
+    CHECK(std::ranges::count(rig.calls, "write 1") == 0);
+}
+
+TEST_CASE_METHOD(Running, "a write that fails is not repeated") {
+    for (const Reply& reply : {Reply{Reply::Kind::Refused, {}, "x", Exception::IllegalValue},
+                               Reply{Reply::Kind::Refused, {}, "x", Exception::GatewayTarget},
+                               Reply{Reply::Kind::Lost, {}, "x"}}) {
+        rig.write_reply = reply;
+        rig.deliver(rig.command("1"));
+        rig.run(200);
+    }
+    CHECK(rig.take("d/p/result") == Texts{"failed", "unknown", "unknown"});
+    CHECK(std::ranges::count(rig.calls, "write 1") == 3);
+    CHECK(rig.take("dead") == Texts{"1"});
+}
+
+TEST_CASE_METHOD(Running, "a connection that was closed while idle is no outage") {
+    rig.write_reply = Reply{Reply::Kind::NotSent, {}, "closed"};
+    rig.deliver(rig.command("1"));
+    rig.run(10);
+    CHECK(rig.calls == Texts{"ack", "fence", "write 1", "connect", "fence", "fence", "write 1"});
+    CHECK(rig.take("d/p/result") == Texts{"written"});
+    CHECK(rig.take("d/status").empty());
+}
+
+TEST_CASE_METHOD(Running, "a flood of QoS 0 commands is bounded") {
+    for (std::size_t i = 0; i < Writer::kWaitingMax + 7; ++i) {
+        Message message = rig.command("1");
+        message.number = message.packet_id = 0;
+        rig.deliver(std::move(message));
+    }
+    rig.run(10);
+    CHECK(rig.counts[Counter::Dropped] == 7);
+    CHECK(rig.counts[Counter::Sent] == Writer::kWaitingMax);
+    CHECK(std::ranges::count(rig.calls, "ack") == 0);
+}
+
+TEST_CASE_METHOD(Running, "where selects commands") {
+    rig.settings.where = Condition::parse("${payload} != \"1\"").value();
+    rig.deliver(rig.command("1"));
+    rig.deliver(rig.command("2"));
+    rig.run(10);
+    CHECK(rig.calls == Texts{"ack", "ack", "fence", "write 2"});
+    CHECK(rig.counts[Counter::Filtered] == 1);
+}
+
+}  // namespace
+}  // namespace quorate::broker::connector::modbus
