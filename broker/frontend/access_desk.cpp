@@ -96,7 +96,8 @@ bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
 PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
     loop_.log.debug({"publish_denied", "publish denied by the ACL"},
                     {{"client", client.channel().client_id()}, {"topic", publish.message.topic}});
-    if (!loop_.options.denied_ends) return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
+    if (!loop_.options.denied_ends || client.is_sessionless())
+        return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
     loop_.ending.push_back(
         {client.key(), mqtt::ReasonCode::NotAuthorized, "the ACL denies a PUBLISH"});
     return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
@@ -109,6 +110,9 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
     if (client.channel().version() != mqtt::ProtocolVersion::V5) {
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
     }
+    // For the publish API, 0x83 means that the outcome is unknown.
+    if (client.is_sessionless() && reason == mqtt::ReasonCode::ImplementationSpecificError)
+        reason = mqtt::ReasonCode::PayloadFormatInvalid;
     if (mqtt::is_failure(reason)) free_identifier(client, publish);
     return {PublishVerdict::Kind::Done, reason};
 }

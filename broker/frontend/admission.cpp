@@ -104,6 +104,7 @@ void Admission::tick() {
 }
 
 void Admission::throttle(Client& client, std::vector<ClientKey>& list, LimitLabel limit) {
+    client.on_throttled(&list == &over_share_);
     if (client.rate.busy) return;
     client.rate.busy = true;
     list.push_back(client.key());
@@ -120,6 +121,7 @@ bool Admission::memory_is_short(Client& client) {
 
 bool Admission::take_rate(Client& client, std::size_t bytes) {
     if (loop_.options.publish_rate == 0 && loop_.options.publish_bytes_rate == 0) return true;
+    if (client.is_sessionless()) return true;
     // What a period (of bytes: a second) allows may come at once; of bytes, one message more, or
     // one that is larger than that would never be taken.
     const bool bytes_over = client.rate.bytes_at > loop_.now + LoopTime(1000);
@@ -138,6 +140,7 @@ bool Admission::take_rate(Client& client, std::size_t bytes) {
 }
 
 void Admission::return_rate(Client& client, std::size_t bytes) {
+    if (client.is_sessionless()) return;
     if (loop_.options.publish_rate != 0) {
         client.rate.messages.give_back(loop_.options.publish_rate, loop_.options.publish_period);
     }
@@ -178,7 +181,8 @@ mqtt::ReasonCode Admission::admit(Client& client, const ClientTransport& transpo
             return mqtt::ReasonCode::QuotaExceeded;
         }
     }
-    if (!loop_.status.budgets.connect_at(loop_.options.shared, transport.listener(), loop_.now)) {
+    if (!client.is_sessionless() &&
+        !loop_.status.budgets.connect_at(loop_.options.shared, transport.listener(), loop_.now)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateListener);
         return mqtt::ReasonCode::ConnectionRateExceeded;
     }

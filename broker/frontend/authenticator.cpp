@@ -240,7 +240,8 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
         return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
     }
     // Counted only now: or anybody could keep a client out who knows its id.
-    const bool connects = client.auth.proof == nullptr && !attempt.client_id.empty();
+    const bool counted = client.auth.proof == nullptr && !client.is_sessionless();
+    const bool connects = counted && !attempt.client_id.empty();
     const uint64_t who = hash64(attempt.client_id, hash64(outcome.identity));
     if (connects && !loop_.status.connects.take(who, loop_.options.connects,
                                                 loop_.options.connects_period, loop_.now)) {
@@ -248,7 +249,7 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
         log_refusal(attempt, "the client connects too often; see limits.flapping_rate");
         return over_limit(attempt, mqtt::ReasonCode::Banned, "limits.flapping_rate");
     }
-    if (client.auth.proof == nullptr &&
+    if (counted &&
         !loop_.status.budgets.connect_as(loop_.options.shared, outcome.identity, loop_.now)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateUser);
         log_refusal(attempt, "the user connects too often; see limits.connect_rate_per_user");

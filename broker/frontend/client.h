@@ -134,6 +134,11 @@ class Client : public ChannelHost {
     [[nodiscard]] ClientTransport* transport() const { return transport_; }
     void set_transport(ClientTransport* bound) { transport_ = bound; }
     [[nodiscard]] bool is_internal() const { return internal_; }
+    // A caller of the publish API: it only publishes, has no session, and may connect once per
+    // request. Its publish rate is charged by the subclass.
+    [[nodiscard]] bool is_sessionless() const { return sessionless_; }
+    // Its PUBLISH has to wait; `by_rate`: for the rate of its user or listener.
+    virtual void on_throttled(bool /*by_rate*/) {}
     // Its transport, if it is internal and has one.
     [[nodiscard]] InternalClient* internal() const;
     [[nodiscard]] ClientKey key() const { return key_; }
@@ -206,9 +211,13 @@ class Client : public ChannelHost {
     ReplayState replay;
     LifecycleState lifecycle;
 
+  protected:
+    void set_sessionless() { sessionless_ = true; }
+
   private:
     bool has_will_ : 1 = false;
     bool internal_ : 1 = false;
+    bool sessionless_ : 1 = false;
     uint8_t lone_pubacks_ = 0;  // in a row, each read alone; see weigh_input()
     FrontEnd& front_end_;
     ClientTransport* transport_ = nullptr;

@@ -44,6 +44,10 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
 
     // A client on any transport, which must stay valid until on_transport_closed().
     [[nodiscard]] Client& open(ClientTransport& transport);
+    // The same in two steps, for a subclass of Client. add() puts it into the slot of its key, and
+    // aborts its transport if it is not admitted.
+    [[nodiscard]] ClientKey take_slot();
+    Client& add(std::unique_ptr<Client> made);
     // It does not count among clients(), and a drain leaves it connected.
     void open_internal(std::unique_ptr<InternalClient> transport);
     // Gives the message an origin if a connector needs one; it is valid until the next call.
@@ -159,9 +163,6 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void end_memory_sessions() override;
 
   private:
-    [[nodiscard]] ClientKey take_slot();
-    // Puts a new client into the slot of its key; aborts its transport if it is not admitted.
-    Client& add(std::unique_ptr<Client> made);
     void update_packet_limit();
     void serve_internal();
     void end_turn();

@@ -161,9 +161,15 @@ void PublishDesk::sweep(LoopTime now, LoopTime limit) {
         if (!waiting.in_use || waiting.client.generation == 0 || now - waiting.since < limit) {
             continue;
         }
-        loop_.note_unanswered();
-        if (Client* client = loop_.find(waiting.client)) log_unanswered(loop_, *client);
-        waiting.code = mqtt::ReasonCode::QuotaExceeded;
+        Client* const client = loop_.find(waiting.client);
+        if (client != nullptr && client->is_sessionless()) {
+            // The publish API tells an unknown outcome from a quota. answer() counts and logs it.
+            waiting.code = mqtt::ReasonCode::ImplementationSpecificError;
+        } else {
+            loop_.note_unanswered();
+            if (client != nullptr) log_unanswered(loop_, *client);
+            waiting.code = mqtt::ReasonCode::QuotaExceeded;
+        }
         answer(waiting);
         // Its place stays taken until the answer that is still owed comes, so that a late one
         // cannot be mistaken for that of a newer publish, and its topic stays held.
