@@ -25,7 +25,7 @@ build_requirements=(
     nlohmann-json3-dev libcli11-dev libxxhash-dev libjemalloc-dev libwslay-dev libboost-dev
     prometheus-cpp-dev libre2-dev libargon2-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
-    libpq-dev librdkafka-dev libmodbus-dev
+    libpq-dev librdkafka-dev libmodbus-dev libnghttp2-dev
 )
 test_requirements=(
     catch2 cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev

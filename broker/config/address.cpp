@@ -18,14 +18,18 @@ struct Scheme {
 };
 
 // The first of each transport is the one that is written.
-constexpr std::array<Scheme, 8> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
-                                             {"tls", Transport::Tls, "8883"},
-                                             {"ws", Transport::WebSocket, "80"},
-                                             {"wss", Transport::SecureWebSocket, "443"},
-                                             {"unix", Transport::Unix, ""},
-                                             {"mqtt", Transport::Tcp, "1883"},
-                                             {"mqtts", Transport::Tls, "8883"},
-                                             {"ssl", Transport::Tls, "8883"}}};
+constexpr std::array<Scheme, 12> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
+                                              {"tls", Transport::Tls, "8883"},
+                                              {"ws", Transport::WebSocket, "80"},
+                                              {"wss", Transport::SecureWebSocket, "443"},
+                                              {"unix", Transport::Unix, ""},
+                                              {"http", Transport::Http, "80"},
+                                              {"https", Transport::Https, "443"},
+                                              {"grpc", Transport::Grpc, "50051"},
+                                              {"grpcs", Transport::SecureGrpc, "50051"},
+                                              {"mqtt", Transport::Tcp, "1883"},
+                                              {"mqtts", Transport::Tls, "8883"},
+                                              {"ssl", Transport::Tls, "8883"}}};
 
 constexpr size_t kHostBytesMax = 253;  // RFC 1035
 constexpr size_t kRequestPathBytesMax = 1024;
@@ -88,7 +92,8 @@ Result<HostPort> parse_host_port(std::string_view text) {
 Result<ListenerUrl> parse_listener_url(std::string_view text) {
     const Error malformed = invalid(
         "expected tcp://host:port (or mqtt://), tls://host:port (or mqtts://), "
-        "ws://host:port/path, wss://host:port/path or unix:///path");
+        "ws://host:port/path, wss://host:port/path or unix:///path; for the publish API "
+        "http://, https://, grpc:// or grpcs:// and host:port");
     const size_t mark = text.find("://");
     if (mark == std::string_view::npos) return malformed;
     const auto scheme =

@@ -53,12 +53,15 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
         problems.push_back({option, "expected tls.cert and tls.key for " + listener.url.text()});
     }
     if (!listener.url.secure() && tls != TlsFiles{}) {
+        const std::string secure =
+            url.http() || url.grpc() ? "https:// or grpcs://" : "tls:// or wss://";
         problems.push_back(
-            {option, "expected tls:// or wss://, because tls is set, got " + listener.url.text()});
+            {option, "expected " + secure + ", because tls is set, got " + url.text()});
     }
-    if (!listener.url.web_socket() && !listener.origins.empty()) {
-        problems.push_back({option, "expected ws:// or wss://, because origins is set, got " +
-                                        listener.url.text()});
+    if (!url.web_socket() && !url.http() && !listener.origins.empty()) {
+        const std::string web = url.grpc() ? "http:// or https://" : "ws:// or wss://";
+        problems.push_back(
+            {option, "expected " + web + ", because origins is set, got " + url.text()});
     }
     if (tls.verify_client != VerifyClient::None && tls.ca.empty() && tls.ca_dir.empty()) {
         problems.push_back(

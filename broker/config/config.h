@@ -48,7 +48,17 @@ struct ByteRate {
     constexpr bool operator==(const ByteRate&) const = default;
 };
 
-enum class Transport : uint8_t { Tcp, Tls, WebSocket, SecureWebSocket, Unix };
+enum class Transport : uint8_t {
+    Tcp,
+    Tls,
+    WebSocket,
+    SecureWebSocket,
+    Unix,
+    Http,
+    Https,
+    Grpc,
+    SecureGrpc
+};
 enum class VerifyClient : uint8_t { None, Optional, Require };
 enum class TlsVersionOption : uint8_t { Tls12, Tls13 };
 enum class CertificateNameOption : uint8_t { None, CommonName, Dns, Uri, Email, Subject };
@@ -84,6 +94,7 @@ struct TlsFiles {
 };
 
 // tcp://host:port tls://host:port ws://host:port/path wss://host:port/path unix:///path
+// For the publish API: http://host:port https://host:port grpc://host:port grpcs://host:port
 struct ListenerUrl {
     Transport transport = Transport::Tcp;
     std::string host;  // without the brackets of an IPv6 literal; empty for unix
@@ -92,7 +103,14 @@ struct ListenerUrl {
     bool operator==(const ListenerUrl&) const = default;
 
     [[nodiscard]] bool secure() const {
-        return transport == Transport::Tls || transport == Transport::SecureWebSocket;
+        return transport == Transport::Tls || transport == Transport::SecureWebSocket ||
+               transport == Transport::Https || transport == Transport::SecureGrpc;
+    }
+    [[nodiscard]] bool http() const {
+        return transport == Transport::Http || transport == Transport::Https;
+    }
+    [[nodiscard]] bool grpc() const {
+        return transport == Transport::Grpc || transport == Transport::SecureGrpc;
     }
     [[nodiscard]] bool web_socket() const {
         return transport == Transport::WebSocket || transport == Transport::SecureWebSocket;
@@ -122,7 +140,7 @@ struct ListenerConfig {
     ListenerAuth auth;
     bool proxy_protocol = false;
     uint32_t max_connections = 100'000;
-    std::vector<std::string> origins;  // of ws and wss; empty: any
+    std::vector<std::string> origins;  // of ws, wss, http and https
     uint32_t socket_mode = 0700;       // of unix
     bool operator==(const ListenerConfig&) const = default;
 };

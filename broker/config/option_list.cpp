@@ -84,8 +84,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Number of shard worker threads. Workers beyond the number of shards stay idle. 0: one "
            "per usable CPU, or one per two CPUs in a cluster."),
     OPTION(listeners, 0, 64, Restart,
-           "Endpoints that accept MQTT clients; their keys are in the table of listener keys. "
-           "SIGHUP applies `tls`, `auth` and `max_connections`."),
+           "Endpoints that accept MQTT clients or serve the publish API; their keys are in the "
+           "table of listener keys. SIGHUP applies `tls`, `auth` and `max_connections`."),
 
     OPTION(cluster.listen, 0, 0, Restart,
            "IP address and port for links between nodes. The node runs in a cluster if this or "

@@ -98,9 +98,10 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
      "ports are 1883, 8883, 80 and 443. A listener without other keys can be just its URL. The "
      "host is an IP address (IPv6 in brackets) or localhost. `[::]` is IPv6 "
      "only; `*` is all IPv4 and IPv6 addresses. Port 0 selects a free port. The default WebSocket "
-     "path is `/mqtt`; `/*` accepts every path."},
+     "path is `/mqtt`; `/*` accepts every path. `http://`, `https://`, `grpc://` and "
+     "`grpcs://` serve the publish API; their default ports are 80, 443, 50051 and 50051."},
     {"`tls.cert`, `tls.key`", "file name", "",
-     "Certificate chain and private key (PEM). Required for `tls` and `wss`."},
+     "Certificate chain and private key (PEM). Required for `tls`, `wss`, `https` and `grpcs`."},
     {"`tls.key_password_file`", "file name", "",
      "File whose first line is the password of the key. Required if the key is encrypted."},
     {"`tls.ocsp`", "file name", "",
@@ -150,7 +151,7 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
      "Browser origins allowed on `ws` and `wss`, such as `https://example.org`, or `*` for all. "
      "Other origins get HTTP 403; clients that send no origin are accepted, as are libraries "
      "such as Paho, which send the broker's own address and no `User-Agent`. Required behind a "
-     "proxy."},
+     "proxy. On `http` and `https` the default allows no origin."},
 }};
 
 std::string listener_keys_text() {

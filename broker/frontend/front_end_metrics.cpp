@@ -8,8 +8,11 @@ TransportLabel transport_label(TransportKind kind) {
     switch (kind) {
         case TransportKind::Tcp:
         case TransportKind::Http:
+        case TransportKind::Grpc:
             return TransportLabel::Tcp;
         case TransportKind::Tls:
+        case TransportKind::Https:
+        case TransportKind::GrpcTls:
             return TransportLabel::Tls;
         case TransportKind::WebSocket:
             return TransportLabel::WebSocket;

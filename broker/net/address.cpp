@@ -32,12 +32,19 @@ std::string_view to_string(TransportKind kind) {
             return "unix";
         case TransportKind::Http:
             return "http";
+        case TransportKind::Https:
+            return "https";
+        case TransportKind::Grpc:
+            return "grpc";
+        case TransportKind::GrpcTls:
+            return "grpcs";
     }
     return "?";
 }
 
 bool uses_tls(TransportKind kind) {
-    return kind == TransportKind::Tls || kind == TransportKind::WebSocketTls;
+    return kind == TransportKind::Tls || kind == TransportKind::WebSocketTls ||
+           kind == TransportKind::Https || kind == TransportKind::GrpcTls;
 }
 
 bool uses_websocket(TransportKind kind) {

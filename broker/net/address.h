@@ -57,10 +57,21 @@ class OpenCount {
     std::atomic<uint64_t>* counter_ = nullptr;
 };
 
-// What a listener speaks. Http is plain TCP whose handler speaks HTTP itself (metrics, health).
-enum class TransportKind : uint8_t { Tcp, Tls, WebSocket, WebSocketTls, Unix, Http };
+// What a listener speaks. From Http on it is TCP or TLS, and the handler speaks the protocol itself
+// (metrics, health, the publish API).
+enum class TransportKind : uint8_t {
+    Tcp,
+    Tls,
+    WebSocket,
+    WebSocketTls,
+    Unix,
+    Http,
+    Https,
+    Grpc,
+    GrpcTls
+};
 
-// "tcp", "tls", "ws", "wss", "unix", "http".
+// "tcp", "tls", "ws", "wss", "unix", "http", "https", "grpc", "grpcs".
 [[nodiscard]] std::string_view to_string(TransportKind kind);
 [[nodiscard]] bool uses_tls(TransportKind kind);
 [[nodiscard]] bool uses_websocket(TransportKind kind);

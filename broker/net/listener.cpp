@@ -303,7 +303,8 @@ void Listener::take_in(AcceptedSocket accepted) {
     bool is_inet = options.address.kind != TransportKind::Unix;
     using Admission = ConnectLimiter::Admission;
     Admission admission = Admission::Yes;
-    if (is_inet && !options.proxy_protocol) admission = limiter_.admit(accepted.peer, loop_.now());
+    if (is_inet && !options.proxy_protocol && !options.publish_api)
+        admission = limiter_.admit(accepted.peer, loop_.now());
     // A handshake costs more than the answer is worth.
     accepted.too_fast = admission == Admission::Tell && !uses_tls(options.address.kind);
     if (admission != Admission::Yes && !accepted.too_fast) {

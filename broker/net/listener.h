@@ -34,6 +34,8 @@ struct ListenerOptions {
     std::size_t waiting_max = 4'096;
     std::chrono::milliseconds waiting_stale{5'000};  // see Listener
     ConnectLimits connect_limits;
+    // Its clients may open a connection per request, so ConnectLimits::per_address is ignored.
+    bool publish_api = false;
     // Sockets of the node that have no session yet; outlives the listener. Null: not counted.
     const std::atomic<uint64_t>* unauthenticated = nullptr;
     uint32_t reserved_descriptors = 256;  // accepting pauses when only so many are left

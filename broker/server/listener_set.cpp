@@ -8,6 +8,12 @@ namespace {
 // Longer than a ticket lives, shorter than RFC 9325 §4.3 asks for.
 constexpr std::chrono::hours kTicketKeyLife{24};
 
+TlsOptions listener_tls(const ListenerConfig& listener) {
+    TlsOptions options = tls_options(listener.tls);
+    options.http2 = listener.url.grpc();
+    return options;
+}
+
 }  // namespace
 
 Status ListenerSet::load_certificates(const CarriedState* carried) {
@@ -15,7 +21,7 @@ Status ListenerSet::load_certificates(const CarriedState* carried) {
         if (carried != nullptr) {
             tls_.push_back(carried->listeners[tls_.size()].tls);
         } else if (listener.url.secure()) {
-            auto context = TlsContext::create(tls_options(listener.tls));
+            auto context = TlsContext::create(listener_tls(listener));
             if (!context.ok()) return context.error();
             tls_.push_back(std::make_shared<TlsContextSlot>(std::move(context).value()));
         } else {
@@ -54,7 +60,7 @@ bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
     for (std::size_t i = 0; i < tls_.size(); ++i) {
         if (tls_[i] == nullptr) continue;
         ListenerConfig& listener = config.listeners[i];
-        if (Status status = tls_[i]->reload(tls_options(listener.tls)); !status.ok()) {
+        if (Status status = tls_[i]->reload(listener_tls(listener)); !status.ok()) {
             good = false;
             outcome.problems.push_back(status.error().message);
             listener.tls = node_.config.listeners[i].tls;

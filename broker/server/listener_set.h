@@ -1,4 +1,4 @@
-// The MQTT listeners of the node and their certificates, in the order of the configuration.
+// The client listeners of the node and their certificates, in the order of the configuration.
 //
 // Thread: the main thread; once they are open any thread may call what is const.
 #pragma once

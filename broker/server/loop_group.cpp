@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/publish/gateway.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -44,7 +46,14 @@ void LoopGroup::open(cluster::Cluster& cluster, const FrontEndOptions& options,
 
 Status LoopGroup::listen(ListenerGroup& group, bool spread) {
     for (std::size_t i = 0; i < loops_.size(); ++i) {
-        auto made = std::make_unique<Listener>(loops_[i]->loop, group, i, *front_ends_[i],
+        ConnectionHandler* handler = front_ends_[i];
+        if (group.options().publish_api) {
+            auto gateway = publish::make_gateway(loops_[i]->loop, *front_ends_[i], caller_rates_,
+                                                 group.options());
+            if (!gateway.ok()) return gateway.error();
+            handler = loops_[i]->gateways.emplace_back(std::move(gateway).value()).get();
+        }
+        auto made = std::make_unique<Listener>(loops_[i]->loop, group, i, *handler,
                                                spread ? &spread_ : nullptr);
         made->on_limit(std::bind_front(&FrontEnd::log_limit, front_ends_[i]));
         if (Status status = made->start(); !status.ok()) return status;

@@ -47,11 +47,13 @@ class LoopGroup {
 
         EventLoop loop;
         std::unique_ptr<FrontEnd> front_end;
+        std::vector<std::unique_ptr<ConnectionHandler>> gateways;  // of the publish API
         std::thread thread;
     };
 
     NodeContext& node_;
     AcceptSpread spread_;
+    ClientRates caller_rates_;  // of the publish API
     std::vector<std::unique_ptr<Loop>> loops_;
     std::vector<FrontEnd*> front_ends_;  // of loops_
 };

@@ -48,6 +48,14 @@ TransportKind transport_kind(Transport transport) {
             return TransportKind::WebSocketTls;
         case Transport::Unix:
             return TransportKind::Unix;
+        case Transport::Http:
+            return TransportKind::Http;
+        case Transport::Https:
+            return TransportKind::Https;
+        case Transport::Grpc:
+            return TransportKind::Grpc;
+        case Transport::SecureGrpc:
+            return TransportKind::GrpcTls;
     }
     return TransportKind::Tcp;
 }
@@ -325,6 +333,7 @@ ListenerOptions listener_options(const Config& config, const ListenerConfig& lis
     options.socket_mode = listener.socket_mode;
     options.connections_max = listener.max_connections;
     options.connect_limits = connect_limits(config);
+    options.publish_api = listener.url.http() || listener.url.grpc();
     options.websocket.origins = listener.origins;
     options.websocket.local = listener.url.local();
     options.websocket.header_bytes_max = config.limits.http_header.value;

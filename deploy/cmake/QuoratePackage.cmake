@@ -8,7 +8,8 @@ install(TARGETS quorate-bench RUNTIME DESTINATION bin OPTIONAL)
 install(FILES "${PROJECT_SOURCE_DIR}/README.md" DESTINATION share/doc/quorate)
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION share/doc/quorate)
 # What the pages for operators link to.
-foreach(file .github/SECURITY.md deploy/README.md deploy/compose.yaml proto/quorate/v1/hook.proto)
+foreach(file .github/SECURITY.md deploy/README.md deploy/compose.yaml proto/quorate/v1/hook.proto
+             proto/quorate/v1/publish.proto)
     get_filename_component(folder "${file}" DIRECTORY)
     install(FILES "${PROJECT_SOURCE_DIR}/${file}" DESTINATION "share/doc/quorate/${folder}")
 endforeach()

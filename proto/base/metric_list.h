@@ -125,6 +125,11 @@
 #define QUORATE_LABEL_HTTP_STATUS(VALUE) \
     VALUE(Ok, "200") VALUE(BadRequest, "400") VALUE(NotFound, "404") VALUE(Method, "405") \
     VALUE(TooLarge, "431") VALUE(Unavailable, "503")
+#define QUORATE_LABEL_PUBLISH_STATUS(VALUE) \
+    VALUE(Ok, "200") VALUE(BadRequest, "400") VALUE(Unauthorized, "401") VALUE(Forbidden, "403") \
+    VALUE(NotFound, "404") VALUE(MethodNotAllowed, "405") VALUE(Timeout, "408") \
+    VALUE(TooLarge, "413") VALUE(UnsupportedType, "415") VALUE(BadContent, "422") \
+    VALUE(Quota, "429") VALUE(HeaderTooLarge, "431") VALUE(Unavailable, "503")
 #define QUORATE_ADMIN_METHODS(EACH, VALUE) \
     EACH(VALUE, ClusterStatus) EACH(VALUE, NodeList) EACH(VALUE, GroupList) EACH(VALUE, NodeDrain) \
     EACH(VALUE, NodeUndrain) EACH(VALUE, NodeDecommission) EACH(VALUE, NodeForget) \
@@ -196,6 +201,7 @@
     LABEL(ContentCheck, "check", QUORATE_LABEL_CONTENT_CHECK) \
     LABEL(RaftRoleLabel, "role", QUORATE_LABEL_RAFT_ROLE) \
     LABEL(HttpStatusLabel, "code", QUORATE_LABEL_HTTP_STATUS) \
+    LABEL(PublishStatus, "code", QUORATE_LABEL_PUBLISH_STATUS) \
     LABEL(AdminCall, "method,code", QUORATE_LABEL_ADMIN_CALL) \
     LABEL(TrafficClass, "class", QUORATE_LABEL_TRAFFIC_CLASS) \
     LABEL(LinkRefusal, "reason", QUORATE_LABEL_LINK_REFUSAL) \
@@ -261,6 +267,8 @@
            "Hash of the active options that affect clients and should be equal on all nodes.") \
     METRIC(HttpRequests, Counter, None, "quorate_http_requests_total", HttpStatusLabel, \
            "Requests to the metrics and health endpoint.") \
+    METRIC(PublishApiRequests, Counter, None, "quorate_publish_api_requests_total", PublishStatus, \
+           "Requests to the publish API by HTTP status; gRPC calls count under the equivalent.") \
     METRIC(Connections, Gauge, None, "quorate_connections", ProtocolLabel, \
            "Connected clients.") \
     METRIC(Sockets, Gauge, None, "quorate_sockets", TransportLabel, \

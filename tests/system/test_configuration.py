@@ -63,7 +63,7 @@ class CheckConfig(Files):
                      "mqtt: {max_packet_size: 1XB}", "mqtt: {retain: perhaps}",
                      "node: {drain_timeout: -1s}", "log: {level: loud}",
                      "storage: {sync: sometimes}", "cluster: {shards: 0}", "cluster: {shards: []}",
-                     "listeners: [{url: 'http://127.0.0.1:1'}]", "listeners: [{url: 'tcp://x'}]",
+                     "listeners: [{url: 'ftp://127.0.0.1:1'}]", "listeners: [{url: 'tcp://x'}]",
                      "listeners: {}", "mqtt: 7", "metrics: {listen: 'nowhere'}"):
             with self.subTest(line=line):
                 result = self.check("log: {format: text}\n" + line + "\n"

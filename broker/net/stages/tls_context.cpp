@@ -100,7 +100,20 @@ Status load_client_authority(SSL_CTX* context, const TlsOptions& options) {
     return {};
 }
 
+// `offered` is a list of names, each after its length (RFC 7301 §3.1).
+int select_http2(SSL*, const unsigned char** selected, unsigned char* size,
+                 const unsigned char* offered, unsigned offered_size, void*) noexcept {
+    for (unsigned at = 0; at + 2 < offered_size; at += offered[at] + 1U) {
+        if (offered[at] != 2 || offered[at + 1] != 'h' || offered[at + 2] != '2') continue;
+        *selected = offered + at + 1;
+        *size = 2;
+        return SSL_TLSEXT_ERR_OK;
+    }
+    return SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
 bool set_rules(SSL_CTX* context, const TlsOptions& options) {
+    if (options.http2) SSL_CTX_set_alpn_select_cb(context, select_http2, nullptr);
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     // An idle connection gives its record buffers back: 22 KB instead of 55.

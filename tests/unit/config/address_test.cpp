@@ -28,8 +28,9 @@ TEST_CASE("an IPv6 host stands in brackets and loses them", "[config]") {
 }
 
 TEST_CASE("a URL reads back as it is written", "[config]") {
-    for (const char* text : {"tcp://127.0.0.1:0", "tls://[::]:8883", "ws://h:1/mqtt",
-                             "wss://h:65535/x", "unix:///tmp/s"}) {
+    for (const char* text :
+         {"tcp://127.0.0.1:0", "tls://[::]:8883", "ws://h:1/mqtt", "wss://h:65535/x", "http://h:1",
+          "https://h:1", "grpc://h:1", "grpcs://h:1", "unix:///tmp/s"}) {
         CHECK(url(text).text() == text);
     }
 }
@@ -44,10 +45,11 @@ TEST_CASE("a URL may have another name of its scheme, and no port or host", "[co
 }
 
 TEST_CASE("a malformed URL is refused", "[config]") {
-    for (const char* text : {"", "127.0.0.1:1883", "tcp://", "tcp://h:", "tcp://h:65536",
-                             "tcp://h:000001", "tcp://h:-1", "tcp://h:1/path", "tcp://::1:1883",
-                             "tcp://[]:1", "tcp://[g::]:1", "tcp://a b:1", "ws://h:1/a b",
-                             "ws://h:1/a?b", "unix://relative", "unix:///", "http://h:1"}) {
+    for (const char* text :
+         {"", "127.0.0.1:1883", "tcp://", "tcp://h:", "tcp://h:65536", "tcp://h:000001",
+          "tcp://h:-1", "tcp://h:1/path", "tcp://::1:1883", "tcp://[]:1", "tcp://[g::]:1",
+          "tcp://a b:1", "ws://h:1/a b", "ws://h:1/a?b", "unix://relative", "unix:///", "ftp://h:1",
+          "http://h:1/v1"}) {
         INFO(text);
         CHECK_FALSE(parse_listener_url(text).ok());
     }
