@@ -45,6 +45,11 @@ auth:
 # Broker options, as in quorate.yaml. See docs/reference/options.md.
 config: {}
 
+# Connector definitions by name. See docs/connectors.md.
+connectors: {}
+# Secrets with the files that connectors name, each at /etc/quorate-connectors/SECRET/KEY.
+connectorSecrets: []
+
 cluster:
   seedServices: true
   tls:

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What single values do, and what stays as it is."""
 
+import os
 import unittest
 
 import chart
@@ -83,6 +84,23 @@ class Single(chart.ChartCase):
             objects = nodes_of({"auth": {"usersSecret": "u", "jwt": jwt}})[0]
             self.assertNotIn("jwt", chart.server_config(objects)["auth"])
 
+    def test_connectors_reach_the_configuration_unchanged_and_their_secret_is_mounted(self):
+        values = values_of("connectors")
+        objects, _, _, pod = nodes_of(values)
+        self.assertEqual(chart.server_config(objects)["connectors"], values["connectors"])
+        self.assertIn("messages: 2000000\n", chart.server_files(objects)["quorate.yaml"])
+        folder = os.path.dirname(values["connectors"]["history"]["postgres"]["dsn_file"])
+        mount = next(each for each in pod["containers"][0]["volumeMounts"]
+                     if each["mountPath"] == folder)
+        volume = next(each for each in pod["volumes"] if each["name"] == mount["name"])
+        self.assertEqual(volume["secret"], {"secretName": "history-db", "defaultMode": 0o440})
+
+    def test_without_connectors_the_configuration_has_no_such_key(self):
+        # None: reused values of a chart without them, and --set connectors.a=null.
+        for connectors in ({}, None, {"a": None}):
+            objects = nodes_of({"connectors": connectors, "connectorSecrets": None})[0]
+            self.assertNotIn("connectors", chart.server_config(objects))
+
     def test_threads_follow_the_processors_the_container_has(self):
         for cpu, threads in ((None, 2), ("500m", 2), ("2500m", 3), (4, 4), ("96", 64)):
             resources = {"requests": {"cpu": cpu} if cpu else {"cpu": "1"}, "limits": {}}
@@ -157,6 +175,7 @@ class Changes(chart.ChartCase):
         self.assertFalse(self.pod_changes({"config": {"log": {"level": "debug"}}}))
         self.assertFalse(self.pod_changes({"config": {"limits": {"publish_rate": "10/s"}}}))
         self.assertFalse(self.pod_changes({"auth": {"usersSecret": "u", "acl": "user a"}}))
+        self.assertFalse(self.pod_changes({"connectors": values_of("connectors")["connectors"]}))
 
     def test_other_options_restart_the_pods(self):
         self.assertTrue(self.pod_changes({"config": {"mqtt": {"max_qos": 1}}}))

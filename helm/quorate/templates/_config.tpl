@@ -82,6 +82,26 @@
 {{- toJson $jwt -}}
 {{- end -}}
 
+{{/* The key connectors of quorate.yaml. Only the server can check a whole definition, and it does
+     not start with a wrong one, so the likeliest mistakes are refused here. */}}
+{{- define "quorate.connectors" -}}
+{{- $out := dict -}}
+{{- range $name, $each := .Values.connectors -}}
+{{- if kindIs "map" $each -}}
+{{- $kinds := pick $each "mqtt" "http" "kafka" "modbus" "postgres" -}}
+{{- if ne (len $kinds) 1 -}}
+{{- fail (printf "connectors.%s: needs exactly one of the keys mqtt, http, kafka, modbus and postgres" $name) -}}
+{{- end -}}
+{{- $limited := and (kindIs "map" $each.queue) (get $each.queue "bytes") -}}
+{{- if and (pick $each "http" "kafka" "postgres" "out") (not $limited) -}}
+{{- fail (printf "connectors.%s.queue.bytes: required, to limit the disk space that messages take while the far side is down" $name) -}}
+{{- end -}}
+{{- $_ := set $out $name $each -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $out -}}
+{{- end -}}
+
 {{/* quorate.yaml. What differs from pod to pod comes by the environment, what depends on the number
      of pods by start.sh. */}}
 {{- define "quorate.config" -}}
@@ -106,6 +126,7 @@
 {{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
 {{- if .Values.auth.acl -}}{{- $_ := set $config.auth "acl" "/etc/quorate/acl" -}}{{- end -}}
 {{- with include "quorate.jwt" . | fromJson -}}{{- $_ := set $config.auth "jwt" . -}}{{- end -}}
+{{- with include "quorate.connectors" . | fromJson -}}{{- $_ := set $config "connectors" . -}}{{- end -}}
 {{- /* Six write buffers may exist, and a password takes 64 MiB while it is checked. */ -}}
 {{- $memory := include "quorate.memory" . | int -}}
 {{- $sized := dict
@@ -117,7 +138,7 @@
 
 {{/* The same without the options that a running server takes up by itself. */}}
 {{- define "quorate.restartConfig" -}}
-{{- $config := include "quorate.config" . | fromYaml -}}
+{{- $config := omit (include "quorate.config" . | fromYaml) "connectors" -}}
 {{- range $path := .Files.Lines "files/live-options.txt" -}}
 {{- $part := splitList "." $path -}}
 {{- if eq (len $part) 2 -}}

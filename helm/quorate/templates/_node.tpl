@@ -88,7 +88,14 @@ spec:
         - {name: run, mountPath: /run/quorate}
         - {name: config, mountPath: /etc/quorate, readOnly: true}
         - {name: users, mountPath: /etc/quorate-users, readOnly: true}
+        {{- range $index, $secret := .Values.connectorSecrets }}
+        - {name: connector-secret-{{ $index }}, mountPath: {{ printf "/etc/quorate-connectors/%s" $secret | quote }}, readOnly: true}
+        {{- end }}
   volumes:
+    {{- range $index, $secret := .Values.connectorSecrets }}
+    - name: connector-secret-{{ $index }}
+      secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
+    {{- end }}
     - name: users
       secret: {secretName: {{ include "quorate.usersSecret" . | quote }}, defaultMode: 0440}
     - name: run
