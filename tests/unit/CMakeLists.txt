@@ -3,7 +3,7 @@
 add_compile_options(-O0)
 set(folders base audit backup mqtt storage link raft lease sessions topics meta control shard stream group node
             steward router net channel access config content queues auth hook tracing admin app inspect ctl bench
-            formats)
+            formats connector_definition)
 list(APPEND folders connector_modbus)
 # Compiles much of cluster once more, with mistakes, whose tests are not about memory.
 if(NOT QUORATE_SANITIZE)

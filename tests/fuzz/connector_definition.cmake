@@ -1,0 +1,6 @@
+quorate_fuzzer(connector_template_fuzz SOURCES connector_template_fuzz.cpp
+    DEPS quorate_connector_template)
+quorate_fuzzer(connector_condition_fuzz SOURCES connector_condition_fuzz.cpp
+    DEPS quorate_connector_template)
+quorate_fuzzer(connector_definition_fuzz SOURCES connector_definition_fuzz.cpp
+    DEPS quorate_connector_kinds)

@@ -1,0 +1,37 @@
+// libFuzzer target: the first line as a template, and the other bytes as a payload.
+// Oracle: evaluating and expanding give the same text; text is UTF-8; a serialized array or object
+// is JSON that serializes to itself.
+#include <cstdint>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+
+#include "broker/connector/template/template.h"
+#include "proto/base/text.h"
+#include "proto/mqtt/utf8.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+    using namespace quorate;
+    using namespace quorate::broker::connector;
+    std::string_view input(reinterpret_cast<const char*>(data), size);
+    const Result<Template> parsed = Template::parse(take_line(input));
+    if (!parsed) return 0;
+    Message message;
+    message.content.topic = "plant//state";
+    message.content.payload = input;
+    Fields fields(message, "s");
+    const Result<Value> value = parsed->evaluate(fields);
+    std::string joined;
+    const Status expanded = parsed->expand(
+        fields, joined, [](std::string& out, const Value& each) { out += each.text; });
+    if (value.ok() != expanded.ok()) std::abort();
+    if (!value) return 0;
+    if (value->text != joined) std::abort();
+    if (mqtt::valid_utf8_payload(joined) == (value->kind == Value::Kind::Bytes)) std::abort();
+    if (value->kind != Value::Kind::Json) return 0;
+    Message serialized;
+    serialized.content.payload = joined;
+    const Result<Value> again = Fields(serialized, "s").json("");
+    if (!again || again->text != joined) std::abort();
+    return 0;
+}

@@ -1,0 +1,89 @@
+#!/usr/bin/python3
+"""Connectors in the configuration file and in --set: checks, the start and reloads."""
+
+import os
+import socket
+import tempfile
+import unittest
+
+from lib.broker import command_line
+from lib.case import quorate_only
+from lib.connectors import Standalone, manual_example
+from lib.wait import wait_until
+
+HOOK = """log: {{level: info}}
+connectors:
+  hook:
+    from: plant/#
+    where: ${{json:/t}} > 20
+    queue: {{bytes: {size}}}
+    http: {{url: "http://127.0.0.1:{port}/"}}
+"""
+
+
+@quorate_only
+class ConnectorConfig(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.file = os.path.join(self.folder, "quorate.yaml")
+        # A far side that is down: the port is ours, and nobody listens.
+        self.far_side = self.enterContext(socket.socket())
+        self.far_side.bind(("127.0.0.1", 0))
+
+    def write(self, text):
+        with open(self.file, "w", encoding="utf-8") as out:
+            out.write(text)
+
+    def write_hook(self, size):
+        self.write(HOOK.format(size=size, port=self.far_side.getsockname()[1]))
+
+    def run_quorate(self, *arguments):
+        done = command_line("--config", self.file, "--set", "listeners=[tcp://127.0.0.1:0]",
+                            *arguments, cwd=self.folder)
+        return done.returncode, done.stdout
+
+    def test_the_example_of_the_manual_passes_the_check(self):
+        self.write(manual_example("connectors/templates.md"))
+        self.assertEqual(self.run_quorate("--check-config"), (0, "configuration ok\n"))
+
+    def test_a_wrong_definition_refuses_the_check_and_the_start(self):
+        self.write_hook("plenty")
+        for arguments in (["--check-config"], []):
+            code, output = self.run_quorate(*arguments)
+            self.assertEqual(code, 2)
+            self.assertTrue(output.startswith(
+                f"{self.file}:6: connector hook: queue.bytes: expected a size"), output)
+        self.assertEqual(os.listdir(self.folder), ["quorate.yaml"])
+
+    def test_set_replaces_the_connectors_of_the_file(self):
+        self.write_hook("plenty")
+        self.assertEqual(self.run_quorate("--check-config", "--set", "connectors={}")[0], 0)
+        self.assertEqual(
+            self.run_quorate("--check-config", "--set", "connectors={oven: {opcua: {}}}"),
+            (2, "--set connectors: connector oven: OPC UA (opcua) is not supported\n"))
+
+    def test_a_reload_applies_a_change_and_keeps_the_connectors_after_a_mistake(self):
+        self.write_hook("1MiB")
+        node = Standalone(1, {})
+        node.arguments += ["--config", self.file]
+        self.addCleanup(node.stop)
+        node.start()
+
+        def await_limit(size):
+            wait_until(lambda: node.metric("quorate_connector_queue_limit_bytes",
+                                           connector="hook") == size, f"a limit of {size} bytes")
+
+        await_limit(1 << 20)
+        self.write_hook("2MiB")
+        code, out, err = node.ctl("config", "reload")
+        self.assertEqual(code, 0, out + err)
+        await_limit(2 << 20)
+        self.write_hook("plenty")
+        code, out, err = node.ctl("config", "reload")
+        self.assertNotEqual(code, 0)
+        self.assertIn("quorate.yaml:6: connector hook: queue.bytes", out + err)
+        self.assertIn("2MiB", node.ctl("connector", "show", "hook")[1])
+
+
+if __name__ == "__main__":
+    unittest.main()
