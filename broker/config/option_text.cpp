@@ -84,6 +84,12 @@ when a new value takes effect: on SIGHUP, at the next start, or only when the da
 created.
 )";
 
+constexpr std::string_view kConnectorsSection = R"(
+## connectors
+
+Connector definitions by name, which change with SIGHUP. See [Connectors](../connectors.md).
+)";
+
 struct ListenerKey {
     std::string_view key;
     std::string_view type;
@@ -271,6 +277,7 @@ std::string reference_page() {
                            row.text);
         if (here == "listeners") out += listener_keys_text();
     }
+    out += kConnectorsSection;
     return out;
 }
 

@@ -40,4 +40,7 @@ listeners:
 #log:
 #  file: /var/log/quorate/quorate.log
 
+# For MQTT bridges, PostgreSQL, Kafka, HTTP and Modbus, see
+# /usr/share/doc/quorate/docs/connectors.md
+
 # For three or more nodes, see /usr/share/doc/quorate/docs/cluster.md
