@@ -497,3 +497,82 @@ groups:
       > 0
     labels:
       severity: warning
+- name: quorate-connectors
+  rules:
+  - alert: QuorateConnectorNotRunning
+    annotations:
+      description: None of its nodes is serving, or its session cannot be opened. Run quoratectl connector
+        show.
+      summary: Connector {{ $labels.connector }} has a partition that no node runs
+    expr: max by (namespace, connector) (quorate_connector_partitions{namespace="quorate",job="quorate-nodes"})
+      > (sum by (namespace, connector) (quorate_connector_state{namespace="quorate",job="quorate-nodes",state!="starting"})
+      or 0 * max by (namespace, connector) (quorate_connector_partitions{namespace="quorate",job="quorate-nodes"}))
+    for: 2m
+    labels:
+      severity: critical
+  - alert: QuorateConnectorRetrying
+    annotations:
+      description: Its far side is down or refuses it. Messages are queued. quoratectl connector list
+        shows the last error.
+      summary: Connector {{ $labels.connector }} has been failing for 10 minutes
+    expr: max by (namespace, connector) (quorate_connector_state{namespace="quorate",job="quorate-nodes",state=~"connecting|retrying"})
+      == 1
+    for: 10m
+    labels:
+      severity: warning
+  - alert: QuorateConnectorBehind
+    annotations:
+      description: The connector is paused or failing, or its far side is slower than the publishers.
+      summary: The oldest message of connector {{ $labels.connector }} has waited {{ $value | humanizeDuration
+        }}
+    expr: max by (namespace, connector) (quorate_connector_oldest_queued_seconds{namespace="quorate",job="quorate-nodes"})
+      > 1800
+    for: 5m
+    labels:
+      severity: warning
+  - alert: QuorateConnectorQueueFilling
+    annotations:
+      description: At its limit it drops or refuses messages.
+      summary: The queue of connector {{ $labels.connector }} is {{ $value | humanizePercentage }} full
+    expr: max by (namespace, connector) (quorate_connector_queued_bytes{namespace="quorate",job="quorate-nodes"}
+      / quorate_connector_queue_limit_bytes{namespace="quorate",job="quorate-nodes"} > 0.8 or quorate_connector_queued_messages{namespace="quorate",job="quorate-nodes"}
+      / quorate_connector_queue_limit_messages{namespace="quorate",job="quorate-nodes"} > 0.8)
+    for: 2m
+    labels:
+      severity: warning
+  - alert: QuorateConnectorQueueDrops
+    annotations:
+      description: They will not reach the far side.
+      summary: The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize
+        }} messages
+    expr: sum by (namespace, connector) (increase(quorate_connector_queue_dropped_total{namespace="quorate",job="quorate-nodes"}[10m]))
+      > 0
+    labels:
+      severity: critical
+  - alert: QuorateConnectorDrops
+    annotations:
+      description: They were QoS 0 during a pause or an outage, or the broker refused them.
+      summary: Connector {{ $labels.connector }} could not pass on {{ $value | humanize }} messages
+    expr: sum by (namespace, connector) (increase(quorate_connector_dropped_total{namespace="quorate",job="quorate-nodes"}[10m]))
+      > 0
+    labels:
+      severity: warning
+  - alert: QuorateConnectorDeadLetters
+    annotations:
+      description: The far side rejected them, or they did not fit a template. Only subscribers of that
+        topic keep them.
+      summary: Connector {{ $labels.connector }} sent {{ $value | humanize }} messages to its dead-letter
+        topic
+    expr: sum by (namespace, connector) (increase(quorate_connector_dead_letters_total{namespace="quorate",job="quorate-nodes"}[10m]))
+      > 0
+    labels:
+      severity: warning
+  - alert: QuorateConnectorSessionLost
+    annotations:
+      description: Messages that waited there for the bridge are lost, and QoS 2 messages in flight may
+        be lost or repeated.
+      summary: The remote broker lost the session of bridge {{ $labels.connector }}
+    expr: sum by (namespace, connector) (increase(quorate_connector_remote_sessions_lost_total{namespace="quorate",job="quorate-nodes"}[1h]))
+      > 0
+    labels:
+      severity: warning

@@ -10,6 +10,7 @@ import tempfile
 import unittest
 
 import chart
+from lib.connectors import metrics_with_a_connector
 from lib.nodes import Nodes
 
 METRIC = re.compile(r"\b(?:quorate|process)_[a-z_]+\b")
@@ -70,7 +71,7 @@ class Dashboards(chart.ChartCase):
     def test_every_metric_and_label_exists_in_a_live_scrape(self):
         nodes = Nodes(3)
         self.addCleanup(nodes.stop)
-        page = nodes.start()[0].http("/metrics")[1]
+        page = metrics_with_a_connector(nodes.start(), nodes[0].home)
         labels = {}
         for name, inner in re.findall(r"^(\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', inner))

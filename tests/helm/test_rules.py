@@ -35,7 +35,24 @@ def observed(name, seconds, a_minute=600, **labels):
 
 ALLOWED = 'kube_poddisruptionbudget_status_pod_disruptions_allowed{poddisruptionbudget="quorate"}'
 BUDGET_USED = 'quorate_queue_budget_used_bytes{budget="index"}'
+
+
+def of_connector(name, **labels):
+    inner = "".join(f',{key}="{value}"' for key, value in labels.items())
+    return f'quorate_connector_{name}{{connector="c",partition="0"{inner}}}'
+
+
+RUNNING, RETRYING = of_connector("state", state="running"), of_connector("state", state="retrying")
 HEALTHY = {
+    # Each pod runs one partition. An outage of five minutes is ordinary.
+    'quorate_connector_partitions{connector="c"}': level(3),
+    RUNNING: "1x5 0x4 1x100", RETRYING: "0x5 1x4 0x100",
+    of_connector("state", state="starting"): level(0),
+    of_connector("oldest_queued_seconds"): level(300),
+    of_connector("queued_bytes"): level(7e8), of_connector("queue_limit_bytes"): level(1e9),
+    of_connector("queued_messages"): level(7e5), of_connector("queue_limit_messages"): level(1e6),
+    **{of_connector(f"{name}_total"): level(4)
+       for name in ("queue_dropped", "dropped", "dead_letters", "remote_sessions_lost")},
     # Five minutes of pacing are ordinary.
     "quorate_publish_paced_total": "0+600x5 3000x100", "quorate_evictions_total": level(2),
     BUDGET_USED: level(7e7), 'quorate_queue_budget_limit_bytes{budget="index"}': level(1e8),
@@ -153,6 +170,15 @@ FAULTS = (
      {"quorate_tls_certificate_expiry_timestamp_seconds": level(2 * 86400)}, 15),
     ("QuorateReloadFailed", {'quorate_config_reload_total{result="failed"}': "0x10 1x100"}, 12),
     ("QuorateErrorsLogged", {'quorate_log_messages_total{level="error"}': "0x10 1x100"}, 12),
+    ("QuorateConnectorNotRunning",
+     {RUNNING: level(0), of_connector("state", state="starting"): "0x10 1x100"}, 15),
+    ("QuorateConnectorRetrying", {RUNNING: level(0), RETRYING: level(1)}, 15),
+    ("QuorateConnectorBehind", {of_connector("oldest_queued_seconds"): level(2000)}, 10),
+    ("QuorateConnectorQueueFilling", {of_connector("queued_bytes"): level(9e8)}, 5),
+    ("QuorateConnectorQueueDrops", {of_connector("queue_dropped_total"): "4x10 9x100"}, 12),
+    ("QuorateConnectorDrops", {of_connector("dropped_total"): "4x10 9x100"}, 12),
+    ("QuorateConnectorDeadLetters", {of_connector("dead_letters_total"): "4x10 5x100"}, 12),
+    ("QuorateConnectorSessionLost", {of_connector("remote_sessions_lost_total"): "4x10 5x100"}, 12),
 )
 
 
@@ -227,6 +253,14 @@ class Rules(chart.ChartCase):
                 ("QuorateShardsWithoutLeader", {"*quorate_raft_leaderless_groups": "0x10 4x100"})):
             with self.subTest(alert=name):
                 self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 13)])[1])
+
+    def test_a_connector_that_never_ran_and_a_queue_of_small_messages_fire(self):
+        for name, fault in (
+                ("QuorateConnectorNotRunning",
+                 {'*quorate_connector_partitions{connector="new"}': level(1)}),
+                ("QuorateConnectorQueueFilling", {of_connector("queued_messages"): level(9e5)})):
+            with self.subTest(alert=name):
+                self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 5)])[1])
 
     def test_each_has_a_section_in_the_runbook(self):
         with open(os.path.join(chart.ROOT, "docs", "runbook.md"), encoding="utf-8") as text:

@@ -8,6 +8,7 @@ import unittest
 
 from lib.broker import ROOT
 from lib.cluster_case import ClusterCase
+from lib.connectors import metrics_with_a_connector
 from lib.wait import wait_until
 
 PAGES = ("/metrics", "/metrics/groups")
@@ -66,7 +67,9 @@ class Serving(MetricsCase):
             self.assertEqual((done.returncode, done.stderr), (0, ""))
 
     def test_what_the_guide_names_is_exported(self):
-        text = "".join(self.nodes[0].http(path)[1] for path in PAGES)
+        text = metrics_with_a_connector(self.nodes, self.nodes[0].home)
+        self.addCleanup(self.nodes[0].ctl, "connector", "remove", "idle", "--yes")
+        text += self.nodes[0].http(PAGES[1])[1]
         with open(REFERENCE, encoding="utf-8") as guide:
             named = set(re.findall(r"`([a-z]+_[a-z_]+)[`{]", guide.read())) - {"request_id"}
         self.assertGreater(len(named), 30)

@@ -256,7 +256,10 @@ LocalStatus Manager::status() const {
 
 std::string Manager::metrics_page() const {
     const std::lock_guard lock(mutex_);
-    return metrics_text({runs(), queues_});
+    LocalStatus local{runs(), queues_};
+    for (const auto& [name, stored] : *connectors_)
+        local.partitions[name] = stored.record.partitions;
+    return metrics_text(local);
 }
 
 }  // namespace quorate::broker::connector

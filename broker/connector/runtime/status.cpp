@@ -84,6 +84,10 @@ const char* to_string(RunState state) {
 
 std::string metrics_text(const LocalStatus& status) {
     Families out;
+    if (!status.partitions.empty())
+        out.begin("quorate_connector_partitions", "Partitions in the connector's definition.");
+    for (const auto& [name, partitions] : status.partitions)
+        out.add({{"connector", name}}, partitions);
     if (!status.runs.empty()) add_runs(out, status.runs);
     if (!status.queues.empty()) add_queues(out, status.queues);
     return out.take();

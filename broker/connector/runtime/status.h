@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,7 @@ struct QueueStatus {
 struct LocalStatus {
     std::vector<RunStatus> runs;
     std::vector<QueueStatus> queues;
+    std::map<std::string, uint32_t> partitions{};  // of every stored connector; for the metrics
 };
 
 // Prometheus text; empty without connectors.

@@ -481,3 +481,77 @@
           unit: "Bps"
           legend: '{{dir}}'
           query: 'sum by (dir) (rate(quorate_raft_snapshot_bytes_total{SELF}[$__rate_interval]))'
+- name: connectors
+  title: Connectors
+  about: "State, backlog and losses of bridges, sinks and gateways."
+  rows:
+    - title: State
+      panels:
+        - title: Partitions by state
+          about: "Partitions of each connector in each state."
+          unit: "short"
+          legend: '{{connector}} {{state}}'
+          query: 'sum by (connector, state) (quorate_connector_state{SELF}) > 0'
+        - title: Partitions without a node
+          about: "Partitions whose session no node holds. Their queues go on filling."
+          unit: "short"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (1 - quorate_connector_attached{SELF})'
+        - title: Retries
+          about: "Failed attempts to connect or to write."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_retries_total{SELF}[$__rate_interval]))'
+    - title: Traffic
+      panels:
+        - title: Sent
+          about: "Messages that the far side has confirmed."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_sent_total{SELF}[$__rate_interval]))'
+        - title: Received
+          about: "Messages from the far side that the broker accepted."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_received_total{SELF}[$__rate_interval]))'
+        - title: Filtered
+          about: "Messages skipped by a condition or by loop prevention."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_filtered_total{SELF}[$__rate_interval]))'
+    - title: Backlog
+      panels:
+        - title: Lag
+          about: "Messages that wait for the far side."
+          unit: "short"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (quorate_connector_queued_messages{SELF})'
+        - title: Age
+          about: "Age of the oldest queued message."
+          unit: "s"
+          legend: '{{connector}}'
+          query: 'max by (connector) (quorate_connector_oldest_queued_seconds{SELF})'
+        - title: Queue fill
+          about: "Share of its limits that the fullest partition uses."
+          unit: "percentunit"
+          queries:
+            '{{connector}} bytes': 'max by (connector) (quorate_connector_queued_bytes{SELF} / quorate_connector_queue_limit_bytes{SELF})'
+            '{{connector}} messages': 'max by (connector) (quorate_connector_queued_messages{SELF} / quorate_connector_queue_limit_messages{SELF})'
+    - title: Losses
+      panels:
+        - title: Dropped
+          about: "Messages that a full queue dropped or refused, and messages that the connector could not pass on."
+          unit: "ops"
+          queries:
+            '{{connector}} queue full': 'sum by (connector) (rate(quorate_connector_queue_dropped_total{SELF}[$__rate_interval]))'
+            '{{connector}} not passed on': 'sum by (connector) (rate(quorate_connector_dropped_total{SELF}[$__rate_interval]))'
+        - title: Dead letters
+          about: "Rejected messages sent to the dead-letter topic."
+          unit: "ops"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (rate(quorate_connector_dead_letters_total{SELF}[$__rate_interval]))'
+        - title: Remote sessions lost
+          about: "Times in the last hour that a remote broker had lost a bridge's session."
+          unit: "short"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (increase(quorate_connector_remote_sessions_lost_total{SELF}[1h]))'

@@ -466,3 +466,73 @@
       annotations:
         summary: "Node {{ $labels.pod }} logged errors"
         description: "Errors need an operator's attention. Read the pod's log."
+- name: quorate-connectors
+  rules:
+    - alert: QuorateConnectorNotRunning
+      expr: >-
+        max by (namespace, connector) (quorate_connector_partitions{SELF}) > (sum by (namespace,
+        connector) (quorate_connector_state{SELF,state!="starting"}) or 0 * max by (namespace,
+        connector) (quorate_connector_partitions{SELF}))
+      for: 2m
+      labels: {severity: critical}
+      annotations:
+        summary: "Connector {{ $labels.connector }} has a partition that no node runs"
+        description: "None of its nodes is serving, or its session cannot be opened. Run quoratectl connector show."
+    - alert: QuorateConnectorRetrying
+      expr: >-
+        max by (namespace, connector) (quorate_connector_state{SELF,state=~"connecting|retrying"})
+        == 1
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "Connector {{ $labels.connector }} has been failing for 10 minutes"
+        description: "Its far side is down or refuses it. Messages are queued. quoratectl connector list shows the last error."
+    - alert: QuorateConnectorBehind
+      expr: >-
+        max by (namespace, connector) (quorate_connector_oldest_queued_seconds{SELF}) > 1800
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The oldest message of connector {{ $labels.connector }} has waited {{ $value | humanizeDuration }}"
+        description: "The connector is paused or failing, or its far side is slower than the publishers."
+    - alert: QuorateConnectorQueueFilling
+      expr: >-
+        max by (namespace, connector) (quorate_connector_queued_bytes{SELF} /
+        quorate_connector_queue_limit_bytes{SELF} > 0.8 or quorate_connector_queued_messages{SELF} /
+        quorate_connector_queue_limit_messages{SELF} > 0.8)
+      for: 2m
+      labels: {severity: warning}
+      annotations:
+        summary: "The queue of connector {{ $labels.connector }} is {{ $value | humanizePercentage }} full"
+        description: "At its limit it drops or refuses messages."
+    - alert: QuorateConnectorQueueDrops
+      expr: >-
+        sum by (namespace, connector) (increase(quorate_connector_queue_dropped_total{SELF}[10m]))
+        > 0
+      labels: {severity: critical}
+      annotations:
+        summary: "The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize }} messages"
+        description: "They will not reach the far side."
+    - alert: QuorateConnectorDrops
+      expr: >-
+        sum by (namespace, connector) (increase(quorate_connector_dropped_total{SELF}[10m])) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "Connector {{ $labels.connector }} could not pass on {{ $value | humanize }} messages"
+        description: "They were QoS 0 during a pause or an outage, or the broker refused them."
+    - alert: QuorateConnectorDeadLetters
+      expr: >-
+        sum by (namespace, connector) (increase(quorate_connector_dead_letters_total{SELF}[10m]))
+        > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "Connector {{ $labels.connector }} sent {{ $value | humanize }} messages to its dead-letter topic"
+        description: "The far side rejected them, or they did not fit a template. Only subscribers of that topic keep them."
+    - alert: QuorateConnectorSessionLost
+      expr: >-
+        sum by (namespace, connector)
+        (increase(quorate_connector_remote_sessions_lost_total{SELF}[1h])) > 0
+      labels: {severity: warning}
+      annotations:
+        summary: "The remote broker lost the session of bridge {{ $labels.connector }}"
+        description: "Messages that waited there for the bridge are lost, and QoS 2 messages in flight may be lost or repeated."

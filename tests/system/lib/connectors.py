@@ -16,6 +16,7 @@ from lib.case import quorate_only
 from lib.client import Closed
 from lib.nodes import MOVE_DEADLINE, Node, Nodes
 from lib.partition import Partition
+from lib.ports import free_port
 from lib.wait import let_pass, wait_until
 
 # The manual's figures come from QUORATE_OUTAGE_SECONDS=60 and QUORATE_MOVE_SECONDS=5.
@@ -27,6 +28,23 @@ def manual_example(page, number=0):
     """The text of a YAML block of docs/PAGE that begins with `connectors:`."""
     with open(os.path.join(ROOT, "docs", page), encoding="utf-8") as text:
         return re.findall(r"^```yaml\n(connectors:.*?)^```", text.read(), re.S | re.M)[number]
+
+
+def metrics_with_a_connector(nodes, folder):
+    """The /metrics pages of all nodes as one text, with the series that only a connector has."""
+    path = os.path.join(folder, "connectors.yaml")
+    with open(path, "w", encoding="utf-8") as out:
+        json.dump({"connectors": {"idle": {
+            "from": "idle", "queue": {"bytes": "1MiB"},
+            "http": {"url": f"http://127.0.0.1:{free_port()}/", "format": "json"}}}}, out)
+    code, _, errors = nodes[0].ctl("connector", "put", path)
+    if code:
+        raise AssertionError(f"exit code {code}: {errors}")
+
+    def pages():
+        text = "".join(node.http("/metrics")[1] for node in nodes)
+        return text if "quorate_connector_queued_bytes{" in text else None
+    return wait_until(pages, "the connector's queue is reported")
 
 
 class Standalone(Node):
@@ -47,10 +65,15 @@ class ConnectorCase(unittest.TestCase):
     maxDiff = None
 
     @classmethod
+    def prepare(cls, node):
+        """Called before the node's first start."""
+
+    @classmethod
     def make_nodes(cls, clean_up):
         if cls.count == 1:
             node = Standalone(1, cls.options)
             clean_up(node.stop)
+            cls.prepare(node)
             node.start()
             return [node], None
         nodes = Nodes(cls.count, {"cluster.shards": 4, "node.workers": 1, **cls.options})
@@ -58,6 +81,8 @@ class ConnectorCase(unittest.TestCase):
         if partition:
             clean_up(partition.stop)
         clean_up(nodes.stop)
+        for node in nodes:
+            cls.prepare(node)
         return nodes.start(), partition
 
     @classmethod
