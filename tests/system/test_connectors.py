@@ -1,0 +1,31 @@
+#!/usr/bin/python3
+"""The mechanism and the commands of connectors, on one node."""
+
+import unittest
+
+from lib.connector_cases import CONFLICT, Mechanism
+from lib.connectors import ConnectorCase, Standalone
+
+
+class OneNode(Mechanism, ConnectorCase):
+    def test_a_connector_of_the_file_has_subscribed_at_the_ready_line(self):
+        node = Standalone(1, {})
+        self.addCleanup(node.stop)
+        self.prepare(node)
+        self.configure(node, {self.name: self.sink()})
+        self.client(node=node.start()).publish(f"{self.name}/t", b"0", 1)
+        self.assertEqual(self.hook.await_records(1)[0]["payload"], 0)
+        self.assertEqual(node.terminate(), 0)
+
+    def test_a_lower_feature_level_refuses_them(self):
+        node = Standalone(1, {})
+        node.arguments += ["--set", "cluster.feature_level=6"]
+        self.addCleanup(node.stop)
+        self.nodes = [node.start()]
+        code, _, err = self.try_put({self.name: self.sink()})
+        self.assertEqual((code, "feature level 6" in err), (CONFLICT, True), err)
+        self.assertEqual(self.asked("list")["connectors"], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
