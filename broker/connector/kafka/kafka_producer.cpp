@@ -1,0 +1,223 @@
+#include "broker/connector/kafka/kafka_producer.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <condition_variable>
+#include <future>
+#include <mutex>
+#include <thread>
+
+#include <librdkafka/rdkafka.h>
+
+namespace quorate::broker::connector {
+namespace {
+
+using KafkaErrorText = std::array<char, 512>;
+
+KafkaProducer::Report kafka_report(std::size_t index, rd_kafka_resp_err_t code) {
+    using enum KafkaProducer::Outcome;
+    switch (code) {
+        case RD_KAFKA_RESP_ERR_NO_ERROR:
+            return {index, Stored};
+        case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
+        case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
+        case RD_KAFKA_RESP_ERR_INVALID_RECORD:
+        case RD_KAFKA_RESP_ERR_INVALID_MSG:
+        case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
+            return {index, BadRecord, rd_kafka_err2str(code)};
+        case RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC:
+        case RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART:
+        case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
+        case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
+            return {index, BadTopic, rd_kafka_err2str(code)};
+        default:
+            return {index, Failed, rd_kafka_err2str(code)};
+    }
+}
+
+std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(rd_kafka_t* handle,
+                                                            rd_kafka_topic_t* topic, int limit_ms) {
+    const rd_kafka_metadata_t* answer = nullptr;
+    if (rd_kafka_metadata(handle, 0, topic, &answer, limit_ms) != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return std::nullopt;
+    KafkaProducer::Metadata out;
+    out.brokers = answer->broker_cnt;
+    if (topic != nullptr && answer->topic_cnt > 0) {
+        const rd_kafka_resp_err_t code = answer->topics->err;
+        out.partitions = answer->topics->partition_cnt;
+        out.topic_missing = code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        if (kafka_report(0, code).outcome == KafkaProducer::Outcome::BadTopic)
+            out.topic_error = rd_kafka_err2str(code);
+    }
+    rd_kafka_metadata_destroy(answer);
+    return out;
+}
+
+}  // namespace
+
+// Also used by librdkafka's background thread and by two detached threads, which make the calls
+// that cannot be interrupted.
+struct KafkaProducer::Shared {
+    Shared() = default;
+    Shared(const Shared&) = delete;
+    Shared& operator=(const Shared&) = delete;
+    ~Shared() {
+        if (handle != nullptr) rd_kafka_destroy(handle);
+    }
+
+    static void on_event(rd_kafka_t* source, rd_kafka_event_t* event, void* self) noexcept {
+        auto& shared = *static_cast<Shared*>(self);
+        if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR) shared.on_reports(event);
+        if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_ERROR) shared.on_error(source, event);
+        rd_kafka_event_destroy(event);
+    }
+
+    void on_reports(rd_kafka_event_t* event) {
+        const std::lock_guard lock(mutex);
+        while (const rd_kafka_message_t* const record = rd_kafka_event_message_next(event)) {
+            reports.push_back(
+                kafka_report(reinterpret_cast<std::uintptr_t>(record->_private), record->err));
+        }
+        if (!reports.empty() && reports.back().outcome == Outcome::Stored && !trouble.fatal)
+            trouble = {};
+    }
+
+    void on_error(rd_kafka_t* source, rd_kafka_event_t* event) {
+        const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+        const bool all_down = code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN;
+        KafkaErrorText text{};
+        const bool fatal =
+            rd_kafka_fatal_error(source, text.data(), text.size()) != RD_KAFKA_RESP_ERR_NO_ERROR;
+        const std::lock_guard lock(mutex);
+        trouble.fatal = fatal;
+        trouble.all_down = trouble.all_down || all_down;
+        trouble.refused = trouble.refused || code == RD_KAFKA_RESP_ERR__AUTHENTICATION ||
+                          code == RD_KAFKA_RESP_ERR__SSL;
+        if (fatal) {
+            trouble.cause = std::string("fatal producer error: ") + text.data();
+        } else if (!all_down || trouble.cause.empty()) {  // the error before it says why
+            trouble.cause = rd_kafka_event_error_string(event);
+        }
+    }
+
+    void find_metadata(const std::string& name) {
+        constexpr int kLimitMsMax = 4000;
+        rd_kafka_topic_t* const topic =
+            name.empty() ? nullptr : rd_kafka_topic_new(handle, name.c_str(), nullptr);
+        std::optional<Metadata> found;
+        // Short limits at first, so that an abandoned producer soon stops connecting.
+        for (int limit = 500; !found && !abandoned; limit = std::min(2 * limit, kLimitMsMax)) {
+            found = fetch_kafka_metadata(handle, topic, limit);
+            if (!found) std::this_thread::sleep_for(std::chrono::milliseconds(50));
+        }
+        if (topic != nullptr) rd_kafka_topic_destroy(topic);
+        const std::lock_guard lock(mutex);
+        metadata = std::move(found);
+        answered.notify_all();
+    }
+
+    rd_kafka_t* handle = nullptr;
+    std::atomic<bool> abandoned{false};
+    std::mutex mutex;
+    std::condition_variable answered;
+    std::optional<Metadata> metadata;
+    std::vector<Report> reports;
+    Trouble trouble;
+};
+
+KafkaProducer::KafkaProducer() : shared_(std::make_shared<Shared>()) {}
+
+KafkaProducer::~KafkaProducer() {
+    if (shared_->handle == nullptr) return;
+    shared_->abandoned = true;
+    rd_kafka_purge(shared_->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT |
+                                        RD_KAFKA_PURGE_F_NON_BLOCKING);
+    // rd_kafka_destroy() waits for threads that may be in a DNS lookup.
+    std::promise<void> released;
+    const std::future<void> done = released.get_future();
+    std::thread([shared = std::move(shared_), promise = std::move(released)]() mutable {
+        shared.reset();
+        promise.set_value();
+    }).detach();
+    (void)done.wait_for(std::chrono::milliseconds(500));
+}
+
+Status KafkaProducer::open(const Properties& properties) {
+    KafkaErrorText text{};
+    rd_kafka_conf_t* const conf = rd_kafka_conf_new();
+    // What matters arrives as error events; the default logger writes to standard error.
+    rd_kafka_conf_set_log_cb(conf, [](const rd_kafka_t*, int, const char*, const char*) {});
+    rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR);
+    rd_kafka_conf_set_background_event_cb(conf, &Shared::on_event);
+    rd_kafka_conf_set_opaque(conf, shared_.get());
+    const bool accepted = std::ranges::all_of(properties, [&](const auto& each) {
+        return rd_kafka_conf_set(conf, each.first.c_str(), each.second.c_str(), text.data(),
+                                 text.size()) == RD_KAFKA_CONF_OK;
+    });
+    if (accepted) shared_->handle = rd_kafka_new(RD_KAFKA_PRODUCER, conf, text.data(), text.size());
+    if (shared_->handle == nullptr) {
+        rd_kafka_conf_destroy(conf);
+        return Error{ErrorCode::Unavailable, std::string("cannot make a producer: ") + text.data()};
+    }
+    // Nobody polls an idle producer, so its error events would pile up in the main queue.
+    rd_kafka_queue_t* const events = rd_kafka_queue_get_main(shared_->handle);
+    rd_kafka_queue_t* const background = rd_kafka_queue_get_background(shared_->handle);
+    rd_kafka_queue_forward(events, background);
+    rd_kafka_queue_destroy(background);
+    rd_kafka_queue_destroy(events);
+    return {};
+}
+
+void KafkaProducer::request_metadata(const std::string& topic) {
+    std::thread([shared = shared_, topic] { shared->find_metadata(topic); }).detach();
+}
+
+std::optional<KafkaProducer::Metadata> KafkaProducer::await_metadata(
+    std::chrono::milliseconds limit) {
+    std::unique_lock lock(shared_->mutex);
+    shared_->answered.wait_for(lock, limit, [this] { return shared_->metadata.has_value(); });
+    return shared_->metadata;
+}
+
+std::optional<KafkaProducer::Report> KafkaProducer::produce(const KafkaRecord& record,
+                                                            std::size_t index) {
+    rd_kafka_headers_t* const headers = rd_kafka_headers_new(record.headers.size());
+    for (const auto& [name, value] : record.headers) {
+        rd_kafka_header_add(headers, name.data(), static_cast<ssize_t>(name.size()), value.data(),
+                            static_cast<ssize_t>(value.size()));
+    }
+    // The macros for these arguments are not C++.
+    const rd_kafka_resp_err_t code = rd_kafka_producev(
+        shared_->handle, RD_KAFKA_VTYPE_TOPIC, record.topic.c_str(), RD_KAFKA_VTYPE_MSGFLAGS,
+        RD_KAFKA_MSG_F_COPY, RD_KAFKA_VTYPE_KEY, record.key ? record.key->data() : nullptr,
+        record.key ? record.key->size() : std::size_t{0}, RD_KAFKA_VTYPE_VALUE, record.value.data(),
+        record.value.size(), RD_KAFKA_VTYPE_TIMESTAMP, record.timestamp_ms, RD_KAFKA_VTYPE_HEADERS,
+        headers, RD_KAFKA_VTYPE_OPAQUE,
+        reinterpret_cast<void*>(index),  // NOLINT(performance-no-int-to-ptr)
+        RD_KAFKA_VTYPE_END);
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return std::nullopt;
+    rd_kafka_headers_destroy(headers);
+    return kafka_report(index, code);
+}
+
+bool KafkaProducer::flush(std::chrono::milliseconds limit) {
+    return rd_kafka_flush(shared_->handle, static_cast<int>(limit.count())) ==
+           RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+void KafkaProducer::purge_unsent() {
+    rd_kafka_purge(shared_->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_NON_BLOCKING);
+}
+
+std::vector<KafkaProducer::Report> KafkaProducer::take_reports() {
+    const std::lock_guard lock(shared_->mutex);
+    return std::exchange(shared_->reports, {});
+}
+
+KafkaProducer::Trouble KafkaProducer::trouble() const {
+    const std::lock_guard lock(shared_->mutex);
+    return shared_->trouble;
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,99 @@
+#include "broker/connector/kafka/kafka_settings.h"
+
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <string_view>
+
+namespace quorate::broker::connector {
+namespace {
+
+// Strict, since librdkafka would take a comma for a list and a prefix for a security protocol.
+bool is_kafka_address(std::string_view text) {
+    constexpr std::string_view kNameCharacters =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    const std::size_t colon = text.rfind(':');
+    if (colon == std::string_view::npos || colon == 0) return false;
+    const char* const end = text.data() + text.size();
+    uint16_t port = 0;
+    if (std::from_chars(text.data() + colon + 1, end, port).ptr != end || port == 0) return false;
+    const std::string_view host = text.substr(0, colon);
+    if (host.size() > 2 && host.starts_with('[') && host.ends_with(']'))
+        return host.find_first_not_of("0123456789abcdefABCDEF:.", 1) == host.size() - 1;
+    return host.find_first_not_of(kNameCharacters) == std::string_view::npos;
+}
+
+std::string read_kafka_brokers(Section& kafka) {
+    std::string list;
+    for (const std::string& address : kafka.texts("brokers")) {
+        if (!is_kafka_address(address))
+            kafka.fail("brokers", "brokers takes addresses as HOST:PORT, such as kafka-1:9092");
+        if (!list.empty()) list += ',';
+        list += address;
+    }
+    if (list.empty()) kafka.fail("brokers", "brokers needs at least one HOST:PORT");
+    return list;
+}
+
+void read_kafka_topic(Section& kafka, KafkaSettings& out) {
+    out.format.topic = kafka.templated("topic");
+    Message sample;
+    sample.content.payload = "{}";
+    Fields fields(sample, {});
+    std::string shape;
+    out.format.topic.expand(fields, shape, [](std::string& text, const Value&) { text += 'x'; })
+        .ignore_because("only a payload that is not JSON fails");
+    if (!is_kafka_topic(shape))
+        kafka.fail("topic", "a Kafka topic has up to 249 letters, digits, dots, - and _");
+    if (out.format.topic.constant()) out.fixed_topic = shape;
+    out.create_topics = kafka.flag("create_topics", out.format.topic.constant());
+}
+
+void read_kafka_record(Section& kafka, KafkaRecordFormat& format) {
+    format.key = kafka.templated("key", "${topic}");
+    format.value = kafka.templated("value", "${payload}");
+    if (format.value.empty()) kafka.fail("value", "value must not be empty");
+    Section headers = kafka.section("headers");
+    for (const std::string& name : headers.keys()) {
+        if (name.empty() || name == "quorate-id" || name.starts_with("mqtt-"))
+            headers.fail(name, "a header needs a name other than quorate-id and mqtt-*");
+        format.headers.emplace_back(name, headers.templated(name));
+    }
+    format.receive_time = kafka.choice("timestamp", {"received", "sent"}, 0) == 0;
+    format.request_bytes_max =
+        kafka.size("max_request_size", {4096, uint64_t{32} << 20U}, format.request_bytes_max);
+}
+
+void read_kafka_security(Section& kafka, KafkaSettings& out) {
+    if (kafka.has("tls")) {
+        Section tls = kafka.section("tls");
+        out.tls = read_tls_files(tls);
+    }
+    if (!kafka.has("sasl")) return;
+    constexpr std::array<const char*, 3> kMechanisms{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+    Section sasl = kafka.section("sasl");
+    sasl.refuse_secret("password", "password_file");
+    out.sasl_mechanism =
+        kMechanisms.at(sasl.choice("mechanism", {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}));
+    out.username = sasl.text("username");
+    out.password_file = sasl.text("password_file");
+}
+
+}  // namespace
+
+KafkaSettings read_kafka_settings(Section kafka, const std::string& name) {
+    using namespace std::chrono_literals;
+    constexpr std::array<const char*, 5> kCodecs{"none", "gzip", "snappy", "lz4", "zstd"};
+    KafkaSettings out;
+    out.brokers = read_kafka_brokers(kafka);
+    read_kafka_topic(kafka, out);
+    read_kafka_record(kafka, out.format);
+    out.client_id = kafka.text("client_id", "quorate-" + name);
+    out.compression =
+        kCodecs.at(kafka.choice("compression", {"none", "gzip", "snappy", "lz4", "zstd"}, 0));
+    out.timeout = kafka.duration("timeout", {1000ms, 300'000ms}, out.timeout);
+    read_kafka_security(kafka, out);
+    return out;
+}
+
+}  // namespace quorate::broker::connector
