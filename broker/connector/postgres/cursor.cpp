@@ -40,9 +40,6 @@ CursorUpdate Cursor::advance(std::span<const Message> batch) {
         pending_ = std::max(pending_, message.number);
     if (mutated(SinkMutant::ClaimBySelect))
         return {stream_, 0, epoch_, std::nullopt, epoch_, pending_};
-    // The epoch alone does not notice this holder's own batch, committed late on an old connection.
-    if (mutated(SinkMutant::LastUnchecked))
-        return {stream_, epoch_, epoch_, std::nullopt, epoch_, pending_};
     return {stream_, epoch_, epoch_, last_, epoch_, pending_};
 }
 

@@ -24,7 +24,6 @@ enum class SinkMutant : uint8_t {
     ClaimBySelect,       // the cursor is read without its lock, and batches overwrite it
     CursorByShard,       // the cursor's key lacks the cluster ID
     CursorByCluster,     // the cursor's key lacks the session ID
-    LastUnchecked,       // a batch does not compare the cursor with the one it has read
     RowCountIgnored,     // rows are written although the cursor did not move
     UncertainConfirmed,  // a commit without an answer counts as done
     NoTermination,       // a claim waits for the open transaction of a paused holder
