@@ -5,6 +5,7 @@ set(folders base audit backup mqtt storage link raft lease sessions topics meta 
             steward router net channel access config content queues auth hook tracing admin app inspect ctl bench
             formats connector_definition)
 list(APPEND folders connector_modbus)
+list(APPEND folders connector_postgres connector_sink)
 # Compiles much of cluster once more, with mistakes, whose tests are not about memory.
 if(NOT QUORATE_SANITIZE)
     list(APPEND folders rules)

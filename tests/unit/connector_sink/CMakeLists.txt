@@ -1,0 +1,1 @@
+quorate_test(connector_sink_test SOURCES sink_pump_test.cpp DEPS quorate_connector_sink)
