@@ -11,16 +11,21 @@ image:
 nameOverride: ""
 fullnameOverride: ""
 
-# MQTT listeners. `mqtts` and `wss` need a certificate; see `tls`.
+# Listeners for MQTT, and from `http` on for the publish API. `mqtts`, `wss`, `https` and `grpcs`
+# need a certificate; see `tls`.
 listeners:
   mqtt: {enabled: true, port: 1883, maxConnections: 100000, proxyProtocol: false}
   mqtts: {enabled: false, port: 8883, maxConnections: 100000, proxyProtocol: false}
   ws: {enabled: false, port: 8083, maxConnections: 100000, proxyProtocol: false, path: /mqtt, origins: []}
   wss: {enabled: false, port: 8084, maxConnections: 100000, proxyProtocol: false, path: /mqtt, origins: []}
+  http: {enabled: false, port: 8080, maxConnections: 100000, proxyProtocol: false, origins: []}
+  https: {enabled: false, port: 8443, maxConnections: 100000, proxyProtocol: false, origins: []}
+  grpc: {enabled: false, port: 50051, maxConnections: 100000, proxyProtocol: false}
+  grpcs: {enabled: false, port: 50052, maxConnections: 100000, proxyProtocol: false}
 ipv6: false
 grpcProbes: false
 
-# The certificate for `mqtts` and `wss`.
+# The certificate of the TLS listeners.
 tls:
   secretName: ""
   clientCertificates: none

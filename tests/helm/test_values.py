@@ -31,6 +31,7 @@ BAD = (
     ({"listeners": {"ws": {"enabled": True, "port": 1883}}}, "1883 is already used"),
     ({"listeners": {"ws": {"enabled": True, "path": "mqtt"}}}, "listeners.ws.path"),
     ({"listeners": {"mqtt": {"enabled": False}}}, "listeners: enable at least one"),
+    ({"listeners": {"grpcs": {"enabled": True}}}, "listeners.grpcs: this listener needs a TLS"),
     ({"listeners": {"mqtts": {"enabled": True}}}, "listeners.mqtts: this listener needs a TLS"),
     ({"tls": {"clientCertificates": "yes"}}, "tls.clientCertificates"),
     ({"tls": {"secretName": "My_Secret"}}, "tls.secretName"),

@@ -33,7 +33,7 @@
 {{- end -}}
 
 {{- define "quorate.listeners" -}}
-{{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" -}}
+{{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" "http" "http" "https" "https" "grpc" "grpc" "grpcs" "grpcs" -}}
 {{- $any := ternary "*" "0.0.0.0" .Values.ipv6 -}}
 {{- $out := list -}}
 {{- $taken := list 7400 7401 9641 9642 -}}
@@ -46,7 +46,7 @@
 {{- $url := printf "%s://%s:%d%s" (get $schemes $name) $any (int $listener.port) (default "" $listener.path) -}}
 {{- $each := dict "url" $url "max_connections" (int $listener.maxConnections) "proxy_protocol" $listener.proxyProtocol -}}
 {{- with $listener.origins -}}{{- $_ := set $each "origins" . -}}{{- end -}}
-{{- if has $name (list "mqtts" "wss") -}}
+{{- if has $name (list "mqtts" "wss" "https" "grpcs") -}}
 {{- if not (include "quorate.tlsSecret" $) -}}
 {{- fail (printf "listeners.%s: this listener needs a TLS certificate; set tls.secretName or tls.certManager.issuer" $name) -}}
 {{- end -}}

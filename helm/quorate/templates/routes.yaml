@@ -4,7 +4,7 @@
 {{- if not $listener.enabled }}
 {{- fail (printf "routes.%s: the listener is disabled; set listeners.%s.enabled=true or remove the route" $name $name) }}
 {{- end }}
-{{- if and $route.hostnames (has $name (list "mqtt" "ws")) }}
+{{- if and $route.hostnames (has $name (list "mqtt" "ws" "http" "grpc")) }}
 {{- fail (printf "routes.%s.hostnames: remove this value; a gateway can route by host name only for TLS listeners" $name) }}
 {{- end }}
 {{- $kind := ternary "TCPRoute" "TLSRoute" (empty $route.hostnames) }}

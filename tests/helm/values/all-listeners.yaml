@@ -3,4 +3,8 @@ listeners:
   mqtts: {enabled: true, port: 28883, proxyProtocol: true}
   ws: {enabled: true, path: /}
   wss: {enabled: true, path: /iot/mqtt, origins: ["https://app.example.org"]}
+  http: {enabled: true}
+  https: {enabled: true, origins: ["https://app.example.org"]}
+  grpc: {enabled: true}
+  grpcs: {enabled: true}
 tls: {secretName: listeners}
