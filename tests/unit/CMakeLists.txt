@@ -6,6 +6,7 @@ set(folders base audit backup mqtt storage link raft lease sessions topics meta 
             formats connector_definition)
 list(APPEND folders connector_modbus)
 list(APPEND folders connector_postgres connector_sink)
+list(APPEND folders connector_http connector_kafka)
 # Compiles much of cluster once more, with mistakes, whose tests are not about memory.
 if(NOT QUORATE_SANITIZE)
     list(APPEND folders rules)

@@ -1,0 +1,215 @@
+"""The Kafka sink, against librdkafka's mock cluster."""
+
+import time
+import unittest
+
+from lib import kafka
+from lib.certs import Certificates, make_authority
+from lib.connectors import manual_example
+from lib.sink_case import SinkCase, server_context, tls_files, user_properties
+
+PAGE = "connectors/kafka.md"
+# What Utils.murmur2 of Kafka's Java client returns.
+JAVA_HASHES = {"21": -973932308, "foobar": -790332482, "abc": 479470107,
+               "a-little-bit-long-string": -985981536, "a-little-bit-longer-string": -1486304829}
+
+
+@unittest.skipUnless(kafka.installed(), kafka.MISSING)
+class KafkaCase(SinkCase):
+    kind = "kafka"
+
+    def setUp(self):
+        self.kafka = kafka.MockKafka()
+        self.addCleanup(self.kafka.close)
+        self.kafka.create_topic("t")
+        super().setUp()
+
+    def section(self, far_side=None, **keys):
+        return {"brokers": (far_side or self.kafka).brokers, "topic": "t", **keys}
+
+    def relay(self, **options):
+        relay = kafka.KafkaRelay(self.kafka, **options)
+        self.addCleanup(relay.close)
+        return relay
+
+    def await_values(self, count, topic="t"):
+        return [each.value.decode() for each in self.kafka.await_records(topic, count)]
+
+
+class Records(KafkaCase):
+    def test_the_example_of_the_manual(self):
+        self.kafka.create_topic("plant", 4)
+        self.put(manual_example(PAGE).replace("kafka-1:9092, kafka-2:9092",
+                                              f'"{self.kafka.brokers[0]}"'))
+        began = time.time()
+        self.publish("plant/a", b"\xff\0", props={
+            "content_type": "x/y", "user_property": [("a", "1"), ("a", "2"), ("quorate-id", "no")]})
+        record, = self.kafka.await_records("plant", 1)
+        self.assertEqual((record.key, record.value), (b"plant/a", b"\xff\0"))
+        self.assertTrue(began - 5 < record.timestamp / 1000 < time.time() + 5, record)
+        self.assertRegex(b"=".join(record.headers[0]), rb"^quorate-id=[0-9a-f]{16}-\d+-\d+-\d+$")
+        self.assertEqual(record.headers[1:], [
+            (b"mqtt-topic", b"plant/a"), (b"mqtt-content-type", b"x/y"), (b"a", b"1"), (b"a", b"2"),
+            (b"user-quorate-id", b"no")])
+
+    def test_keys_go_to_the_partitions_of_the_java_client(self):
+        self.kafka.create_topic("keyed", 12)
+        self.define(self.section(topic="keyed", key="${topic[2]}"))
+        for key in JAVA_HASHES:
+            self.publish(f"in/{key}", b"x")
+        records = self.kafka.await_records("keyed", len(JAVA_HASHES))
+        self.assertEqual({each.key.decode(): each.partition for each in records},
+                         {key: (value & 0x7FFFFFFF) % 12 for key, value in JAVA_HASHES.items()})
+
+    def test_each_codec_compresses(self):
+        relay, sizes, value = self.relay(), [], "z" * 10000
+        relay.on_produce = lambda request: sizes.append(len(request))
+        codecs = ["gzip", "snappy", "lz4", "zstd"]
+        for codec in codecs:
+            self.kafka.create_topic(codec)
+        self.put({codec: self.definition(self.section(relay, topic=codec, compression=codec))[
+            self.name] for codec in codecs})
+        self.publish("in/a", value)
+        self.assertEqual([self.await_values(1, codec) for codec in codecs], [[value]] * 4)
+        self.assertLess(max(sizes), 2000)
+
+    def test_a_templated_topic_is_made_valid_or_rejected(self):
+        self.kafka.create_topic("a.b___")
+        self.kafka.set_topic_error("missing", kafka.UNKNOWN_TOPIC)
+        self.kafka.set_topic_error("denied", kafka.TOPIC_AUTHORIZATION_FAILED)
+        dead = self.subscriber("dead")
+        self.define(self.section(topic="${payload}", key=""))
+        rejected = ["..", "x" * 250, "__consumer_offsets", "missing", "denied"]
+        self.publish("in/a", *rejected, "a/b ü")
+        self.assertCountEqual([each.payload.decode() for each in dead.messages(5)], rejected)
+        record, = self.kafka.await_records("a.b___", 1)
+        self.assertEqual((record.key, record.value), (None, "a/b ü".encode()))
+
+
+class Failures(KafkaCase):
+    def test_rejected_records_become_dead_letters_and_the_rest_keeps_its_order(self):
+        def judge(request):
+            if b"invalid" in request or b"too large" in request:
+                self.kafka.fail_produce(
+                    kafka.INVALID_RECORD if b"invalid" in request else kafka.MESSAGE_TOO_LARGE)
+        relay = self.relay()
+        relay.on_produce = judge
+        dead = self.subscriber("dead")
+        self.define(self.section(relay, max_request_size="4KiB"),
+                    batch={"messages": 43, "delay": "60s"})
+        good = [f"{n:0200}" for n in range(40)]
+        bad = ["invalid", "x" * 4096, "too large"]
+        self.publish("in/a", *good[:3], *bad[:2], *good[3:30], bad[2], *good[30:])
+        letters = {each.payload.decode(): user_properties(each)["quorate-error"]
+                   for each in dead.messages(3)}
+        for payload, cause in zip(bad, ["validate record", "max_request_size", "too large"]):
+            self.assertIn(cause, letters[payload])
+        self.assertEqual(self.await_values(40), good)
+
+    def test_an_outage_shows_and_duplicates_nothing(self):
+        self.define(self.section())
+        self.publish("in/a", "1")
+        self.await_sent(1)
+        self.kafka.stop()
+        self.publish("in/a", "2", "3", "4")
+        self.await_error(self.kafka.brokers[0])
+        self.kafka.fail_produce(kafka.NOT_ENOUGH_REPLICAS)
+        self.kafka.start()
+        self.await_sent(4)
+        self.await_state(self.name)
+        self.assertEqual(self.await_values(4), ["1", "2", "3", "4"])
+        self.assertNotRegex(self.nodes[0].output(), r"(?m)^%\d\|")  # librdkafka's log lines
+
+    def test_a_fatal_error_makes_a_new_producer(self):
+        self.define(self.section())
+        self.kafka.fail_produce(kafka.OUT_OF_ORDER_SEQUENCE)
+        self.publish("in/a", "1", "2", "3")
+        self.assertEqual(self.await_values(3), ["1", "2", "3"])
+        self.assertIn("fatal producer error", self.nodes[0].output())
+
+    def test_a_fixed_topic_that_is_denied_is_retried(self):
+        self.kafka.set_topic_error("t", kafka.TOPIC_AUTHORIZATION_FAILED)
+        self.define(self.section())
+        self.publish("in/a", "1")
+        self.await_error("authorization failed")
+        self.assertNotEqual(self.ctl("test", self.name)[0], 0)
+        self.kafka.fail_produce(kafka.TOPIC_AUTHORIZATION_FAILED)
+        self.kafka.set_topic_error("t", 0)
+        self.assertEqual(self.await_values(1), ["1"])
+
+    def test_nonsense_and_silence_are_retried(self):
+        relay = self.relay()
+        relay.garble = lambda response: b"\x7f\xff\xff\xffnonsense"
+        self.define(self.section(relay, timeout="1s"))
+        self.publish("in/a", "1")
+        self.await_error("Invalid response size")
+        relay.garble = lambda response: b""
+        self.await_error("no answer from")
+        relay.garble = lambda response: response
+        self.assertEqual(self.await_values(1), ["1"])
+
+    def test_a_silent_cluster_does_not_hold_up_a_new_definition(self):
+        def fall_silent(_):
+            relay.garble = lambda response: b""
+        relay = self.relay()
+        relay.on_produce = fall_silent
+        self.define(self.section(relay, timeout="5m"))
+        self.publish("in/a", "1")
+        self.await_values(1)
+        self.define(self.section())
+        first, repeat = self.kafka.await_records("t", 2)
+        self.assertEqual(first, repeat)
+
+    def test_the_test_command_writes_nothing(self):
+        code, text = self.try_out(self.section())
+        self.assertEqual((code, self.kafka.records("t")), (0, []), text)
+        self.assertIn("partitions of topic t: 1", text)
+        self.kafka.stop()
+        code, out, err = self.ctl("test", self.name)
+        self.assertNotEqual(code, 0)
+        self.assertIn("refused", out + err)
+
+
+class Security(KafkaCase):
+    def test_the_secured_example_of_the_manual(self):
+        certificates = Certificates(self.folder)
+        relay = self.relay(tls=server_context(certificates), users={b"quorate": b"right"})
+        self.kafka.create_topic("plant.oven")
+        files = tls_files(certificates)
+        text = manual_example(PAGE, 1).replace("kafka-1:9093", f'"{relay.brokers[0]}"')
+        for name, path in [("client.crt", files["cert"]), ("client.key", files["key"]),
+                           ("kafka.password", self.file("password", "right\n"))]:
+            text = text.replace(name, path)
+        self.name = "lake"
+        self.put(text.replace("kafka-ca.crt", make_authority(self.folder, "stranger")[0]))
+        self.publish("plant/oven/state", b'{"serial": 7}')
+        self.await_error("certificate verify failed")
+        self.assertEqual(relay.logins, [])
+        self.put(text.replace("kafka-ca.crt", files["ca"]))
+        record, = self.kafka.await_records("plant.oven", 1)
+        self.assertEqual((record.key, dict(record.headers)[b"client"]), (b"7", b"sensor"))
+        self.assertEqual(set(relay.logins), {"SCRAM-SHA-512"})
+
+    def test_a_wrong_password_is_retried_and_never_shown(self):
+        relay = self.relay(users={b"ann": b"new-word"})
+        self.define(self.section(relay, sasl={
+            "mechanism": "SCRAM-SHA-256", "username": "ann",
+            "password_file": self.file("password", "old-word\n")}))
+        self.publish("in/a", "1")
+        self.await_error("wrong password")
+        self.assertNotIn("old-word", self.show(self.name) + self.nodes[0].output())
+        self.file("password", "new-word\n")
+        self.assertEqual(self.await_values(1), ["1"])
+
+    def test_a_password_may_change_while_records_wait(self):
+        relay = self.relay(users={b"ann": b"old-word"})
+        self.define(self.section(relay, sasl={
+            "mechanism": "PLAIN", "username": "ann",
+            "password_file": self.file("password", "old-word\n")}))
+        self.await_state(self.name)
+        relay.users[b"ann"] = b"new-word"
+        self.file("password", "new-word\n")
+        relay.disconnect()
+        self.publish("in/a", "1")
+        self.assertEqual(self.await_values(1), ["1"])
+        self.assertEqual(set(relay.logins), {"PLAIN"})

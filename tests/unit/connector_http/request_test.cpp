@@ -1,0 +1,182 @@
+#include <array>
+
+#include "broker/connector/http/http.h"
+#include "broker/connector/http/request_encoder.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+using namespace std::string_literals;
+
+Result<HttpSinkSettings> http_settings(const std::string& keys) {
+    static HttpSinkSettings last;
+    const std::array kinds{Kind{"http",
+                                [](Section& connector, const Settings& settings) {
+                                    last = read_http_settings(connector);
+                                    return read_http(connector, settings);
+                                },
+                                ""}};
+    const std::string text =
+        "connectors:\n  c:\n    from: in/#\n    queue: {bytes: 1MiB}\n    http: {" + keys + "}\n";
+    const auto read = read_definitions({text, "f"}, kinds);
+    if (!read) return read.error();
+    return last;
+}
+
+Message http_message(const std::string& payload, const std::string& topic = "in/a") {
+    Message message;
+    message.number = 1007;
+    message.received_us = 1'700'000'000'000'001;
+    message.client_id = "c\"1";
+    message.content.topic = topic;
+    message.content.payload = payload;
+    return message;
+}
+
+// The first request for one message, or no route and the body "rejected".
+EncodedRequest request_for(const std::string& keys, const Message& message) {
+    const Result<HttpSinkSettings> settings = http_settings(keys);
+    INFO((settings ? "" : settings.error().message));
+    REQUIRE(settings.ok());
+    BatchProgress progress;
+    progress.begin({&message, 1});
+    const EncodedRequest request = encode_request(*settings, {&message, 1}, "s", progress);
+    return progress.done() ? EncodedRequest{{}, "rejected", {}} : request;
+}
+
+std::string body_for(const std::string& keys, const std::string& payload) {
+    return request_for("url: 'http://127.0.0.1/', " + keys, http_message(payload)).body;
+}
+
+std::string influx_value(const std::string& type, const std::string& payload) {
+    const std::string line = body_for(
+        "format: influx, measurement: m, fields: {v: '${payload}'}, types: {v: " + type + "}",
+        payload);
+    return line == "rejected" ? line : line.substr(4, line.rfind(' ') - 4);
+}
+
+TEST_CASE("a JSON record says how its payload is encoded") {
+    const std::string head = R"([{"id":"s-1007","topic":"in/a",)"
+                             R"("received_at":"2023-11-14T22:13:20.000001Z","client_id":"c\"1",)"
+                             R"("payload_encoding":)";
+    const auto tail = [&](const std::string& payload) {
+        const std::string body = body_for("format: json", payload);
+        CHECK(body.substr(0, head.size()) == head);
+        return body.substr(head.size());
+    };
+    CHECK(tail("[1.50, {}]") == R"("json","payload":[1.50, {}]}])");
+    CHECK(tail("1},{\\\n") == R"("text","payload":"1},{\\\u000A"}])");
+    CHECK(tail("1\0}"s) == R"("text","payload":"1\u0000}"}])");
+    CHECK(tail("\xEF\xBB\xBF{}") == "\"text\",\"payload\":\"\xEF\xBB\xBF{}\"}]");
+    CHECK(tail(std::string(65, '[') + std::string(65, ']')).starts_with("\"text\""));
+    CHECK(tail("\xFF") == R"("base64","payload":"/w=="}])");
+}
+
+TEST_CASE("JSON fields keep the types of their values") {
+    const std::string keys = "fields: {'a\"': '${json:/a}', b: '${json:/b}', c: 'x${json:/a}'}";
+    CHECK(body_for(keys, R"({"a":[true]})") == R"([{"a\"":[true],"b":null,"c":"x[true]"}])");
+    CHECK(body_for(keys, "not JSON") == "rejected");
+}
+
+TEST_CASE("a rejected message leaves no trace in its request") {
+    const auto settings = http_settings("url: 'http://127.0.0.1/', fields: {a: x, n: '${json:}'}");
+    const std::array batch{http_message("x"), http_message("1"), http_message("y"),
+                           http_message("2")};
+    BatchProgress progress;
+    progress.begin(batch);
+    const EncodedRequest request = encode_request(*settings, batch, "s", progress);
+    CHECK(request.body == R"([{"a":"x","n":1},{"a":"x","n":2}])");
+    CHECK(request.members == std::vector<std::size_t>{1, 3});
+}
+
+TEST_CASE("a line has sorted tags, escapes and a time that depends on the message alone") {
+    CHECK(body_for("format: influx, measurement: '${json:/s}', "
+                   "tags: {z: '${json:/s}', a: x, none: '${json:/no}'}, "
+                   "fields: {s: '${json:/s}', no: '${json:/no}', 'n n': '1'}, types: {s: string}",
+                   R"({"s":"a ,=\"b"})") ==
+          R"(a\ \,="b,a=x,z=a\ \,\="b s="a ,=\"b",n\ n=1 1700000000000001007)"
+          "\n");
+}
+
+TEST_CASE("a field has its declared type or is rejected") {
+    CHECK(influx_value("float", "20") == "20");
+    CHECK(influx_value("float", "-2.5e-1") == "-0.25");
+    CHECK(influx_value("integer", "20.0") == "20i");
+    CHECK(influx_value("integer", "-9223372036854775808") == "-9223372036854775808i");
+    CHECK(influx_value("boolean", "true") == "true");
+    CHECK(influx_value("string", "\\\"") == R"("\\\"")");
+    for (const char* text : {"", "nan", "inf", "1e999", "1i", "1,x=2", "true", "9007199254740993"})
+        CHECK(influx_value("float", text) == "rejected");
+    for (const char* text : {"1.5", "nan", "inf", "9223372036854775808", "1 2"})
+        CHECK(influx_value("integer", text) == "rejected");
+    CHECK(influx_value("boolean", "1") == "rejected");
+    for (const std::string& text : {"a\nb"s, "\xFF"s, "\0"s, std::string(65'536, 'x')})
+        CHECK(influx_value("string", text) == "rejected");
+}
+
+TEST_CASE("what the line protocol cannot express is rejected") {
+    for (const char* name : {"", "#comment", "a\nb", "a\\", "a\\ b", "\xFF"})
+        CHECK(body_for("format: influx, measurement: '${payload}', fields: {v: '1'}", name) ==
+              "rejected");
+    CHECK(body_for("format: influx, measurement: m, fields: {v: '${json:/v}'}", "{}") ==
+          "rejected");
+    const std::string timed =
+        "format: influx, measurement: m, fields: {v: '1'}, time: '${payload}', time_unit: ms";
+    CHECK(body_for(timed, "1.0000019") == "m v=1 1000001\n");
+    for (const char* text : {"", "-1", "1e3", "1.x", "9223372036854"})
+        CHECK(body_for(timed, text) == "rejected");
+}
+
+TEST_CASE("values cannot leave their place in a URL, a header or the response topic") {
+    const std::string keys =
+        "url: 'http://127.0.0.1/${payload}/x', format: raw, "
+        "headers: {X-A: '${payload}'}, response: {topic: '${topic[2]}/r'}";
+    const RequestRoute route = request_for(keys, http_message("../?#%\r\n;\xFF")).route;
+    CHECK(route.url == "http://127.0.0.1/..%2F%3F%23%25%0D%0A%3B%FF/x");
+    CHECK(route.headers.front().second == "../?#%25%0D%0A%3B%FF");
+    CHECK(route.response_topic == "a/r");
+    for (const std::string& text :
+         {""s, "."s, ".."s, std::string(4097, 'x'), std::string(2700, '/')})
+        CHECK(request_for(keys, http_message(text)).body == "rejected");
+    for (const char* topic : {"in/in", "in/$SYS"})
+        CHECK(request_for(keys, http_message("x", topic)).body == "rejected");
+}
+
+TEST_CASE("a wrong http section is refused with its line and cause") {
+    const std::string url = "url: 'http://127.0.0.1/', ";
+    const std::string influx = "format: influx, measurement: m, fields: {v: '1'}, ";
+    const std::vector<std::pair<std::string, std::string>> cases{
+        {"url: 'ftp://127.0.0.1/'", "http:// or https://"},
+        {"url: 'http://127.0.0.1${topic}'", "only in its path and query"},
+        {"url: 'http://a:b@127.0.0.1/'", "credentials"},
+        {"url: 'http:///x'", "malformed"},
+        {"url: 'http://127.0.0.1/a b'", "malformed"},
+        {"url: 'http://127.0.0.1:99999'", "malformed"},
+        {url + "token: x", "token_file"},
+        {url + "headers: {authorization: x}", "token_file"},
+        {url + "headers: {'a b': x}", "header name"},
+        {url + R"(headers: {a: "x\ny"})", "control characters"},
+        {url + "headers: {Host: '${topic}'}", "no placeholders"},
+        {url + "headers: {Content-Length: '1'}", "itself"},
+        {url + "token_file: t, header_files: {Authorization: f}", "twice"},
+        {url + "username: a", "together"},
+        {url + "tls: {ca: f}", "https://"},
+        {url + "reject_statuses: [200]", "400 to 599"},
+        {url + "response: {topic: 'in/${id}'}", "loop"},
+        {url + "measurement: m", "measurement"},
+        {url + influx + "types: {other: string}", "other"},
+        {url + influx + "tags: {time: x}", "does not take this name"},
+        {url + influx + "time: '${payload}'", "time_unit"},
+        {influx + "url: 'http://127.0.0.1/write?db=a&precision=s'", "nanoseconds"}};
+    for (const auto& [keys, cause] : cases) {
+        const Result<HttpSinkSettings> settings = http_settings(keys);
+        const std::string message = settings ? "accepted" : settings.error().message;
+        CAPTURE(keys, message);
+        CHECK(message.starts_with("f:5: "));
+        CHECK(message.find(cause) != std::string::npos);
+    }
+}
+
+}  // namespace
+}  // namespace quorate::broker::connector
