@@ -76,6 +76,7 @@ class CurlClient::Transfer {
             return transfer_failed("cannot set up libcurl");
         const CURLcode code = await(multi);
         curl_multi_remove_handle(multi, easy_.get());
+        if (code == CURLE_ABORTED_BY_CALLBACK) return transfer_failed("no answer from the server");
         if (header_bytes_ > kResponseHeaderBytesMax)
             return transfer_failed("the response has more than 64 KiB of headers");
         if (code != CURLE_OK && !response_.truncated)

@@ -99,19 +99,19 @@ Result<KafkaProducer::Metadata> reach_cluster(
     const auto began = clock.now();
     bool asked = false;
     producer.request_metadata(settings.fixed_topic);
-    while (!interrupt.requested()) {
+    while (true) {
         if (auto metadata = producer.await_metadata(kKafkaPoll)) return std::move(*metadata);
         const auto waited = clock.now() - began;
         const KafkaProducer::Trouble trouble = producer.trouble();
         std::string cause =
             trouble.cause.empty() ? "no answer from " + settings.brokers : trouble.cause;
-        if (trouble.fatal || (trouble.refused && trouble.all_down) || waited >= settings.timeout)
+        if (trouble.fatal || (trouble.refused && trouble.all_down) || waited >= settings.timeout ||
+            interrupt.requested())
             return kafka_unavailable(std::move(cause));
         if (waited < (trouble.all_down ? kOutageWithError : kOutageWithoutError)) continue;
         if (!std::exchange(asked, true) && !keeps_waiting(cause))
             return kafka_unavailable(std::move(cause));
     }
-    return kafka_unavailable("interrupted");
 }
 
 }  // namespace
