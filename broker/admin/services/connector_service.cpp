@@ -7,6 +7,7 @@
 #include <quorate/v1/inspect.pb.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
@@ -343,7 +344,7 @@ class ConnectorService final : public v1::Connectors::Service {
             if (!testers.empty()) continue;
             v1::ConnectorTestReply::Entry& result = *reply.add_results();
             result.set_name(entry.name);
-            result.set_detail("no node may run it: " + why_unplaced(entry));
+            result.set_detail(fmt::format("no node may run it: {}", why_unplaced(entry)));
         }
         return grpc::Status::OK;
     }

@@ -193,8 +193,8 @@ class Mechanism:
         self.hook.stop()
         policies = {"drop_oldest": range(5, 8), "drop_newest": range(5), "reject": range(5)}
         self.put({f"{self.name}-{full}": self.sink(
-            **{"from": [f"{self.name}/{full}"]}, queue={"bytes": "1MiB", "messages": 5, "full": full})
-            for full in policies})
+            **{"from": [f"{self.name}/{full}"]},
+            queue={"bytes": "1MiB", "messages": 5, "full": full}) for full in policies})
         for full in policies:
             self.change("pause", f"{self.name}-{full}")
             refused = QUOTA_EXCEEDED if full == "reject" else 0
