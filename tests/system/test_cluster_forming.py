@@ -7,7 +7,8 @@ import unittest
 from lib import mqtt_wire as wire
 from lib.client import Closed
 from lib.cluster_case import ClusterCase
-from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.fixture_state import ask
+from lib.nodes import CTL, MOVE_DEADLINE, Nodes
 from lib.ports import free_port
 from lib.wait import wait_until
 
@@ -132,6 +133,7 @@ class Waiting(unittest.TestCase):
         writer.connect("writer")
         self.assertEqual(writer.publish("kept/a", "from alone", 1).code, 0)
         writer.disconnect()
+        cluster_id = ask(CTL, first, "cluster", "status")["cluster_id"]
         self.assertEqual(first.terminate(), 0)
         first.options.clear()
         first.options.update({**options, "cluster.bootstrap_expect": 1})
@@ -142,6 +144,8 @@ class Waiting(unittest.TestCase):
             node.seeds = [f"127.0.0.1:{first.link_port}"]
             node.launch()
         nodes.await_ready()
+        # Connectors name their streams by it.
+        self.assertEqual(ask(CTL, nodes[2], "cluster", "status")["cluster_id"], cluster_id)
         reader = nodes[2].client()
         self.assertTrue(reader.connect("keeper", clean=False,
                                        props={"session_expiry": 3600}).session_present)

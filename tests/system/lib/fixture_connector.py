@@ -1,0 +1,90 @@
+"""The paused connectors of the stored fixtures from feature level 7 on, one for each part.
+
+The fixtures of earlier releases hold these values, so add to them and do not change them.
+"""
+
+import json
+import tempfile
+from typing import Any
+
+from lib.broker import Broker
+from lib.fixture_state import PARTS, ask, login
+from lib.nodes import CTL
+from lib.wait import wait_until
+from lib.webhook import Webhook
+
+FIELDS = ("topic", "payload", "client_id", "user", "received_at", "id")
+MESSAGES = 12
+
+
+def queued(part: str) -> list[tuple[str, str, int]]:
+    """Topic, payload and QoS. A topic has one QoS, since order holds only within that."""
+    return [(f"{part}/connector/{n % 6}", f"connector {n}", n % 3) for n in range(MESSAGES)]
+
+
+def put(ctl: str, node: Broker, part: str, url: str) -> None:
+    definition = {"from": [f"{part}/connector/#"], "partitions": 2, "qos0": "persist",
+                  "queue": {"bytes": "1MiB", "full": "reject"},
+                  "http": {"url": url, "fields": {name: f"${{{name}}}" for name in FIELDS}}}
+    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+        json.dump({"connectors": {part: definition}}, file)
+        file.flush()
+        ask(ctl, node, "connector", "put", file.name)
+
+
+def await_paused(ctl: str, node: Broker, part: str, lag: int) -> None:
+    def shown() -> Any:
+        return ask(ctl, node, "connector", "show", part)
+
+    def reached() -> bool:
+        now = shown()
+        return int(now["connector"]["lag"]) == lag and all(
+            each["state"] == "paused" and each["subscribed"] for each in now["partitions"])
+    wait_until(reached, lambda: f"paused with {lag} messages: {shown()}", 60)
+
+
+def write(ctl: str, node: Broker, part: str) -> None:
+    """Requires the user `part`."""
+    webhook = Webhook().start()
+    try:
+        put(ctl, node, part, webhook.url)
+        ask(ctl, node, "connector", "pause", part)
+        await_paused(ctl, node, part, 0)
+    finally:
+        webhook.stop()
+    with login(node, part, "sensor", durable=False) as sensor:
+        for topic, payload, qos in queued(part):
+            sensor.publish(topic, payload, qos)
+        await_paused(ctl, node, part, MESSAGES)
+
+
+def drain(node: Broker, part: str) -> list[dict[str, str]]:
+    """Resumes the connector towards a new webhook, and returns the records that arrive."""
+    await_paused(CTL, node, part, MESSAGES)
+    webhook = Webhook().start()
+    try:
+        put(CTL, node, part, webhook.url)
+        ask(CTL, node, "connector", "resume", part)
+        records: list[dict[str, str]] = webhook.await_records(MESSAGES)
+        ask(CTL, node, "connector", "remove", part, "--yes")
+        return records
+    finally:
+        webhook.stop()
+
+
+def check(case: Any, part: str, records: list[dict[str, str]]) -> None:
+    def topic_of(message: tuple[str, ...]) -> str:
+        return message[0]
+    found = [(each["topic"], each["payload"], each["client_id"], each["user"]) for each in records]
+    expected = [(topic, payload, f"{part}-sensor", part) for topic, payload, _ in queued(part)]
+    case.assertEqual(sorted(found, key=topic_of), sorted(expected, key=topic_of))
+
+
+class ConnectorChecks:
+    """Mix it into a FixtureCase of level 7 or later."""
+
+    nodes: list[Broker]
+
+    def test_a_paused_connector_has_its_messages_and_their_origins(self) -> None:
+        for part in PARTS:
+            check(self, part, drain(self.nodes[0], part))
