@@ -226,6 +226,7 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         RemoveRules{"plant"},
         ReplaceUser{"alice", "hash", 7},
         RenameNode{NodeId(3), "b"},
+        ChangeConnector{"sink", "record", 7},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {
@@ -241,6 +242,44 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
             CHECK_FALSE(decode_meta_command(std::string_view(bytes).substr(0, size)).ok());
         CHECK_FALSE(decode_meta_command(bytes + "x").ok());
     }
+}
+
+TEST_CASE("A connector is changed only at level 7, and while it is as it was read") {
+    Meta meta;
+    meta.ask(form_of({"n1"}, 1, 1));
+    meta.ask(StartNode{NodeId(1), "h:1", 6});
+    CHECK(meta.code(ChangeConnector{"sink", "one", 0}) == MetaCode::TooOld);
+    meta.ask(StartNode{NodeId(1), "h:1", 7});
+    const uint64_t without = meta.state.digest();
+    const auto before = meta.state.connectors();
+    CHECK(meta.code(ChangeConnector{"sink", "one", hash64("one")}) == MetaCode::Stale);
+    CHECK(meta.code(ChangeConnector{"sink", "", 0}) == MetaCode::NotFound);
+    CHECK(meta.state.connectors() == before);
+    CHECK(meta.code(ChangeConnector{"sink", "one", 0}) == MetaCode::Applied);
+    CHECK(before->empty());
+    CHECK(meta.code(ChangeConnector{"sink", "two", 0}) == MetaCode::Stale);
+    CHECK(meta.code(ChangeConnector{"sink", "two", hash64("one")}) == MetaCode::Applied);
+    CHECK(meta.code(ChangeConnector{"sink", "", hash64("one")}) == MetaCode::Stale);
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(*meta.state.connectors() == MetaTexts{{"sink", "two"}});
+    CHECK(meta.state.digest() != without);
+    CHECK(meta.code(ChangeConnector{"sink", "", hash64("two")}) == MetaCode::Applied);
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(meta.state.digest() == without);
+}
+
+TEST_CASE("Connectors are limited in number and size") {
+    Meta meta;
+    meta.ask(form_of({"n1"}, 1, 1));
+    meta.ask(StartNode{NodeId(1), "h:1"});
+    const std::string largest(MetaState::kConnectorBytesMax, 'x');
+    CHECK(meta.code(ChangeConnector{"", "x", 0}) == MetaCode::Invalid);
+    CHECK(meta.code(ChangeConnector{"sink", largest + "x", 0}) == MetaCode::LimitExceeded);
+    for (std::size_t i = 0; i < MetaState::kConnectorsMax; ++i)
+        REQUIRE(meta.code(ChangeConnector{std::to_string(i), "x", 0}) == MetaCode::Applied);
+    CHECK(meta.code(ChangeConnector{"one-more", "x", 0}) == MetaCode::LimitExceeded);
+    CHECK(meta.code(ChangeConnector{"0", largest, hash64("x")}) == MetaCode::Applied);
+    CHECK(meta.state.load(meta.store).ok());
 }
 
 TEST_CASE("A node is renamed only when every member understands the command") {

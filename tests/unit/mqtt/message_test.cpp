@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "proto/mqtt/origin.h"
 #include "proto/mqtt/packets.h"
 #include "tests/unit/catch.h"
 
@@ -110,6 +111,28 @@ TEST_CASE("a message keeps what a PUBLISH said and owns its bytes when asked to"
     const Message owned(view);
     CHECK(owned.view() == view);
     CHECK(owned.view().payload.data() != view.payload.data());
+}
+
+TEST_CASE("an origin travels with its message, also beside a stamp and an author") {
+    const Origin origin{1'700'000'000'000'001, "client", "user"};
+    std::string bytes;
+    encode_origin(bytes, origin);
+    CHECK(decode_origin(bytes) == origin);
+    for (std::size_t size = 0; size < bytes.size() - origin.user.size(); ++size)
+        CHECK_FALSE(decode_origin(std::string_view(bytes).substr(0, size)).has_value());
+    MessageView message = sample();
+    message.origin = bytes;
+    CHECK(Message(message).view() == message);
+    for (const std::string_view author : {"", "somebody"}) {
+        message.author = author;
+        message.stamp = author.size();
+        std::string out;
+        encode_message(out, message);
+        CHECK(out.size() == encoded_message_size(message));
+        CHECK(decode_message(out) == message);
+        for (std::size_t size = 0; size < out.size(); ++size)
+            CHECK_FALSE(decode_message(std::string_view(out).substr(0, size)).has_value());
+    }
 }
 
 TEST_CASE("a stamp travels with its message, also beside an author, and is never 0") {

@@ -57,8 +57,8 @@ TEST_CASE("a change of users or rules is answered when every node obeys it, by t
         meta.applied(LogIndex(++index));
     };
     const auto obey = [&] {
-        meta.obey(meta.view().state->users(), meta.view().state->rules(),
-                  meta.view().state->connectors());
+        const auto state = meta.view().state;
+        meta.obey(state->users(), state->rules(), state->connectors());
     };
     meta.on_leader(Term(1));
     apply(1, FormCluster{7, {1, 0}, 1, {{"n", ""}}, founding_groups(1, 1, 1)});
@@ -93,6 +93,45 @@ TEST_CASE("a change of users or rules is answered when every node obeys it, by t
     // What was never there is not.
     apply(6, RemoveRules{"plant"});
     CHECK(last == MetaCode::NotFound);
+}
+
+TEST_CASE("a change of a connector is answered when it is obeyed, and its repeat is not Stale",
+          "[node][R-10]") {
+    LogOptions options;
+    options.level = LogLevel::Error;
+    const auto logger = Logger::open(options);
+    REQUIRE(logger.ok());
+    MetaRunner meta(Log(**logger, "meta"));
+    std::vector<MetaCode> codes;
+    meta.set_answered([&](const MetaAnswer& answer) { codes.push_back(answer.code); });
+    meta.answer_when_made([&](LogIndex index) { meta.made(index); }, [] {});
+    storage::MemoryStateStore store;
+    REQUIRE(meta.load(store, LogIndex(), {}).ok());
+    const auto apply = [&](uint64_t token, const MetaCommandBody& body) {
+        std::string command;
+        encode_meta_command(command, token, body);
+        CommandBatch commands;
+        commands.add(command);
+        const SharedBytes data = commands.seal(ClusterTime(1));
+        storage::StateBatch batch;
+        REQUIRE(meta.apply({{}, ClusterTime(1), CommandReader(data.text())}, batch).ok());
+        meta.applied(meta.view().applied.next());
+    };
+    const auto obey = [&] {
+        const auto state = meta.view().state;
+        meta.obey(state->users(), state->rules(), state->connectors());
+    };
+    meta.on_leader(Term(1));
+    apply(1, FormCluster{7, {1, 0}, 1, {{"n", ""}}, founding_groups(1, 1, 1)});
+    apply(2, StartNode{NodeId(1), ""});
+    obey();
+    codes.clear();
+    apply(3, ChangeConnector{"sink", "x", 0});
+    apply(3, ChangeConnector{"sink", "x", 0});
+    CHECK(codes.empty());
+    obey();
+    apply(4, ChangeConnector{"sink", "y", 0});
+    CHECK(codes == std::vector{MetaCode::Applied, MetaCode::Stale});
 }
 
 TEST_CASE("users and bans neither vanish nor go back while the copy of meta is renewed",

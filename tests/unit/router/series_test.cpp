@@ -46,9 +46,12 @@ int series_of(const Messages& messages, bool may_join = true) {
 TEST_CASE("Messages are one series only if they differ in nothing but their payloads", "[R-2]") {
     CHECK(series_of(burst({"a", "", "ccc", ""})) == 1);
     const std::function<void(mqtt::Message&)> changes[] = {
-        [](auto& one) { one.topic += 'u'; }, [](auto& one) { one.forward += 'p'; },
-        [](auto& one) { one.message_expiry_s = 0; }, [](auto& one) { one.publisher = 7; },
-        [](auto& one) { one.stamp = 7; }};
+        [](auto& one) { one.topic += 'u'; },
+        [](auto& one) { one.forward += 'p'; },
+        [](auto& one) { one.message_expiry_s = 0; },
+        [](auto& one) { one.publisher = 7; },
+        [](auto& one) { one.stamp = 7; },
+        [](auto& one) { one.origin += 'o'; }};
     for (const auto& change : changes) {
         Messages messages = burst({"a", "b", "c", "d", "e"});
         change(messages[2]);
