@@ -93,6 +93,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     // The broker's own statistics are not for clients to write.
     const std::string_view topic = publish.message.topic;
     if (topic.starts_with("$SYS/") &&
+        !(client.is_internal() && is_connector_state(topic, publish.message.payload)) &&
         !is_own_state(topic, publish.message.payload, client.client_id())) [[unlikely]] {
         // A bridge that is disconnected for it would come back and send it again, for ever.
         if (client.channel().bridge() || topic.starts_with(kBridgeStatePrefix))

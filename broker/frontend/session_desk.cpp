@@ -55,6 +55,7 @@ FenceResult fence_result(cluster::AnswerCode code, cluster::LoopPort& port) {
 }
 
 bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView& will) {
+    if (client.is_internal() && is_connector_state(will.topic, will.payload)) return true;
     if (!is_own_state(will.topic, will.payload, client.client_id()))
         return access.may_leave_will(client, will);
     if (!access.may_publish(client, will)) return false;

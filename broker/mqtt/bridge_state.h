@@ -25,4 +25,10 @@ inline constexpr std::string_view kBridgeStatePrefix = "$SYS/broker/connection/"
            (payload.empty() || payload == "0" || payload == "1");
 }
 
+// A connector reports its state under the client ID that it has at the remote broker.
+[[nodiscard]] constexpr bool is_connector_state(std::string_view topic, std::string_view payload) {
+    return topic.starts_with(kBridgeStatePrefix) && topic.ends_with("/state") &&
+           (payload == "0" || payload == "1");
+}
+
 }  // namespace quorate::broker
