@@ -116,7 +116,7 @@ MAY_INCLUDE = {
 # No clock, thread, lock, file, socket or randomness.
 PURE = ("proto/mqtt", "proto/audit", "proto/backup", "cluster/raft", "cluster/sessions",
         "cluster/topics", "cluster/meta", "cluster/lease", "cluster/stream", "cluster/shard",
-        "cluster/control", "broker/mqtt", "broker/access")
+        "cluster/control", "broker/mqtt", "broker/access", "broker/connector/bridge/core")
 # Where a reference count per message would be felt.
 HOT = ("proto/mqtt", "cluster", "broker/mqtt")
 FOREIGN_IN_HEADERS = re.compile(

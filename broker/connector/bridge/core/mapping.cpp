@@ -1,0 +1,185 @@
+#include "broker/connector/bridge/core/mapping.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "proto/mqtt/topic.h"
+#include "proto/mqtt/utf8.h"
+
+namespace quorate::broker::connector::bridge {
+namespace {
+
+constexpr std::string_view kViaName = "quorate-via";
+
+std::string_view plain_filter(std::string_view filter) {
+    if (!filter.starts_with("$share/")) return filter;
+    const auto parsed = mqtt::parse_filter(filter);
+    return parsed ? parsed->filter : filter;
+}
+
+// A level that a prefix has glued to a wildcard counts as that wildcard.
+bool filters_intersect(std::string_view one, std::string_view other) {
+    mqtt::Levels a(one);
+    mqtt::Levels b(other);
+    for (; !a.done() && !b.done(); a.next(), b.next()) {
+        if ((*a).ends_with('#') || (*b).ends_with('#')) return true;
+        if (*a != *b && !(*a).ends_with('+') && !(*b).ends_with('+')) return false;
+    }
+    return a.done() ? b.done() || *b == "#" : *a == "#";
+}
+
+template <typename Test>
+bool has_via(std::string_view properties, const Test& test) {
+    for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
+        if (each.id == mqtt::PropertyId::UserProperty && each.text == kViaName && test(each.value))
+            return true;
+    }
+    return false;
+}
+
+std::string url_decode(std::string_view text) {
+    std::string out;
+    while (!text.empty()) {
+        uint8_t byte = 0;
+        const bool escape =
+            text.size() >= 3 && text[0] == '%' &&
+            std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr == text.data() + 3;
+        out += escape ? static_cast<char>(byte) : text[0];
+        text.remove_prefix(escape ? 3 : 1);
+    }
+    return out;
+}
+
+std::string hub_inbox(std::string_view device) {
+    return std::string("devices/").append(device).append("/messages/devicebound/");
+}
+
+}  // namespace
+
+std::optional<std::string> map_topic(std::span<const Rule> rules, std::string_view topic) {
+    for (const Rule& rule : rules) {
+        if (!mqtt::filter_matches(plain_filter(rule.filter), topic)) continue;
+        std::string mapped = rule.add_prefix;
+        if (topic.starts_with(rule.strip_prefix)) {
+            mapped += topic.substr(rule.strip_prefix.size());
+        } else if (mapped.ends_with('/')) {
+            mapped.pop_back();  // a/# also matches a
+        }
+        return mapped;
+    }
+    return std::nullopt;
+}
+
+bool may_echo(const Options& options) {
+    if (options.iot_hub) return false;
+    for (const Rule& out : options.out) {
+        const std::string there = out.add_prefix + out.filter.substr(std::min(
+                                                       out.strip_prefix.size(), out.filter.size()));
+        for (const Rule& in : options.in) {
+            if (filters_intersect(there, plain_filter(in.filter))) return true;
+        }
+    }
+    return false;
+}
+
+std::vector<Rule> distinct_filters(std::span<const Rule> rules) {
+    std::vector<Rule> out;
+    for (const Rule& rule : rules) {
+        const auto same = std::ranges::find(out, rule.filter, &Rule::filter);
+        if (same == out.end()) {
+            out.push_back(rule);
+        } else {
+            same->qos = std::max(same->qos, rule.qos);
+        }
+    }
+    return out;
+}
+
+std::vector<Rule> remote_subscriptions(const Options& options) {
+    std::vector<Rule> rules = options.in;
+    for (Rule& rule : rules) {
+        if (options.iot_hub) rule.filter = hub_inbox(options.client_id) + "#";
+        rule.qos = std::min(rule.qos, options.limits.max_qos);
+    }
+    return distinct_filters(rules);
+}
+
+Via::Via(std::string_view cluster, std::string_view connector)
+    : cluster_(std::string(cluster).append(" ")),
+      left_(cluster_ + "out"),
+      entered_((cluster_ + "in ").append(connector)) {}
+
+bool Via::must_stay(std::string_view properties) const {
+    return has_via(properties,
+                   [&](std::string_view via) { return via == left_ || via == entered_; });
+}
+
+bool Via::has_passed(std::string_view properties) const {
+    return has_via(properties, [&](std::string_view via) { return via.starts_with(cluster_); });
+}
+
+void Via::mark_leaving(std::string& properties) const {
+    mqtt::PropertyWriter(properties).user(kViaName, left_);
+}
+
+void Via::mark_entering(std::string& properties) const {
+    mqtt::PropertyWriter(properties).user(kViaName, entered_);
+}
+
+std::string url_encode(std::string_view text) {
+    constexpr std::string_view kDigits = "0123456789ABCDEF";
+    std::string out;
+    for (const char c : text) {
+        const auto byte = static_cast<uint8_t>(c);
+        if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+            c == '-' || c == '_' || c == '.' || c == '~') {
+            out += c;
+        } else {
+            out.append({'%', kDigits[byte >> 4U], kDigits[byte & 15U]});
+        }
+    }
+    return out;
+}
+
+std::string hub_event_topic(std::string_view device, std::string_view topic,
+                            std::string_view properties) {
+    std::string out = std::string("devices/").append(device).append("/messages/events/topic=");
+    out += url_encode(topic);
+    for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
+        if (each.id == mqtt::PropertyId::ContentType) {
+            out.append("&$.ct=").append(url_encode(each.text));
+        } else if (each.id == mqtt::PropertyId::PayloadFormatIndicator && each.number == 1) {
+            out.append("&$.ce=utf-8");
+        } else if (each.id == mqtt::PropertyId::UserProperty && !each.text.empty() &&
+                   each.text != "topic" && !each.text.starts_with('$')) {
+            // A publisher can set neither the topic nor the hub's system properties this way.
+            out.append("&").append(url_encode(each.text)).append("=");
+            out.append(url_encode(each.value));
+        }
+    }
+    return out;
+}
+
+std::optional<HubMessage> parse_hub_topic(std::string_view device, std::string_view topic) {
+    const std::string inbox = hub_inbox(device);
+    if (!topic.starts_with(inbox)) return std::nullopt;
+    std::string_view bag = topic.substr(inbox.size());
+    if (bag.starts_with('?')) bag.remove_prefix(1);
+    HubMessage out{"devicebound", {}};
+    while (!bag.empty()) {
+        const std::string_view pair = bag.substr(0, bag.find('&'));
+        bag.remove_prefix(std::min(bag.size(), pair.size() + 1));
+        const std::size_t equals = std::min(pair.find('='), pair.size());
+        const std::string name = url_decode(pair.substr(0, equals));
+        const std::string value = url_decode(pair.substr(std::min(equals + 1, pair.size())));
+        if (name.empty() || !mqtt::valid_utf8(name) || !mqtt::valid_utf8(value)) continue;
+        if (name == "topic" && mqtt::valid_topic_name(value)) {
+            out.topic = value;
+        } else {
+            mqtt::PropertyWriter(out.properties).user(name, value);
+        }
+    }
+    return out;
+}
+
+}  // namespace quorate::broker::connector::bridge

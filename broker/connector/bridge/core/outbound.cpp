@@ -1,0 +1,380 @@
+#include "broker/connector/bridge/core/outbound.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "broker/connector/bridge/core/mutants.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker::connector::bridge {
+namespace {
+
+constexpr uint64_t kOutboundLetterTokens = uint64_t{1} << 62U;
+constexpr std::size_t kBatchBytes = std::size_t{256} << 10U;
+constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
+constexpr std::size_t kLiveLetterBytesMax = std::size_t{8} << 20U;
+// After a refusal, each topic has one message in flight for this long.
+constexpr Time kCarefulFor{60'000};
+
+std::size_t live_cost(const Message& message) {
+    return message.number == 0 ? 2 * sizeof(Message) + message.bytes() : 0;
+}
+
+uint16_t wire_id(const Session& session, uint16_t id) {
+    if (!mutated(Mutant::OwnPacketIds)) return id;
+    return static_cast<uint16_t>(id ^ (session.info().epoch << 10U));
+}
+
+}  // namespace
+
+Outbound::Outbound(Parts& parts)
+    : parts_(parts),
+      letters_(parts, kOutboundLetterTokens),
+      limits_(parts.options.limits),
+      publishes_(limits_.publish_rate),
+      bytes_(limits_.byte_rate),
+      backoff_(parts.options.retry, parts.options.seed),
+      next_(entries_.end()) {}
+
+Outbound::Place Outbound::add(Time now, Message message) {
+    const Place place = entries_.emplace(entries_.end());
+    live_bytes_ += live_cost(message);
+    if (message.packet_id != 0) by_id_[message.packet_id] = place;
+    place->message = std::move(message);
+    place->taken_at = now;
+    if (next_ == entries_.end()) next_ = place;
+    return place;
+}
+
+void Outbound::remove(Place place) {
+    set_in_flight(*place, false);
+    live_bytes_ -= live_cost(place->message);
+    by_id_.erase(place->message.packet_id);
+    if (next_ == place) ++next_;
+    entries_.erase(place);
+}
+
+void Outbound::set_in_flight(Entry& entry, bool in_flight) {
+    if (std::exchange(entry.in_flight, in_flight)) --in_flight_;
+    if (in_flight) ++in_flight_;
+}
+
+void Outbound::on_delivered(Time now, Message message) {
+    const Options& options = parts_.options;
+    bool wanted = !options.via || !parts_.via.must_stay(message.content.forward);
+    if (wanted && !options.where.empty()) {
+        Fields fields(message, parts_.session.info().stream);
+        wanted = options.where.holds(fields);
+    }
+    if (wanted && message.number == 0 && (outage_ || live_bytes_ > kLiveBytesMax))
+        return parts_.reporter.count(Counter::Dropped, 1);
+    const Place place = add(now, std::move(message));
+    if (!wanted) {
+        parts_.reporter.count(Counter::Filtered, 1);
+        const bool once = place->message.content.qos == mqtt::QoS::AtLeastOnce;
+        return discard(place, once ? Ack::Done : Ack::Discarded);
+    }
+    const mqtt::Message& content = place->message.content;
+    std::optional<std::string> topic = map_topic(options.out, content.topic);
+    if (!topic) return reject(place, "no out rule matches its topic");
+    if (topic->empty()) return reject(place, "its topic is empty without the prefix");
+    place->topic = options.iot_hub ? hub_event_topic(options.client_id, *topic, content.forward)
+                                   : std::move(*topic);
+}
+
+void Outbound::on_releasable(uint16_t packet_id) {
+    if (!by_id_.contains(packet_id)) {
+        Message message;
+        message.number = UINT64_MAX;
+        message.packet_id = packet_id;
+        const Place place = add(Time(0), std::move(message));
+        place->state = State::Committing;
+        set_in_flight(*place, true);
+        inherited_ = true;
+    }
+    Entry& entry = *by_id_[packet_id];
+    if (entry.state != State::Committing) return;
+    entry.state = State::Releasable;
+    releasable_.push_back(packet_id);
+}
+
+void Outbound::on_published(Time now, const Published& answer) {
+    const std::optional<uint64_t> id = letters_.on_published(now, answer);
+    const auto found = id ? by_id_.find(static_cast<uint16_t>(*id)) : by_id_.end();
+    if (found != by_id_.end() && found->second->state == State::Rejected) discard(found->second);
+}
+
+void Outbound::on_connected(const RemoteLimits& limits, bool session_present) {
+    limits_ = limits;
+    outage_ = false;
+    free_at_remote_.reset();
+    if (!session_present) free_at_remote_.set();
+}
+
+void Outbound::on_closed(Blame blame) {
+    Place first = entries_.end();
+    uint64_t last = 0;
+    releasable_.clear();
+    for (Place next = entries_.begin(); next != entries_.end();) {
+        const Place place = next++;
+        place->holds_topic = place->early_copy = place->stray_pubcomp = false;
+        if (place->state == State::Sent) {
+            if (first == entries_.end()) first = place;
+            last = place->message.number;
+            place->state = State::Queued;
+            set_in_flight(*place, false);
+        } else if (place->state == State::Releasable || place->state == State::Released) {
+            place->state = State::Releasable;
+            releasable_.push_back(place->message.packet_id);
+        } else if (place->message.number == 0) {
+            parts_.reporter.count(Counter::Dropped, 1);
+            remove(place);
+        }
+    }
+    next_ = entries_.begin();
+    unanswered_ = 0;
+    busy_topics_.clear();
+    refused_topics_.clear();
+    refusal_reported_ = false;
+    outage_ = true;
+    if (suspect_.on_closed(blame, last == 0 ? 0 : first->message.number, last))
+        reject(first, "the remote broker closes the connection whenever it gets this message");
+}
+
+void Outbound::send_releases() {
+    for (const uint16_t id : releasable_) {
+        const Place place = by_id_.at(id);
+        if (limits_.max_qos != mqtt::QoS::ExactlyOnce) {
+            parts_.session.acknowledge(id, Ack::Completed);
+            if (place->forwarded) parts_.reporter.count(Counter::Sent, 1);
+            remove(place);
+            continue;
+        }
+        parts_.send_ack(mqtt::PacketType::Pubrel, wire_id(parts_.session, id));
+        place->state = State::Released;
+        place->serial = ++serial_;
+    }
+    releasable_.clear();
+}
+
+Time Outbound::send(Time now, bool new_messages) {
+    send_releases();
+    if (!refused_topics_.empty()) {
+        if (unanswered_ != 0) return kNever;
+        if (now < retry_at_) return retry_at_;
+        refused_topics_.clear();
+        next_ = entries_.begin();
+        careful_until_ = now + kCarefulFor;
+    }
+    const bool one_per_topic = parts_.options.strict_order || now < careful_until_;
+    while (new_messages && next_ != entries_.end() && parts_.output.size() < kBatchBytes) {
+        if (next_->state != State::Queued) {
+            ++next_;
+            continue;
+        }
+        const uint64_t number = next_->message.number;
+        if (number != 0 && in_flight_ >= limits_.in_flight) break;
+        if (unanswered_ != 0 && (sent_alone_ || (number != 0 && suspect_.alone(number)))) break;
+        if (one_per_topic && busy_topics_.contains(next_->message.content.topic)) break;
+        const Time ready = std::max(publishes_.ready_at(), bytes_.ready_at());
+        if (now < ready) return ready;
+        const auto attempt = number != 0 ? suspect_.witness_due(number) : std::nullopt;
+        sent_alone_ = number != 0 && suspect_.alone(number);
+        send_one(now, attempt ? witness(*attempt) : next_, one_per_topic);
+    }
+    send_releases();
+    return kNever;
+}
+
+// The first message of another topic can pass the suspect. A later QoS 1 message of a topic can
+// only go as an early copy, which is repeated in its turn. Without either, the suspect goes itself.
+Outbound::Place Outbound::witness(unsigned attempt) {
+    std::unordered_set<std::string_view> topics{next_->message.content.topic};
+    std::vector<Place> candidates;
+    std::vector<Place> copies;
+    for (auto place = std::next(next_); place != entries_.end(); ++place) {
+        if (place->state != State::Queued || place->message.number == 0) continue;
+        if (topics.insert(place->message.content.topic).second) {
+            candidates.push_back(place);
+        } else if (!parts_.options.strict_order &&
+                   place->message.content.qos == mqtt::QoS::AtLeastOnce) {
+            copies.push_back(place);
+        }
+    }
+    const std::size_t firsts = candidates.size();
+    candidates.insert(candidates.end(), copies.begin(), copies.end());
+    if (candidates.empty()) return next_;
+    const std::size_t index = attempt % candidates.size();
+    candidates[index]->early_copy = index >= firsts;
+    suspect_.set_witness(candidates[index]->message.number);
+    return candidates[index];
+}
+
+const char* Outbound::violation(const mqtt::PublishFields& fields, uint32_t size) const {
+    if (fields.topic.size() > limits_.topic_size)
+        return "its topic is longer than the remote broker allows";
+    if (limits_.topic_levels <= fields.topic.size() &&
+        mqtt::level_count(fields.topic) > limits_.topic_levels)
+        return "its topic has more levels than the remote broker allows";
+    if (size == 0 || size > limits_.packet_size || fields.payload.size() > limits_.payload_size ||
+        (fields.retain && fields.payload.size() > limits_.retained_size))
+        return "it is larger than the remote broker allows";
+    return nullptr;
+}
+
+void Outbound::send_one(Time now, Place place, bool one_per_topic) {
+    Message& message = place->message;
+    const Options& options = parts_.options;
+    mqtt::PublishFields fields;
+    if (const auto expiry = message.content.message_expiry_s) {
+        const int64_t left = int64_t{*expiry} - (now - place->taken_at).count() / 1000;
+        if (left <= 0 && *expiry != 0) {
+            parts_.reporter.count(Counter::Dropped, 1);
+            return discard(place);
+        }
+        fields.message_expiry_s = static_cast<uint32_t>(std::max<int64_t>(left, 0));
+    }
+    properties_ = message.content.forward;
+    if (options.via) parts_.via.mark_leaving(properties_);
+    fields.topic = place->topic;
+    fields.payload = message.content.payload;
+    fields.forward = properties_;
+    fields.retain = message.content.retain && limits_.retain;
+    if (message.number != 0) fields.qos = std::min(message.content.qos, limits_.max_qos);
+    const uint16_t id = wire_id(parts_.session, message.packet_id);
+    fields.packet_id = PacketId(id);
+    fields.dup = message.dup && fields.qos != mqtt::QoS::AtMostOnce;
+    const uint32_t size = mqtt::publish_size(options.version, fields).total;
+    if (const char* cause = violation(fields, size)) return reject(place, cause);
+    // A queue that was removed or restored may have left this ID at the remote, which would then
+    // take the message for a repeat.
+    if (fields.qos == mqtt::QoS::ExactlyOnce && !fields.dup && !free_at_remote_[id] &&
+        !mutated(Mutant::LeftoverIdKept)) {
+        parts_.send_ack(mqtt::PacketType::Pubrel, id);
+        place->stray_pubcomp = true;
+    }
+    mqtt::append_publish(parts_.output, options.version, fields);
+    publishes_.use(now, 1);
+    bytes_.use(now, size);
+    if (fields.qos == mqtt::QoS::AtMostOnce || mutated(Mutant::AckOnWrite)) return confirm(place);
+    message.dup = true;
+    place->state = State::Sent;
+    place->serial = ++serial_;
+    place->holds_topic = one_per_topic && busy_topics_.insert(message.content.topic).second;
+    set_in_flight(*place, true);
+    ++unanswered_;
+}
+
+bool Outbound::on_ack(Time now, const mqtt::Ack& ack) {
+    const auto found = by_id_.find(wire_id(parts_.session, ack.packet_id.value()));
+    if (found == by_id_.end()) return true;
+    const Place place = found->second;
+    if (ack.type == mqtt::PacketType::Pubcomp) {
+        if (std::exchange(place->stray_pubcomp, false) || place->state != State::Released)
+            return true;
+        free_at_remote_.set(ack.packet_id.value());
+        parts_.session.acknowledge(place->message.packet_id, Ack::Completed);
+        if (place->forwarded) parts_.reporter.count(Counter::Sent, 1);
+        remove(place);
+        return true;
+    }
+    if (place->state != State::Sent) return true;
+    const bool twice =
+        std::min(place->message.content.qos, limits_.max_qos) == mqtt::QoS::ExactlyOnce;
+    if (twice != (ack.type == mqtt::PacketType::Pubrec)) return false;
+    --unanswered_;
+    if (std::exchange(place->holds_topic, false)) busy_topics_.erase(place->message.content.topic);
+    const bool accepted = !mqtt::is_failure(ack.reason);
+    suspect_.on_answered(place->message.number, accepted);
+    if (accepted) {
+        on_accepted(place);
+    } else {
+        on_refused(now, place, ack.reason);
+    }
+    return true;
+}
+
+void Outbound::on_accepted(Place place) {
+    const mqtt::Message& content = place->message.content;
+    // It has passed a refused message of its topic, so it is sent again after that one.
+    const bool passed = !refused_topics_.empty() && content.qos == mqtt::QoS::AtLeastOnce &&
+                        refused_topics_.contains(content.topic) && !mutated(Mutant::NoGoBack);
+    if (std::exchange(place->early_copy, false) || passed) {
+        place->state = State::Queued;
+        return set_in_flight(*place, false);
+    }
+    ++confirmed_;
+    if (refused_topics_.empty() && std::exchange(refusal_reported_, false)) {
+        backoff_.reset();
+        parts_.reporter.connected();
+    }
+    confirm(place);
+}
+
+void Outbound::on_refused(Time now, Place place, mqtt::ReasonCode reason) {
+    const std::string cause = "the remote broker answered " + mqtt::describe(reason);
+    set_in_flight(*place, false);
+    place->early_copy = false;
+    if (is_permanent(reason) && !mutated(Mutant::RejectionRetried)) return reject(place, cause);
+    place->state = State::Queued;
+    if (refused_topics_.empty()) {
+        retry_at_ = now + backoff_.next();
+        refusal_reported_ = true;
+        parts_.reporter.failed(cause);
+    }
+    refused_topics_.insert(place->message.content.topic);
+}
+
+void Outbound::confirm(Place place) {
+    const Message& message = place->message;
+    if (message.number != 0 && message.content.qos == mqtt::QoS::ExactlyOnce) {
+        place->state = State::Committing;
+        parts_.session.acknowledge(message.packet_id, Ack::Received);
+        if (mutated(Mutant::EarlyPubrel)) on_releasable(message.packet_id);
+        return;
+    }
+    if (message.number != 0) parts_.session.acknowledge(message.packet_id, Ack::Done);
+    parts_.reporter.count(Counter::Sent, 1);
+    remove(place);
+}
+
+void Outbound::reject(Place place, std::string_view cause) {
+    const Message& message = place->message;
+    if (message.number == 0 && letters_.bytes() > kLiveLetterBytesMax) {
+        parts_.reporter.count(Counter::Dropped, 1);
+        return remove(place);
+    }
+    if (message.number != 0) suspect_.on_answered(message.number, false);
+    place->state = State::Rejected;
+    letters_.send(message, cause, message.packet_id);
+    if (message.number == 0 || mutated(Mutant::LetterNotAwaited)) discard(place);
+}
+
+void Outbound::discard(Place place, Ack kind) {
+    const Message& message = place->message;
+    // The remote may hold its ID, and would then take a later message for a repeat.
+    if (message.number != 0 && message.dup && message.content.qos == mqtt::QoS::ExactlyOnce) {
+        place->forwarded = false;
+        return confirm(place);
+    }
+    if (message.number != 0) parts_.session.acknowledge(message.packet_id, kind);
+    remove(place);
+}
+
+uint64_t Outbound::oldest_unanswered() const {
+    const auto found = std::ranges::find_if(entries_, [](const Entry& entry) {
+        return entry.state == State::Sent || entry.state == State::Released;
+    });
+    return found == entries_.end() ? 0 : found->serial;
+}
+
+uint16_t Outbound::spare_id() const {
+    auto id = static_cast<uint16_t>(entries_.empty() ? 0x8000U
+                                                     : entries_.back().message.packet_id + 0x8000U);
+    while (id == 0 || by_id_.contains(id))
+        ++id;
+    return id;
+}
+
+}  // namespace quorate::broker::connector::bridge

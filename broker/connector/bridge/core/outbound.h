@@ -1,0 +1,110 @@
+// From the session's queue to the remote broker. A message has the session's packet ID there too,
+// so the next holder continues every exchange. Pure.
+#pragma once
+
+#include <bitset>
+#include <cstdint>
+#include <list>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
+#include <vector>
+
+#include "broker/connector/bridge/core/dead_letters.h"
+#include "broker/connector/bridge/core/parts.h"
+#include "broker/connector/bridge/core/rate_limit.h"
+#include "broker/connector/bridge/core/suspect.h"
+
+namespace quorate::broker::connector::bridge {
+
+class Outbound {
+  public:
+    explicit Outbound(Parts& parts);
+
+    void on_delivered(Time now, Message message);
+    void on_releasable(uint16_t packet_id);
+    void on_published(Time now, const Published& answer);
+
+    void on_connected(const RemoteLimits& limits, bool session_present);
+    // PUBACK, PUBREC or PUBCOMP. False: it does not fit the QoS of its message.
+    [[nodiscard]] bool on_ack(Time now, const mqtt::Ack& ack);
+    void on_closed(Blame blame);
+
+    // Writes what may leave. These two return when to call them again.
+    [[nodiscard]] Time send(Time now, bool new_messages);
+    [[nodiscard]] Time resend_dead_letters(Time now) { return letters_.resend(now); }
+
+    // Names the oldest packet that the remote has not answered; 0: none.
+    [[nodiscard]] uint64_t oldest_unanswered() const;
+    [[nodiscard]] bool idle() const { return in_flight_ == 0; }
+    // A packet ID that is not in use and will not be soon.
+    [[nodiscard]] uint16_t spare_id() const;
+    // An earlier holder has had a PUBREC, so the remote had a session.
+    [[nodiscard]] bool inherited() const { return inherited_; }
+    [[nodiscard]] uint64_t confirmed() const { return confirmed_; }
+
+  private:
+    enum class State : uint8_t {
+        Queued,
+        Sent,        // awaits PUBACK or PUBREC
+        Committing,  // awaits Releasable
+        Releasable,
+        Released,  // awaits PUBCOMP
+        Rejected,  // awaits its dead letter
+    };
+    struct Entry {
+        Message message;
+        std::string topic;  // at the remote
+        Time taken_at{0};
+        uint64_t serial = 0;  // of its last packet
+        State state = State::Queued;
+        bool in_flight = false;
+        bool holds_topic = false;
+        bool early_copy = false;     // its PUBACK does not settle it
+        bool stray_pubcomp = false;  // one is due for a PUBREL that preceded its PUBLISH
+        bool forwarded = true;
+    };
+    using Place = std::list<Entry>::iterator;
+
+    [[nodiscard]] Place add(Time now, Message message);
+    void remove(Place place);
+    void set_in_flight(Entry& entry, bool in_flight);
+    void send_releases();
+    [[nodiscard]] Place witness(unsigned attempt);
+    void send_one(Time now, Place place, bool one_per_topic);
+    [[nodiscard]] const char* violation(const mqtt::PublishFields& fields, uint32_t size) const;
+    void on_accepted(Place place);
+    void on_refused(Time now, Place place, mqtt::ReasonCode reason);
+    void confirm(Place place);
+    void reject(Place place, std::string_view cause);
+    void discard(Place place, Ack kind = Ack::Discarded);
+
+    Parts& parts_;
+    DeadLetters letters_;
+    RemoteLimits limits_;
+    RateLimit publishes_;
+    RateLimit bytes_;
+    Backoff backoff_;
+    Suspect suspect_;
+    std::list<Entry> entries_;  // in the order of the queue
+    Place next_;                // none before it is Queued
+    std::unordered_map<uint16_t, Place> by_id_;
+    std::vector<uint16_t> releasable_;
+    std::unordered_set<std::string> busy_topics_;     // with an unanswered message
+    std::unordered_set<std::string> refused_topics_;  // until the retry
+    std::bitset<65'536> free_at_remote_;
+    std::string properties_;  // scratch
+    std::size_t live_bytes_ = 0;
+    uint32_t in_flight_ = 0;
+    uint32_t unanswered_ = 0;  // entries that are Sent
+    uint64_t serial_ = 0;
+    uint64_t confirmed_ = 0;
+    Time retry_at_{0};
+    Time careful_until_{0};
+    bool refusal_reported_ = false;
+    bool sent_alone_ = false;  // the last message that was sent
+    bool outage_ = false;
+    bool inherited_ = false;
+};
+
+}  // namespace quorate::broker::connector::bridge

@@ -1,0 +1,30 @@
+// What the two directions of a bridge share.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "broker/connector/api/reporter.h"
+#include "broker/connector/api/session.h"
+#include "broker/connector/bridge/core/mapping.h"
+#include "broker/connector/bridge/core/options.h"
+#include "proto/mqtt/encoder.h"
+
+namespace quorate::broker::connector::bridge {
+
+struct Parts {
+    const Options& options;
+    Session& session;
+    Reporter& reporter;
+    Via via;
+    std::string output{};  // for the remote
+
+    void send_ack(mqtt::PacketType type, uint16_t packet_id) {
+        const std::size_t at = output.size();
+        output.resize(at + mqtt::kShortAckBytesMax);
+        output.resize(at + mqtt::write_ack(reinterpret_cast<std::byte*>(output.data() + at),
+                                           options.version, type, PacketId(packet_id)));
+    }
+};
+
+}  // namespace quorate::broker::connector::bridge
