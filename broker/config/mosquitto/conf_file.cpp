@@ -92,7 +92,9 @@ class ConfReader {
             return std::nullopt;
         }
         if (setting.directive->syntax == Syntax::Unread) return setting;
-        Result<std::string> value = value_of(trim_blanks(line.text.substr(name.size())));
+        const std::string_view rest = trim_blanks(line.text.substr(name.size()));
+        Result<std::string> value =
+            setting.directive->syntax == Syntax::Raw ? std::string(rest) : value_of(rest);
         if (value) setting.text = std::move(*value);
         const std::string cause = value ? interpret(setting) : value.error().message;
         if (cause.empty()) return setting;
@@ -110,7 +112,7 @@ class ConfReader {
         if (!is_printable_name(text, kValueBytesMax)) {
             return "expected text without control characters";
         }
-        if (syntax != Syntax::Text && first_word(text) != text) {
+        if (syntax != Syntax::Text && syntax != Syntax::Raw && first_word(text) != text) {
             findings_.warn(setting, "the text after the first word is ignored, as in mosquitto");
             text.resize(first_word(text).size());
         }
@@ -182,6 +184,7 @@ class ConfReader {
             conf_.bridges.emplace_back();
         }
         if (!at.bridge) return findings_.error(setting, "expected a connection line before it");
+        report_support(setting);
         conf_.bridges[*at.bridge].settings.push_back(std::move(setting));
     }
 

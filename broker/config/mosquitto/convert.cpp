@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "broker/config/mosquitto/bridges.h"
 #include "broker/config/mosquitto/conf_file.h"
 #include "broker/config/mosquitto/limit_options.h"
 #include "broker/config/mosquitto/listeners.h"
@@ -116,15 +117,6 @@ void write_admin_off(YamlWriter& out) {
     out.put("listen", "\"\"");
 }
 
-void report_bridges(const std::vector<Section>& bridges, Findings& findings) {
-    for (const Section& bridge : bridges) {
-        const Setting& first = bridge.settings.front();
-        const std::string& last = bridge.settings.back().place;
-        findings.warn(first, fmt::format("ignored with its directives up to line {}: {}",
-                                         last.substr(last.rfind(':') + 1), first.directive->note));
-    }
-}
-
 // A section that gives several listeners repeats its findings.
 void drop_repeats(std::vector<std::string>& lines) {
     std::set<std::string> seen;
@@ -155,7 +147,7 @@ Result<Conversion> convert(std::string_view text, const std::string& file,
     out.comment("Off, so that several instances can share a machine. The usual address is");
     out.comment(MetricsConfig{}.listen.text() + ".");
     out.put("listen", "\"\"");
-    report_bridges(conf.bridges, findings);
+    write_bridges(conf, machine, out, findings);
     if (const Setting* const user = conf.global.find("user")) {
         result.user = user->text;
         result.user_place = user->place;

@@ -22,6 +22,7 @@ enum class Syntax : uint8_t {
     Number,
     Word,
     Text,    // the rest of the line
+    Raw,     // the same, with its quotes and #
     Unread,  // may be a secret, and is never kept
 };
 

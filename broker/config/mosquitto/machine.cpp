@@ -88,9 +88,14 @@ Names Machine::loopback() const {
 
 Machine this_machine() {
     std::error_code ignored;
+    std::array<char, 256> host{};
+    ::gethostname(host.data(), host.size() - 1);
     return {[](const std::string& file) { return read_file_bytes(file, kIncludedBytesMax); },
-            directory_entries, host_addresses, interface_addresses,
-            std::filesystem::current_path(ignored)};
+            directory_entries,
+            host_addresses,
+            interface_addresses,
+            std::filesystem::current_path(ignored),
+            host.data()};
 }
 
 bool belongs_to(const std::string& path, const std::string& user) {

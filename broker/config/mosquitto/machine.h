@@ -21,6 +21,7 @@ struct Machine {
     std::function<Result<Names>(const std::string& host)> resolve;
     std::function<Names(const std::string& interface)> addresses_of;
     std::string working_directory;
+    std::string host_name{};
 
     // 127.0.0.1, and ::1 if the machine has it.
     [[nodiscard]] Names loopback() const;

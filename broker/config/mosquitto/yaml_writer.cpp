@@ -45,6 +45,10 @@ void YamlWriter::put(std::string_view key, std::string_view value, const Setting
          from, true);
 }
 
+void YamlWriter::nested(unsigned depth, std::string_view text, const Setting* from) {
+    line(std::string(std::size_t{2} * depth, ' ').append(text), from, true);
+}
+
 void YamlWriter::comment(std::string_view text) {
     line(fmt::format("{}# {}", indent_, text), nullptr, false);
 }

@@ -29,6 +29,8 @@ class YamlWriter {
     void item(std::string_view key, std::string_view value, const Setting* from);
     // `key` may have one dot; those with the same first part must follow each other.
     void put(std::string_view key, std::string_view value, const Setting* from = nullptr);
+    // A line of its own, `depth` levels below the top.
+    void nested(unsigned depth, std::string_view text, const Setting* from);
     void comment(std::string_view text);
 
     // The document, after a heading that lists the warnings.

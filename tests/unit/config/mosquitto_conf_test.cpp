@@ -238,12 +238,40 @@ TEST_CASE("a password file that anonymous clients bypass by default is named", "
     CHECK(converted("password_file /p\nallow_anonymous false").warnings.empty());
 }
 
-TEST_CASE("a bridge is named once, without its secrets", "[mosquitto]") {
-    const Converted made = converted("connection a\naddress b\nremote_password hunter2\ntopic #");
-    CHECK(
-        made.warnings.starts_with("/etc/m.conf:1: connection: ignored with its directives up to "
-                                  "line 4: outgoing bridges are not supported"));
-    CHECK_FALSE(made.warns("hunter2"));
+TEST_CASE("a bridge becomes a connector that names the file of its secrets", "[mosquitto]") {
+    const Converted made = converted(
+        "connection To.Cloud\naddress b ::1:8883\nround_robin true\nremote_clientid c\n"
+        "remote_username u #1\nremote_password hunter2\nbridge_cafile /ca\n"
+        "topic # both 2 here/ there/\ntopic \"\" in 0 a b\ntopic +/x in 1 \"\" $share/g/r/\n"
+        "topic \"a b\" # comment\nrestart_timeout 2 9");
+    CHECK(made.warnings.empty());
+    const std::string& yaml = made.config.connectors.text;
+    for (const char* expected :
+         {R"("To.Cloud":)", R"(url: ["tls://b:1883", "tls://[::1]:8883"])", R"(user: "u #1")",
+          R"(mosquitto_conf: {file: "/etc/m.conf", connection: "To.Cloud"})",
+          R"({topic: "here/#", qos: 2, strip_prefix: "here/", add_prefix: "there/"})",
+          R"({topic: "there/#", qos: 2, strip_prefix: "there/", add_prefix: "here/"})",
+          R"({topic: "b", qos: 0, strip_prefix: "b", add_prefix: "a"})",
+          R"({topic: "$share/g/r/+/x", qos: 1, strip_prefix: "r/"})", R"({topic: "a b", qos: 0})",
+          R"(local: "$SYS/broker/connection/c/state")", "retry: {min: 2s, max: 9s}"}) {
+        INFO(expected << " in " << yaml);
+        CHECK(yaml.find(expected) != std::string::npos);
+    }
+    CHECK(yaml.find("hunter2") == std::string::npos);
+}
+
+TEST_CASE("what a bridge cannot honour is named", "[mosquitto]") {
+    const std::string bridge = "connection a\naddress b\ntopic #\n";
+    CHECK(converted(bridge).warns("set remote_clientid"));
+    CHECK(converted(bridge + "start_type lazy").warns("m.conf:4: start_type: ignored"));
+    CHECK(converted(bridge + "topic # up").warns("m.conf:4: topic: ignored: expected out, in"));
+    CHECK(converted(bridge + "topic # out 1 a b").warns("do not make a topic filter"));
+    for (const std::string& text :
+         {bridge + "bridge_require_ocsp true", std::string("connection a\ntopic #")}) {
+        const Converted made = converted(text);
+        CHECK(made.warns("m.conf:1: connection: this bridge is left out"));
+        CHECK(made.config.connectors.text.empty());
+    }
 }
 
 TEST_CASE("what affects access or is wrong stops the start at its line", "[mosquitto]") {
@@ -295,12 +323,10 @@ TEST_CASE("docs/mosquitto-conf.md has the table of directives", "[mosquitto]") {
     std::size_t rows = 0;
     for (const Directive& each : directives()) {
         std::string row = "`" + std::string(each.name) + "`";
-        if (each.scope != Scope::Bridge) {
-            row.insert(0, "\n| ").append(" | ").append(results.at(each.support));
-            if (!each.harmless.empty()) row.append(" unless `").append(each.harmless).append("`");
-            row.append(" | ").append(each.note).append(" |\n");
-            ++rows;
-        }
+        row.insert(0, "\n| ").append(" | ").append(results.at(each.support));
+        if (!each.harmless.empty()) row.append(" unless `").append(each.harmless).append("`");
+        row.append(" | ").append(each.note).append(" |\n");
+        ++rows;
         INFO(row);
         CHECK(tables.find(row) != std::string::npos);
     }
