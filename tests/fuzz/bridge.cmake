@@ -1,0 +1,1 @@
+quorate_fuzzer(bridge_fuzz SOURCES bridge_fuzz.cpp DEPS quorate_connector_bridge)

@@ -1,0 +1,68 @@
+// A model of the remote broker with the bridge's one session.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "proto/mqtt/decoder.h"
+#include "proto/mqtt/message.h"
+
+namespace quorate::sim::bridges {
+
+// A TCP connection. Bytes that were written can still arrive after their writer has died.
+struct Wire {
+    std::string to_remote;
+    std::string to_bridge;
+    bool closed = false;
+};
+
+class RemoteBroker {
+  public:
+    // A verdict that closes the connection, as MQTT 3.1.1 refuses.
+    static constexpr auto kHangUp = mqtt::ReasonCode::Banned;
+
+    // Reads one packet. The wire outlives the broker's use of it.
+    void read(Wire& wire);
+    // A publish by one of its other clients. False: the bridge has no subscription.
+    bool offer(const std::string& topic, const std::string& payload, mqtt::QoS qos);
+    void hang_up();
+    // Returns the payloads that it still owed to the bridge.
+    std::vector<std::string> lose_session(bool restart_ids);
+
+    [[nodiscard]] bool subscribed() const { return subscribed_; }
+    [[nodiscard]] std::size_t held() const { return held_.size(); }
+    [[nodiscard]] std::size_t owed() const { return owed_.size(); }
+
+    std::vector<mqtt::Message> delivered;
+    std::function<mqtt::ReasonCode(const mqtt::Message&)> verdict;
+    bool delivers_at_pubrel = false;  // as mosquitto does
+
+  private:
+    struct Owed {
+        mqtt::Message message;
+        uint16_t id = 0;
+        bool sent = false;
+        bool received = false;
+    };
+
+    void on_connect(Wire& wire, const mqtt::Frame& frame);
+    void on_publish(const mqtt::Frame& frame);
+    void on_ack(const mqtt::Frame& frame);
+    void on_subscribe(const mqtt::Frame& frame);
+    void send(Owed& owed);
+    void answer(mqtt::PacketType type, uint16_t id,
+                mqtt::ReasonCode reason = mqtt::ReasonCode::Success);
+
+    Wire* wire_ = nullptr;
+    mqtt::ProtocolVersion version_ = mqtt::ProtocolVersion::V5;
+    bool has_session_ = false;
+    bool subscribed_ = false;
+    uint16_t last_id_ = 0;
+    std::map<uint16_t, mqtt::Message> held_;
+    std::deque<Owed> owed_;
+};
+
+}  // namespace quorate::sim::bridges
