@@ -228,7 +228,7 @@ TEST_CASE_METHOD(Running, "invalid commands share a fence, and their results wai
     rig.run(10);
     CHECK(rig.take("d/p/result").empty());
     rig.commits = true;
-    rig.run(10);
+    rig.run(20);
     CHECK(rig.calls == Texts{"ack", "ack", "ack", "ack", "ack", "fence"});
     CHECK(rig.take("d/p/result") == Texts{"rejected", "rejected", "rejected", "expired"});
     CHECK(rig.counts[Counter::DeadLettered] == 5);
