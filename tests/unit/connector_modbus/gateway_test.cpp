@@ -234,6 +234,13 @@ TEST_CASE_METHOD(Running, "invalid commands share a fence, and their results wai
     CHECK(rig.counts[Counter::DeadLettered] == 5);
 }
 
+TEST_CASE_METHOD(Running, "the dead letter of an oversized command is cut") {
+    rig.deliver(rig.command(std::string(100'000, '1')));
+    rig.run(10);
+    CHECK(rig.take("d/p/result") == Texts{"rejected"});
+    CHECK(rig.take("dead") == Texts{std::string(kCommandBytesMax, '1')});
+}
+
 TEST_CASE_METHOD(Running, "a command expires while it waits for the device or for its fence") {
     bool& works = GENERATE(false, true) ? rig.reachable : rig.commits;
     works = false;
