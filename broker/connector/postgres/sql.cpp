@@ -71,7 +71,7 @@ std::string TableName::text() const {
 
 std::string TableName::quoted() const {
     if (schema.empty()) return quote_identifier(name);
-    return quote_identifier(schema) + "." + quote_identifier(name);
+    return fmt::format("{}.{}", quote_identifier(schema), quote_identifier(name));
 }
 
 std::string create_cursor_table_sql(const Tables& tables) {
