@@ -19,6 +19,11 @@ from lib.wait import wait_until
 PAGE = "connectors/postgresql.md"
 
 
+def manual_sql(number):
+    with open(os.path.join(ROOT, "docs", PAGE), encoding="utf-8") as page:
+        return re.findall(r"^```sql\n(.*?)^```", page.read(), re.S | re.M)[number]
+
+
 class Server:
     """Runs `serve(socket)` in a thread for each connection, and keeps it open until `close`."""
 
@@ -144,12 +149,12 @@ class PostgresConnector(ConnectorCase):
     def await_error(self, text):
         wait_until(lambda: text in self.show("pg"), lambda: f"{text}: {self.show('pg')}")
 
-    def tested(self):
+    def run_check(self):
         code, out, err = self.ctl("test", "pg")
         return code, out + err
 
     def assert_test_fails(self, cause):
-        code, text = self.tested()
+        code, text = self.run_check()
         self.assertNotEqual(code, 0, text)
         self.assertIn(cause, text)
         return text
@@ -159,8 +164,7 @@ class PostgresConnector(ConnectorCase):
         return self.db.dsn(port=server.port) + "?sslmode=disable"
 
     def test_the_example_of_the_manual(self):
-        with open(os.path.join(ROOT, "docs", PAGE), encoding="utf-8") as page:
-            self.db.sql(re.findall(r"^```sql\n(.*?)^```", page.read(), re.S | re.M)[0])
+        self.db.sql(manual_sql(0))
         self.put(manual_example(PAGE).replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
         self.publisher.publish("plant/press/state", b'{"t": 21.5}', qos=0)
         [row] = self.await_rows(1, "readings", "history")
@@ -200,7 +204,8 @@ class PostgresConnector(ConnectorCase):
     def test_hostile_text_stays_a_value_and_names_are_quoted(self):
         table = '"Odd ""schema"."t; --"'
         self.db.sql(f'CREATE SCHEMA "Odd ""schema" AUTHORIZATION quorate; CREATE TABLE {table} '
-                    f'("to""pic" text, "Select" text, who jsonb); GRANT INSERT ON {table} TO quorate')
+                    f'("to""pic" text, "Select" text, who jsonb);'
+                    f'GRANT INSERT ON {table} TO quorate')
         self.define({'to"pic': "${topic}", "Select": "${payload}", "who": "${client_id}"},
                     table='Odd "schema.t; --', cursor_table="Odd \"schema.it's")
         names = ["'); DROP TABLE t; --", "\\N", "\\.", '{"admin": true}', "$1 %s {} ${topic} \\"]
@@ -254,7 +259,8 @@ class PostgresConnector(ConnectorCase):
         self.db.sql("""CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
                          RAISE INFO 'chatter of a trigger';
                          NEW.v = current_setting('synchronous_commit'); RETURN NEW; END $$;
-                       CREATE TRIGGER note BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION note()""")
+                       CREATE TRIGGER note BEFORE INSERT ON t
+                         FOR EACH ROW EXECUTE FUNCTION note()""")
         self.define()
         self.publish("")
         self.await_values("on")
@@ -284,7 +290,7 @@ class PostgresConnector(ConnectorCase):
         self.publish("first")
         wait_until(lambda: self.db.sql("SELECT count(*) FROM pg_stat_progress_copy") == "1",
                    "the transaction holds the cursor and waits for rows")
-        self.assertEqual(self.tested()[0], 0)
+        self.assertEqual(self.run_check()[0], 0)
         self.assertEqual(self.db.sql("SELECT count(*) FROM pg_stat_progress_copy"), "1")
         for command in ("pause", "resume"):
             self.assertEqual(self.ctl(command, "pg")[0], 0)
@@ -324,7 +330,7 @@ class PostgresConnector(ConnectorCase):
         self.publish("first")
         self.await_values("first")
         self.file("pg.dsn", f"host={self.db.folder} port={self.db.port} {login}")
-        self.assertEqual(self.tested()[0], 0)
+        self.assertEqual(self.run_check()[0], 0)
 
     def test_tls_verifies_the_server(self):
         authority = certs.make_authority(self.folder)
@@ -347,7 +353,8 @@ class PostgresConnector(ConnectorCase):
         self.define()
         port = self.db.port
         for dsn, cause in (
-                (f"postgresql://quorate:hunter2@127.0.0.1:{port}/postgres", "authentication failed"),
+                (f"postgresql://quorate:hunter2@127.0.0.1:{port}/postgres",
+                 "authentication failed"),
                 (f"host=127.0.0.1 port={port} password=x hunter2", "expected a postgresql://"),
                 ("postgresql://127.0.0.1:hunter2/x@127.0.0.1/postgres", "invalid integer")):
             self.file("pg.dsn", dsn)
@@ -362,21 +369,24 @@ class PostgresConnector(ConnectorCase):
         self.await_state("pg", "paused")
         self.file("pg.dsn", self.db.dsn("guest"))
         for cause, remedy in (
-                ("table t: it does not exist", "CREATE TABLE t (id int NOT NULL)"),
+                ("table t: it does not exist", "CREATE VIEW t AS SELECT 1"),
+                ("it is not a table", "DROP VIEW t; CREATE TABLE t (id int NOT NULL);"
+                                      "ALTER TABLE t ENABLE ROW LEVEL SECURITY"),
+                ("row-level security", "ALTER TABLE t DISABLE ROW LEVEL SECURITY"),
                 ("has no column v", "ALTER TABLE t ADD v text"),
                 ("lacks INSERT on column v", "GRANT INSERT (v) ON t TO guest"),
                 ("may not create it", "GRANT CREATE ON SCHEMA public TO guest")):
             self.assert_test_fails(cause)
             self.db.sql(remedy)
-        code, text = self.tested()
+        code, text = self.run_check()
         self.assertEqual(code, 0, text)
         self.assertIn("own_cursor will be created", text)
         self.assertIn("column id is NOT NULL", text)
-        self.db.sql("REVOKE CREATE ON SCHEMA public FROM guest; ALTER TABLE t DROP id; CREATE TABLE "
-                    "own_cursor (stream text PRIMARY KEY, epoch bigint NOT NULL, last bigint NOT NULL)")
+        self.db.sql("REVOKE CREATE ON SCHEMA public FROM guest; ALTER TABLE t DROP id")
+        self.db.sql(manual_sql(1).split(";")[0].replace("quorate_cursor", "own_cursor"))
         self.assert_test_fails("needs SELECT, INSERT and UPDATE")
         self.db.sql("GRANT SELECT, INSERT, UPDATE ON own_cursor TO guest")
-        self.assertEqual(self.tested()[0], 0)
+        self.assertEqual(self.run_check()[0], 0)
         self.assertEqual(self.db.rows("SELECT v FROM t UNION SELECT stream FROM own_cursor"), [])
         self.assertEqual(self.ctl("resume", "pg")[0], 0)
         self.publish("first")

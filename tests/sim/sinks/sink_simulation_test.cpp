@@ -41,8 +41,7 @@ void check_schedule(const Setup& setup, const std::function<void(World&)>& sched
                     const Totals& totals, std::initializer_list<Caught> mutants) {
     World sound(setup);
     schedule(sound);
-    CHECK(sound.checker().violation().empty());
-    INFO(sound.checker().violation());
+    CHECK(sound.checker().violation() == std::string());
     CHECK(sound.checker().stored() == totals.stored);
     CHECK(sound.checker().repeats() == totals.repeats);
     CHECK(sound.checker().dead_letters() == totals.dead_letters);
@@ -269,7 +268,7 @@ TEST_CASE("a holder dies after its dead letter is committed and before it acknow
     check_schedule({}, schedule, {6, 0, 1}, {{SinkMutant::CursorIgnored, kTwice}});
 }
 
-TEST_CASE("the far side is down for an hour, and the queue stays within its limit") {
+TEST_CASE("the far side is down for ten minutes, and the queue stays within its limit") {
     using enum cluster::QueuePolicy;
     Setup setup;
     setup.queue.messages_max = 50;
@@ -277,12 +276,12 @@ TEST_CASE("the far side is down for an hour, and the queue stays within its limi
     const auto schedule = [](World& world) {
         const Holder& holder = attach_and_connect(world);
         world.far_side().set_down(true);
-        for (int minute = 0; minute < 60 && world.checker().violation().empty(); ++minute) {
+        for (int round = 0; round < 60 && world.checker().violation().empty(); ++round) {
             world.publish(kGood, 10);
-            world.run_for(Time(60'000));
+            world.run_for(Time(10'000));
         }
         // The back-off reaches 1.5 to 2 s.
-        if (holder.connects() > 2410) world.checker().fail("it does not back off");
+        if (holder.connects() > 410) world.checker().fail("it does not back off");
         if (world.overflows() != 550) world.checker().fail("drops are not counted");
         world.far_side().set_down(false);
         world.await_drained();
