@@ -79,7 +79,7 @@ class Storage(unittest.TestCase):
 
     def test_below_level_7_connectors_are_refused_and_so_are_their_client_ids(self):
         node = self.node({"cluster.feature_level": 6, "auth.cluster_users": False}).start()
-        with self.assertRaisesRegex(AssertionError, "feature level 7"):
+        with self.assertRaisesRegex(AssertionError, "feature level 6, which does not support"):
             stored.put(CTL, node, PART, self.webhook().url)
         for version, code in ((5, 0x85), (4, 2)):
             with node.client(version) as client:
