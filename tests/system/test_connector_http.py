@@ -93,6 +93,16 @@ class Formats(HttpCase):
             "quorate-topic": "camera/7/frame"})
         self.assertIn("max_size", user_properties(dead.message())["quorate-error"])
 
+    def test_the_response_to_a_batch_names_its_first_and_last_message(self):
+        server = self.webhook(lambda request: reply(200, b"[true, false]"))
+        results = self.subscriber("result")
+        self.define({"url": server.url, "response": {"topic": "result"}},
+                    batch={"messages": 2, "delay": "60s"})
+        self.publish("in/a", b"1", b"2")
+        first, last = server.await_records(2)
+        self.assertEqual(user_properties(results.message()),
+                         {"quorate-id": first["id"], "quorate-last-id": last["id"]})
+
 
 class Answers(HttpCase):
     def test_rejected_messages_become_dead_letters_and_the_rest_keeps_its_order(self):
@@ -164,7 +174,7 @@ class Security(HttpCase):
                      "password_file": self.file("password", "old-word\n"),
                      "header_files": {"X-Key": self.file("key", "key-word\n")}})
         self.publish("in/a", b"1")
-        self.await_error("HTTP status 401: refused Basic ***")
+        self.await_error(r"HTTP status 401: refused Basic \*+ \*+ \*+")
         self.assertNotRegex(self.show(self.name) + self.nodes[0].output(), "old-word|key-word")
         self.file("password", "new-word\n")
         self.assertEqual(server.await_accepted(1)[0].headers["X-Key"], "key-word")

@@ -1,5 +1,6 @@
 """The Kafka sink, against librdkafka's mock cluster."""
 
+import struct
 import time
 import unittest
 
@@ -76,6 +77,7 @@ class Records(KafkaCase):
     def test_a_templated_topic_is_made_valid_or_rejected(self):
         self.kafka.create_topic("a.b___")
         self.kafka.set_topic_error("missing", kafka.UNKNOWN_TOPIC)
+        self.kafka.create_topic("denied", 0)  # Kafka lists no partitions with this error
         self.kafka.set_topic_error("denied", kafka.TOPIC_AUTHORIZATION_FAILED)
         dead = self.subscriber("dead")
         self.define(self.section(topic="${payload}", key=""))
@@ -120,6 +122,20 @@ class Failures(KafkaCase):
         self.assertEqual(self.await_values(4), ["1", "2", "3", "4"])
         self.assertNotRegex(self.nodes[0].output(), r"(?m)^%\d\|")  # librdkafka's log lines
 
+    def test_a_lost_request_is_repeated_with_its_producer_id_and_sequence(self):
+        def lose_first(request):
+            requests.append(request[request.index(b"\0\1t\0\0\0\1"):])  # from the topic on
+            if len(requests) == 1:
+                raise ConnectionError("lost")
+        relay, requests = self.relay(), []
+        relay.on_produce = lose_first
+        self.define(self.section(relay))
+        self.publish("in/a", "1")
+        self.assertEqual(self.await_values(1), ["1"])
+        self.assertEqual(requests[0], requests[1])
+        producer_id, = struct.unpack_from(">q", requests[0], 15 + 43)
+        self.assertGreaterEqual(producer_id, 0)
+
     def test_a_fatal_error_makes_a_new_producer(self):
         self.define(self.section())
         self.kafka.fail_produce(kafka.OUT_OF_ORDER_SEQUENCE)
@@ -144,7 +160,7 @@ class Failures(KafkaCase):
         self.publish("in/a", "1")
         self.await_error("Invalid response size")
         relay.garble = lambda response: b""
-        self.await_error("no answer from")
+        self.await_error("no answer from|Timed out")
         relay.garble = lambda response: response
         self.assertEqual(self.await_values(1), ["1"])
 

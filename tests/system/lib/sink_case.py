@@ -1,5 +1,6 @@
 """What the tests of the HTTP and Kafka sinks share."""
 
+import re
 import ssl
 
 from lib.connectors import ConnectorCase
@@ -51,10 +52,10 @@ class SinkCase(ConnectorCase):
         client.subscribe(topic_filter, qos=1)
         return client
 
-    def await_error(self, cause):
+    def await_error(self, pattern):
         self.await_state(self.name, "retrying")
-        wait_until(lambda: cause in self.show(self.name),
-                   lambda: f"{cause!r} in {self.show(self.name)}")
+        wait_until(lambda: re.search(pattern, self.show(self.name)),
+                   lambda: f"{pattern!r} in {self.show(self.name)}")
 
     def await_sent(self, count):
         wait_until(lambda: self.metric("sent_total", self.name) >= count,
