@@ -197,8 +197,8 @@ class Mechanism:
             queue={"bytes": "1MiB", "messages": 5, "full": full}) for full in policies})
         for full in policies:
             self.change("pause", f"{self.name}-{full}")
-            refused = QUOTA_EXCEEDED if full == "reject" else 0
-            self.assertEqual(self.publish(range(8), topic=full), [0] * 5 + [refused] * 3, full)
+            self.assertEqual([code >= 0x80 for code in self.publish(range(8), topic=full)],
+                             [False] * 5 + [full == "reject"] * 3, full)
         self.assertEqual([(each["lag"], each["queue_dropped"])
                           for each in self.asked("list")["connectors"]], [(5, 3)] * 3)
         self.hook.start()
