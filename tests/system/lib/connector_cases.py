@@ -326,6 +326,9 @@ class Mechanism:
         self.run_ctl("connector", "resume", self.name, code=CONFLICT)
         self.reload({self.name: sink})
         self.await_arrived(range(2))
+        self.assertIn("creates it again", self.ctl("remove", self.name, "--yes")[2])
+        self.reload({self.name: sink})
+        self.await_subscribed(1)
 
     def test_a_backup_holds_the_definition_and_the_queue(self):
         self.define()
