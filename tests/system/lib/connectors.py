@@ -1,4 +1,4 @@
-"""Tests of connectors: the operator's commands, and the faults that every connector must survive."""
+"""Tests of connectors: the operator's commands, and the faults that each one must survive."""
 
 import collections
 import json
