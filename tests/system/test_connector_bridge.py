@@ -95,11 +95,22 @@ class WithMosquitto(Case):
                              {(b"1", True), (b"2", True)})
         for sender in (here, there):
             for qos in (0, 1, 2):
-                sent = [f"{qos} {n}".encode() for n in range(25 if qos == 2 else 2)]
+                sent = [f"{qos} {n}".encode() for n in range(2)]
                 for payload in sent:
                     sender.publish(f"{name}/live", payload, qos=qos)
                 for reader in readers:
                     self.assertEqual([each.payload for each in reader.messages(len(sent))], sent)
+        # A backlog above mosquitto's window, in a session that it already has.
+        self.assertEqual(self.ctl("pause", name)[0], 0)
+        self.await_state(name, "paused")
+        self.reader().send(b"".join(wire.publish(f"{name}/live", b"%d" % n, qos=2, packet_id=n + 1)
+                                    for n in range(60)))
+        self.assertEqual(len(readers[0].messages(60)), 60)
+        self.assertEqual(self.ctl("resume", name)[0], 0)
+        live = [each.payload for each in readers[1].messages(60)]
+        self.assertEqual(live, [b"%d" % n for n in range(60)])
+        if version == "3.1.1":  # it cannot subscribe again without the retained messages
+            self.assertEqual({each.retain for each in readers[0].messages(2)}, {True})
         here.publish(f"{name}/live", b"end", qos=2)
         self.assertEqual([reader.until("end") for reader in readers], [[], []])
 
@@ -184,6 +195,14 @@ class WithMosquitto(Case):
 
 
 class WithQuorate(Case):
+    def test_a_bridge_to_its_own_broker_does_not_loop(self):
+        url = f"tcp://127.0.0.1:{self.nodes[0].ports['tcp']}"
+        for name, version in (("self5", "5"), ("self3", "3.1.1")):
+            self.start(name, bridge(url, f"{name}/#", version=version))
+            self.reader().publish(f"{name}/a", b"x", qos=1)
+            self.await_count("filtered", name)
+            self.assertLessEqual(self.metric("sent_total", name), 1)
+
     def test_bridges_in_both_directions_make_no_loop_and_a_restart_loses_nothing(self):
         other = Standalone(2, {})
         self.addCleanup(other.stop)
@@ -241,7 +260,7 @@ class WithScript(Case):
         self.assertEqual([(each.qos, int(each.payload)) for each in
                           (peer.take() for _ in range(60))], [(1, n) for n in range(60)])
         self.assertGreater(time.monotonic() - began, 0.59)
-        self.await_count("dead_lettered", "aws", 3)
+        self.await_count("dead_letters", "aws", 3)
 
     def test_azure_iot_hub(self):
         remote, key = self.scripted(), b"k" * 32

@@ -196,6 +196,13 @@ void read_credentials(Section& section, BridgeSettings& out) {
         section.fail("password_file", "MQTT 3.1.1 needs a user with a password");
 }
 
+bool is_id_of_bridge(const std::string& id, const std::string& client_id) {
+    for (uint32_t partition = 1; partition < kPartitionsMax; ++partition) {
+        if (id == fmt::format("{}-{}", client_id, partition)) return true;
+    }
+    return id == client_id;
+}
+
 void read_session(Section& section, BridgeSettings& out) {
     Options& options = out.options;
     const bool cloud = out.profile != Profile::Generic;
@@ -210,8 +217,7 @@ void read_session(Section& section, BridgeSettings& out) {
         section.fail("client_id", "the device ID cannot have /, + or #");
     out.test_client_id = mqtt_text(section, "test_client_id");
     if (!out.test_client_id.empty() &&
-        (options.iot_hub ||
-         (!options.client_id.empty() && (out.test_client_id == options.client_id))))
+        (options.iot_hub || is_id_of_bridge(out.test_client_id, options.client_id)))
         section.fail("test_client_id", "test_client_id would displace the running bridge");
     options.clean_start = section.flag("clean_start", false);
     const Time never = std::chrono::seconds(UINT32_MAX);

@@ -1,5 +1,7 @@
 // The crash schedules of a bridge, each with the mutant that it catches, and seeded runs.
+// QUORATE_BRIDGE_SEEDS sets the number of those.
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <set>
 #include <string>
@@ -305,7 +307,9 @@ TEST_CASE("each crash schedule catches its mutant", "[bridge][mutants]") {
 }
 
 TEST_CASE("seeded faults lose, repeat and reorder nothing beyond the guarantee", "[bridge]") {
-    for (uint64_t seed = 1; seed <= 150; ++seed) {
+    const char* const wanted = std::getenv("QUORATE_BRIDGE_SEEDS");
+    const uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 300;
+    for (uint64_t seed = 1; seed <= seeds; ++seed) {
         INFO("seed " << seed);
         SeededRun(seed).run();
     }
@@ -350,6 +354,17 @@ TEST_CASE("an overdue acknowledgement ends the connection", "[bridge]") {
     w.run(450);
     CHECK(w.tally.of(Counter::Retries) == 0);
     w.run(350);
+    CHECK(w.tally.of(Counter::Retries) == 1);
+}
+
+TEST_CASE("an unanswered PINGREQ ends the connection", "[bridge]") {
+    World w;
+    w.options.keep_alive_s = 1;
+    start(w);
+    w.run(1000);
+    CHECK(w.tally.of(Counter::Retries) == 0);
+    w.remote_reads = false;
+    w.run(800);
     CHECK(w.tally.of(Counter::Retries) == 1);
 }
 

@@ -114,7 +114,7 @@ bool RemoteBroker::offer(const std::string& topic, const std::string& payload, m
     owed.message.payload = payload;
     owed.message.qos = qos;
     owed.id = ++last_id_;
-    if (wire_ != nullptr) send(owed);
+    if (wire_ != nullptr && !wire_->closed) send(owed);
     return true;
 }
 

@@ -37,6 +37,7 @@ TEST_CASE("a wrong bridge is refused with its cause and without secrets", "[brid
     CHECK(refusal(url + ", version: 3.1.1", both).empty());
     CHECK(says(refusal("url: 'tcp://u:hunter2@h'"), "password_file"));
     CHECK(says(refusal(url + ", password: hunter2"), "password_file"));
+    CHECK(says(refusal(url + ", client_id: a, test_client_id: a-1"), "would displace"));
     CHECK(says(refusal("url: 'http://h'"), "must begin with"));
     CHECK(says(refusal(url + ", tls: {ca: x}"), "tls needs"));
     CHECK(says(refusal(url, "in: []"), "at least one rule"));

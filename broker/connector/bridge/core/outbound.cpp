@@ -35,6 +35,7 @@ Outbound::Outbound(Parts& parts)
       publishes_(limits_.publish_rate),
       bytes_(limits_.byte_rate),
       backoff_(parts.options.retry, parts.options.seed),
+      self_loop_(parts.options.client_id),
       next_(entries_.end()) {}
 
 Outbound::Place Outbound::add(Time now, Message message) {
@@ -63,6 +64,10 @@ void Outbound::set_in_flight(Entry& entry, bool in_flight) {
 void Outbound::on_delivered(Time now, Message message) {
     const Options& options = parts_.options;
     bool wanted = !options.via || !parts_.via.must_stay(message.content.forward);
+    if (wanted && self_loop_.came_back(message.content)) {
+        parts_.reporter.warn("the remote broker is this one; what comes back is not sent again");
+        wanted = false;
+    }
     if (wanted && !options.where.empty()) {
         Fields fields(message, parts_.session.info().stream);
         wanted = options.where.holds(fields);
@@ -255,6 +260,8 @@ void Outbound::send_one(Time now, Place place, bool one_per_topic) {
         place->stray_pubcomp = true;
     }
     mqtt::append_publish(parts_.output, options.version, fields);
+    if (options.via && options.version != mqtt::ProtocolVersion::V5)
+        self_loop_.on_sent(fields.topic, message.content);
     publishes_.use(now, 1);
     bytes_.use(now, size);
     if (fields.qos == mqtt::QoS::AtMostOnce || mutated(Mutant::AckOnWrite)) return confirm(place);

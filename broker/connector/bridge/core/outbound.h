@@ -13,6 +13,7 @@
 #include "broker/connector/bridge/core/dead_letters.h"
 #include "broker/connector/bridge/core/parts.h"
 #include "broker/connector/bridge/core/rate_limit.h"
+#include "broker/connector/bridge/core/self_loop.h"
 #include "broker/connector/bridge/core/suspect.h"
 
 namespace quorate::broker::connector::bridge {
@@ -86,6 +87,7 @@ class Outbound {
     RateLimit bytes_;
     Backoff backoff_;
     Suspect suspect_;
+    SelfLoop self_loop_;
     std::list<Entry> entries_;  // in the order of the queue
     Place next_;                // none before it is Queued
     std::unordered_map<uint16_t, Place> by_id_;

@@ -90,18 +90,18 @@ void Protocol::on_closed(Time now, std::string_view cause) {
                         ended.opened_at + parts_.options.limits.connect_interval);
     if (ended.cause) {
         parts_.reporter.failed(*ended.cause);
-        if (local_state_ != false) publish_local_state("0");
+        if (local_state_ != false) publish_local_state('0');
         local_state_ = false;
     }
     // The cause may be a successor's takeover, which this holder must not undo.
     if (ended.accepted && fence_ == 0) fence();
 }
 
-void Protocol::publish_local_state(const char* payload) {
+void Protocol::publish_local_state(char state) {
     if (parts_.options.local_state_topic.empty()) return;
     Outgoing outgoing;
     outgoing.message.topic = parts_.options.local_state_topic;
-    outgoing.message.payload = payload;
+    outgoing.message.payload.push_back(state);
     outgoing.message.qos = mqtt::QoS::AtLeastOnce;
     outgoing.message.retain = true;
     parts_.session.publish(std::move(outgoing));
@@ -350,7 +350,7 @@ Time Protocol::exchange(Time now) {
 
 void Protocol::announce() {
     parts_.reporter.connected();
-    if (local_state_ != true) publish_local_state("1");
+    if (local_state_ != true) publish_local_state('1');
     local_state_ = true;
     if (parts_.options.remote_state_topic.empty()) return;
     mqtt::PublishFields fields;

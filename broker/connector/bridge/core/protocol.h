@@ -69,7 +69,7 @@ class Protocol {
     [[nodiscard]] Time watch(Time now);
     void announce();
     void report_lost_session();
-    void publish_local_state(const char* payload);
+    void publish_local_state(char state);
 
     Parts parts_;
     Outbound outbound_;
