@@ -38,12 +38,12 @@ class PartitionScenario {
         publisher_.connect(kHome, 0);
         ordinary_.connect(kHome, UINT32_MAX);
         ordinary_.subscribe("t/#");
-        await_idle();
+        await_replay();
         publish(true, true);
         attach();
         for (Guest& partition : partitions_)
             partition.subscribe("t/#");
-        await_idle();
+        await_replay();
     }
 
     void attach() {
@@ -119,6 +119,11 @@ class PartitionScenario {
             return publisher_.idle() && ordinary_.idle() &&
                    std::ranges::all_of(partitions_, &Guest::idle);
         }));
+    }
+    // Live messages may overtake the retained ones that follow a SUBACK.
+    void await_replay() {
+        await_idle();
+        cluster_.pass(kSecond_us);
     }
 
     Bystander cluster_;
