@@ -23,6 +23,44 @@ from lib.wait import wait_until
 RETAIN_AS_PUBLISHED = 0x08
 FAST = {"min": "10ms", "max": "50ms"}
 
+EVERY_KEY = """connection all/of-it
+addresses 127.0.0.1 ::1:8883
+bridge_bind_address 127.0.0.1
+remote_clientid c
+remote_username u
+remote_password p
+topic # both 2 here/ there/
+topic "" in 0 a b
+topic +/x in 1 "" $share/g/r/
+cleansession true
+bridge_session_expiry_interval 4294967295
+bridge_receive_maximum 5
+keepalive_interval 65535
+restart_timeout 20
+try_private false
+notifications_local_only true
+notification_topic up
+bridge_max_packet_size 1000
+bridge_outgoing_retain false
+bridge_cafile ca.crt
+bridge_capath /etc/ssl/certs
+bridge_tls_use_os_certs true
+bridge_certfile c.crt
+bridge_keyfile c.key
+bridge_insecure true
+bridge_alpn mqtt
+bridge_ciphers HIGH
+bridge_ciphers_tls1.3 TLS_AES_128_GCM_SHA256
+bridge_tls_version tlsv1.3
+queue_qos0_messages true
+connection psk
+address 127.0.0.1:1
+bridge_protocol_version mqttv50
+bridge_identity me
+bridge_psk 0a0b
+topic $SYS/broker/uptime in
+"""
+
 
 def bridge(url, out=None, inward=None, common=None, **keys):
     definition = {"mqtt": {"url": url, **keys}, "queue": {"bytes": "16MiB"}, "retry": FAST}
@@ -165,6 +203,13 @@ class WithMosquitto(Case):
         here.publish("t", b"x", qos=1)
         self.await_count("sent", "tested")
         self.assertEqual(self.metric("retries_total", "tested"), 0)
+
+    def test_every_directive_of_a_bridge_gives_a_valid_definition(self):
+        checked = subprocess.run(
+            [BINARY, "-c", self.file("every.conf", EVERY_KEY), "--check-config"], text=True,
+            cwd=self.folder, capture_output=True, check=False)
+        self.assertEqual(checked.returncode, 0, checked.stderr)
+        self.assertNotIn("left out", checked.stdout + checked.stderr)
 
     def test_a_bridge_section_of_mosquitto_conf(self):
         passwords = self.file("passwords", "")

@@ -42,6 +42,8 @@ RemoteLimits limits_of(Profile profile) {
     } else {
         limits.packet_size = 512 * kKiB;
         limits.retained_size = 64 * kKiB;
+        limits.in_flight_size = 64 * kKiB;
+        limits.publish_rate = 1000;
         limits.byte_rate = 1'000'000;
         limits.filters_per_subscribe = 10;
         limits.subscribe_interval = 250ms;
@@ -112,6 +114,7 @@ void read_limits(Section section, Profile profile, Options& options) {
     size("packet_size", limits.packet_size, mqtt::kPacketSizeMax);
     size("payload_size", limits.payload_size, mqtt::kPacketSizeMax);
     size("retained_size", limits.retained_size, mqtt::kPacketSizeMax);
+    size("in_flight_size", limits.in_flight_size, UINT32_MAX);
     size("topic_size", limits.topic_size, UINT16_MAX);
     number("topic_levels", limits.topic_levels, {1, UINT16_MAX});
     number("in_flight", limits.in_flight, {1, 8192});

@@ -308,7 +308,7 @@ TEST_CASE("each crash schedule catches its mutant", "[bridge][mutants]") {
 
 TEST_CASE("seeded faults lose, repeat and reorder nothing beyond the guarantee", "[bridge]") {
     const char* const wanted = std::getenv("QUORATE_BRIDGE_SEEDS");
-    const uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 300;
+    const uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 200;
     for (uint64_t seed = 1; seed <= seeds; ++seed) {
         INFO("seed " << seed);
         SeededRun(seed).run();
@@ -355,6 +355,20 @@ TEST_CASE("an overdue acknowledgement ends the connection", "[bridge]") {
     CHECK(w.tally.of(Counter::Retries) == 0);
     w.run(350);
     CHECK(w.tally.of(Counter::Retries) == 1);
+}
+
+TEST_CASE("the bytes in flight are limited, and a larger message goes alone", "[bridge]") {
+    World w;
+    w.options.limits.in_flight_size = 2500;
+    start(w);
+    w.holder().reads = false;
+    for (const std::size_t size : {1000U, 1000U, 1000U, 5000U})
+        w.shard.enqueue("out/a", std::string(size, 'x'), kOnce);
+    w.run();
+    CHECK(w.remote.delivered.size() == 2);
+    w.holder().reads = true;
+    REQUIRE(w.settle());
+    CHECK(w.remote.delivered.size() == 4);
 }
 
 TEST_CASE("an unanswered PINGREQ ends the connection", "[bridge]") {

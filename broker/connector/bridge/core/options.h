@@ -33,8 +33,9 @@ struct RemoteLimits {
     uint32_t topic_size = UINT16_MAX;
     uint32_t topic_levels = UINT16_MAX;
     uint32_t in_flight = 1024;
-    uint32_t in_flight_unstated = 1024;  // for a remote that states no Receive Maximum
-    uint32_t publish_rate = 0;           // per second; 0: none
+    uint32_t in_flight_size = UINT32_MAX;  // a larger message goes alone
+    uint32_t in_flight_unstated = 1024;    // for a remote that states no Receive Maximum
+    uint32_t publish_rate = 0;             // per second; 0: none
     uint64_t byte_rate = 0;
     uint32_t filters = 1024;
     uint32_t filters_per_subscribe = 64;

@@ -57,8 +57,15 @@ void Outbound::remove(Place place) {
 }
 
 void Outbound::set_in_flight(Entry& entry, bool in_flight) {
-    if (std::exchange(entry.in_flight, in_flight)) --in_flight_;
-    if (in_flight) ++in_flight_;
+    if (std::exchange(entry.in_flight, in_flight) == in_flight) return;
+    in_flight_ = in_flight ? in_flight_ + 1 : in_flight_ - 1;
+    in_flight_bytes_ =
+        in_flight ? in_flight_bytes_ + entry.size() : in_flight_bytes_ - entry.size();
+}
+
+bool Outbound::has_room(const Entry& entry) const {
+    return in_flight_ == 0 || (in_flight_ < limits_.in_flight &&
+                               in_flight_bytes_ + entry.size() <= limits_.in_flight_size);
 }
 
 void Outbound::on_delivered(Time now, Message message) {
@@ -179,7 +186,7 @@ Time Outbound::send(Time now, bool new_messages) {
             continue;
         }
         const uint64_t number = next_->message.number;
-        if (number != 0 && in_flight_ >= limits_.in_flight) break;
+        if (number != 0 && !has_room(*next_)) break;
         if (unanswered_ != 0 && (sent_alone_ || (number != 0 && suspect_.alone(number)))) break;
         if (one_per_topic && busy_topics_.contains(next_->message.content.topic)) break;
         const Time ready = std::max(publishes_.ready_at(), bytes_.ready_at());

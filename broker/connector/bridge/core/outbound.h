@@ -64,12 +64,16 @@ class Outbound {
         bool early_copy = false;     // its PUBACK does not settle it
         bool stray_pubcomp = false;  // one is due for a PUBREL that preceded its PUBLISH
         bool forwarded = true;
+
+        // At least that of its PUBLISH, with the header and quorate-via.
+        [[nodiscard]] std::size_t size() const { return message.bytes() + topic.size() + 64; }
     };
     using Place = std::list<Entry>::iterator;
 
     [[nodiscard]] Place add(Time now, Message message);
     void remove(Place place);
     void set_in_flight(Entry& entry, bool in_flight);
+    [[nodiscard]] bool has_room(const Entry& entry) const;
     void send_releases();
     [[nodiscard]] Place witness(unsigned attempt);
     void send_one(Time now, Place place, bool one_per_topic);
@@ -97,6 +101,7 @@ class Outbound {
     std::bitset<65'536> free_at_remote_;
     std::string properties_;  // scratch
     std::size_t live_bytes_ = 0;
+    std::size_t in_flight_bytes_ = 0;
     uint32_t in_flight_ = 0;
     uint32_t unanswered_ = 0;  // entries that are Sent
     uint64_t serial_ = 0;
