@@ -61,6 +61,21 @@ AuthResult refused_by(std::optional<AuthMethod> method) {
     return AuthResult::Refused;
 }
 
+// Internal clients are trusted, and no other client may take one of their IDs.
+std::optional<AuthOutcome> judge_reserved_id(Client& client, std::string_view client_id) {
+    if (const InternalClient* internal = client.internal()) {
+        auto proof = std::make_unique<Proof>();
+        proof->username = internal->user();
+        client.auth.proof = std::move(proof);
+        AuthOutcome outcome;
+        outcome.identity = internal->user();
+        return outcome;
+    }
+    if (!client_id.starts_with(kInternalClientPrefix)) return std::nullopt;
+    return refused(mqtt::ReasonCode::ClientIdentifierNotValid,
+                   "client IDs that begin with $connector/ are reserved for connectors");
+}
+
 // Of a refusal by Admission::admit().
 const char* admission_option(mqtt::ReasonCode reason) {
     return reason == mqtt::ReasonCode::QuotaExceeded ? "limits.max_connections_per_address"
@@ -82,16 +97,7 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     if (request.step == AuthenticateRequest::Step::Reauthenticate) {
         return begin_exchange(client, request);
     }
-    if (const InternalClient* internal = client.internal()) {
-        auto proof = std::make_unique<Proof>();
-        proof->username = internal->user();
-        client.auth.proof = std::move(proof);
-        return {AuthOutcome::Kind::Accepted, mqtt::ReasonCode::Success, {}, internal->user()};
-    }
-    if (request.client_id.starts_with(kInternalClientPrefix)) {
-        return refused(mqtt::ReasonCode::ClientIdentifierNotValid,
-                       "client IDs that begin with $connector/ are reserved for connectors");
-    }
+    if (auto decided = judge_reserved_id(client, request.client_id)) return *decided;
     if (const uint8_t away = loop_.status.sends_away.load(std::memory_order_relaxed); away != 0) {
         AuthOutcome outcome = refused(static_cast<mqtt::ReasonCode>(away), "this node is draining");
         outcome.server_reference = loop_.options.server_reference;

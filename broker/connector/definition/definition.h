@@ -19,7 +19,7 @@ inline constexpr std::size_t kConnectorsMax = 256;
 inline constexpr std::size_t kDefinitionBytesMax = std::size_t{128} << 10U;
 inline constexpr uint32_t kPartitionsMax = 16;
 inline constexpr std::size_t kSubscriptionsMax = 1000;
-inline constexpr uint64_t kQueueMessagesMax = uint64_t{1} << 24U;  // what a queue can span
+inline constexpr uint64_t kQueueMessagesMax = 12'000'000;  // a shard allows no more
 
 struct Definition {
     Settings settings;

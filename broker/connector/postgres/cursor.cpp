@@ -11,7 +11,8 @@ constexpr uint64_t kAnyEpoch = INT64_MAX;
 
 // A data exception or an integrity constraint violation: the fault of a row.
 bool is_bad_row(std::string_view sqlstate) {
-    return sqlstate.starts_with("22") || sqlstate.starts_with("23");
+    // 54000: a value is too large, as for an index entry.
+    return sqlstate.starts_with("22") || sqlstate.starts_with("23") || sqlstate == "54000";
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-static_assert(kQueueMessagesMax == cluster::SessionQueue::kSpanMax);
+static_assert(kQueueMessagesMax <= cluster::SessionQueue::kSpanMax);
 
 // A kind that uses every call of Section. Its target is what it has read.
 class EchoDriver final : public Driver {
@@ -104,7 +104,7 @@ TEST_CASE("The common keys are read") {
     const Settings settings =
         only_definition(
             with_keys("http: {}\nnodes: [n1, n2]\npartitions: 16\nqos0: Persist\nfrom: '#'\n"
-                      "queue: {messages: 16777216, bytes: 2GiB, full: reject}\n"
+                      "queue: {messages: 12000000, bytes: 2GiB, full: reject}\n"
                       "dead_letter: $dead/c\nwhere: ${user} == 'a'\nretry: {min: 1s, max: 2m}"))
             .settings;
     CHECK(settings.nodes == std::vector<std::string>{"n1", "n2"});
@@ -144,7 +144,7 @@ TEST_CASE("A wrong common key is refused with its line") {
         {"http:\nqueue: {bytes: }", "f:4: connector c: queue.bytes has no value"},
         {"mqtt:\nqueue: 1GiB", "f:4: connector c: queue: expected a mapping"},
         {"mqtt:\nqueue: {bytes: 1}", "f:4: connector c: queue.bytes: expected a size from 1KiB"},
-        {"mqtt:\nqueue: {messages: 16777217}", "f:4: connector c: queue.messages: expected"},
+        {"mqtt:\nqueue: {messages: 12000001}", "f:4: connector c: queue.messages: expected"},
         {"mqtt:\nqueue: {full: pace}", "f:4: connector c: queue.full: expected one of drop_oldest"},
         {"mqtt:\npartitions: 0", "f:4: connector c: partitions: expected a whole number from 1"},
         {"mqtt:\npartitions: 17", "f:4: connector c: partitions: expected"},

@@ -67,10 +67,10 @@ TEST_CASE("names are quoted") {
         CHECK_FALSE(TableName::parse(name));
 }
 
-TEST_CASE("only classes 22 and 23 reject a batch, and only once its rows are sent") {
+TEST_CASE("only errors of a row reject a batch, and only once its rows are sent") {
     Cursor cursor({"c", "c-0-1", 3, 0});
     const Error error{ErrorCode::Unavailable, "no"};
-    for (const char* sqlstate : {"22P05", "23505"})
+    for (const char* sqlstate : {"22P05", "23505", "54000"})
         CHECK(cursor.on_finished(error, sqlstate).kind == WriteResult::Kind::Rejected);
     for (const char* sqlstate : {"", "42P01", "42501", "40001", "53100", "57P01"})
         CHECK(cursor.on_finished(error, sqlstate).kind == WriteResult::Kind::Retry);
