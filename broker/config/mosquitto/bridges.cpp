@@ -138,7 +138,7 @@ class BridgeWriter {
 
     void write_identity() {
         const Setting* const given = either("remote_clientid", "clientid");
-        const std::string id = given ? given->text : connection_.text + "." + machine_.host_name;
+        const std::string id = given ? given->text : machine_.host_name + "." + connection_.text;
         put("client_id", yaml_string(id), given);
         if (given == nullptr) {
             findings_.warn(connection_, fmt::format("the client ID is {}; in a cluster, set "

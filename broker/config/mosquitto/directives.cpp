@@ -169,7 +169,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
      "always on; several addresses without it give a warning"},
     {"bridge_bind_address", Bridge, Word, Honoured, "bind"},
     {"topic", Bridge, Raw, Honoured, "a rule of out, in or both"},
-    {"remote_clientid", Bridge, Text, Honoured, "client_id; NAME.HOST by default, with a warning"},
+    {"remote_clientid", Bridge, Text, Honoured, "client_id; HOST.NAME by default, with a warning"},
     {"clientid", Bridge, Text, Honoured, "like remote_clientid"},
     {"remote_username", Bridge, Raw, Honoured, "user"},
     {"username", Bridge, Raw, Honoured, "like remote_username"},

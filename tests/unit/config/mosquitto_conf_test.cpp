@@ -262,7 +262,7 @@ TEST_CASE("a bridge becomes a connector that names the file of its secrets", "[m
 
 TEST_CASE("what a bridge cannot honour is named", "[mosquitto]") {
     const std::string bridge = "connection a\naddress b\ntopic #\n";
-    CHECK(converted(bridge).warns("set remote_clientid"));
+    CHECK(converted(bridge).warns(".a; in a cluster, set remote_clientid"));
     CHECK(converted(bridge + "start_type lazy").warns("m.conf:4: start_type: ignored"));
     CHECK(converted(bridge + "topic # up").warns("m.conf:4: topic: ignored: expected out, in"));
     CHECK(converted(bridge + "topic # out 1 a b").warns("do not make a topic filter"));
