@@ -346,6 +346,88 @@ TEST_CASE("only a message that alone makes the remote disconnect is rejected", "
     CHECK(std::set(arrived.begin(), arrived.end()) == std::set<std::string>{"1", "2", "3", "4"});
 }
 
+TEST_CASE("a message that is always refused while others are accepted is rejected", "[bridge]") {
+    World w;
+    const auto qos = GENERATE(kOnce, kTwice);
+    w.options.strict_order = qos == kTwice;
+    w.remote.verdict = [](const mqtt::Message& m) {
+        return m.payload == "bad" ? mqtt::ReasonCode::ImplementationSpecificError : kAccept;
+    };
+    start(w);
+    w.shard.enqueue("out/a", "bad", qos);
+    w.run();
+    w.shard.enqueue("out/a", "1", qos);
+    for (const char* payload : {"2", "3"})
+        w.shard.enqueue(qos == kTwice ? "out/b" : "out/a", payload, qos);
+    w.run(6500);
+    CHECK(w.shard.published.empty());
+    REQUIRE(w.settle());
+    CHECK(payloads(w.shard.published, "dead") == Payloads{"bad"});
+    const Payloads expected =
+        qos == kTwice ? Payloads{"2", "3", "1"} : Payloads{"1", "2", "1", "2", "3"};
+    CHECK(payloads(w.remote.delivered) == expected);
+}
+
+TEST_CASE("a remote that refuses everything, then one topic, causes no dead letter", "[bridge]") {
+    World w;
+    std::string refused = "out/";
+    w.remote.verdict = [&](const mqtt::Message& m) {
+        return m.topic.starts_with(refused) ? mqtt::ReasonCode::QuotaExceeded : kAccept;
+    };
+    start(w);
+    for (const char* topic : {"out/a", "out/a", "out/b", "out/c", "out/d"})
+        w.shard.enqueue(topic, topic, kOnce);
+    w.run(9000);
+    refused = "out/a";
+    w.run(5000);
+    CHECK(w.remote.delivered.size() == 1);
+    refused = "none";
+    REQUIRE(w.settle());
+    CHECK(w.shard.published.empty());
+    CHECK(payloads(w.remote.delivered, "out/a").size() == 2);
+}
+
+TEST_CASE("at QoS 2 a message is rejected only when another topic can pass it", "[bridge]") {
+    World w(mqtt::ProtocolVersion::V311);
+    w.remote.verdict = [](const mqtt::Message& m) {
+        return m.payload == "bad" ? RemoteBroker::kHangUp : kAccept;
+    };
+    start(w);
+    w.shard.enqueue("out/a", "bad", kTwice);
+    w.shard.enqueue("out/a", "1", kTwice);
+    w.run(1000);
+    CHECK(w.shard.published.empty());
+    w.shard.enqueue("out/b", "2", kTwice);
+    CHECK(remote_got(w, {"2", "1"}));
+    CHECK(payloads(w.shard.published, "dead") == Payloads{"bad"});
+}
+
+TEST_CASE("closes before CONNACK drop the bridge flag only if nothing can echo", "[bridge]") {
+    World w(mqtt::ProtocolVersion::V311);
+    const bool echoes = GENERATE(false, true);
+    w.options.bridge_flag = true;
+    if (echoes) w.options.in = w.options.out;
+    w.remote_reads = false;
+    const Holder& holder = w.take_over();
+    for (int attempt = 0; attempt < 4; ++attempt) {
+        REQUIRE(w.run_until([&] { return holder.wire != nullptr && !holder.wire->closed; }));
+        const auto level = static_cast<uint8_t>(holder.wire->to_remote.at(8));
+        CHECK(level == (echoes || attempt < 2 ? 0x84 : 4));
+        holder.wire->closed = true;
+    }
+}
+
+TEST_CASE("an invalid inbound message is acknowledged and dropped", "[bridge]") {
+    World w;
+    start(w);
+    const auto qos = GENERATE(kOnce, kTwice);
+    w.remote.offer("in/+", "invalid", qos);
+    w.remote.offer("in/a", "1", qos);
+    CHECK(we_got(w, {"1"}));
+    CHECK(w.tally.of(Counter::Dropped) == 1);
+    CHECK(w.tally.of(Counter::Retries) == 0);
+}
+
 TEST_CASE("an overdue acknowledgement ends the connection", "[bridge]") {
     World w;
     start(w);

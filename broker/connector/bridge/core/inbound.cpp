@@ -99,10 +99,10 @@ void Inbound::on_publish(const mqtt::PublishView& publish) {
     free_ids_.reset(id);
 }
 
-void Inbound::on_oversized(mqtt::QoS qos, uint16_t packet_id) {
+void Inbound::drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause) {
     (void)add(qos, packet_id);
     parts_.reporter.count(Counter::Dropped, 1);
-    parts_.reporter.warn("dropped a message from the remote broker above mqtt.max_packet_size");
+    parts_.reporter.warn(std::string("dropped a message from the remote broker: ").append(cause));
 }
 
 void Inbound::on_pubrel(uint16_t packet_id) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
 #include <unordered_set>
 
 #include "broker/connector/bridge/core/dead_letters.h"
@@ -22,8 +23,8 @@ class Inbound {
 
     void on_connected(bool session_present);
     void on_publish(const mqtt::PublishView& publish);
-    // A PUBLISH that is too large to keep. It is acknowledged, or it would come again for ever.
-    void on_oversized(mqtt::QoS qos, uint16_t packet_id);
+    // A PUBLISH that is invalid or too large. It is acknowledged, or it would come again for ever.
+    void drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause);
     void on_pubrel(uint16_t packet_id);
     void on_closed();
 

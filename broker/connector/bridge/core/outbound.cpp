@@ -52,6 +52,7 @@ void Outbound::remove(Place place) {
     set_in_flight(*place, false);
     live_bytes_ -= live_cost(place->message);
     by_id_.erase(place->message.packet_id);
+    refusal_.on_settled(place->message.number);
     if (next_ == place) ++next_;
     entries_.erase(place);
 }
@@ -148,6 +149,7 @@ void Outbound::on_closed(Blame blame) {
     unanswered_ = 0;
     busy_topics_.clear();
     refused_topics_.clear();
+    refusal_ = {};
     refusal_reported_ = false;
     outage_ = true;
     if (suspect_.on_closed(blame, last == 0 ? 0 : first->message.number, last))
@@ -191,12 +193,27 @@ Time Outbound::send(Time now, bool new_messages) {
         if (one_per_topic && busy_topics_.contains(next_->message.content.topic)) break;
         const Time ready = std::max(publishes_.ready_at(), bytes_.ready_at());
         if (now < ready) return ready;
-        const auto attempt = number != 0 ? suspect_.witness_due(number) : std::nullopt;
-        sent_alone_ = number != 0 && suspect_.alone(number);
-        send_one(now, attempt ? witness(*attempt) : next_, one_per_topic);
+        const Place place = choose_next();
+        sent_alone_ = place != next_ || (number != 0 && suspect_.alone(number));
+        send_one(now, place, one_per_topic);
     }
     send_releases();
     return kNever;
+}
+
+// The next message of the queue, or a witness that goes before it.
+Outbound::Place Outbound::choose_next() {
+    const uint64_t number = next_->message.number;
+    if (number == 0) return next_;
+    Place place = next_;
+    if (const auto attempt = suspect_.witness_due(number)) {
+        place = witness(*attempt);
+        if (place != next_) suspect_.set_witness(place->message.number);
+    } else if (const auto turn = unanswered_ == 0 ? refusal_.take_attempt(number) : std::nullopt) {
+        place = witness(*turn);
+        if (place != next_) refusal_.set_witness(place->message.number);
+    }
+    return place;
 }
 
 // The first message of another topic can pass the suspect. A later QoS 1 message of a topic can
@@ -219,7 +236,6 @@ Outbound::Place Outbound::witness(unsigned attempt) {
     if (candidates.empty()) return next_;
     const std::size_t index = attempt % candidates.size();
     candidates[index]->early_copy = index >= firsts;
-    suspect_.set_witness(candidates[index]->message.number);
     return candidates[index];
 }
 
@@ -311,6 +327,7 @@ bool Outbound::on_ack(Time now, const mqtt::Ack& ack) {
 
 void Outbound::on_accepted(Place place) {
     const mqtt::Message& content = place->message.content;
+    refusal_.on_accepted(place->message.number);
     // It has passed a refused message of its topic, so it is sent again after that one.
     const bool passed = !refused_topics_.empty() && content.qos == mqtt::QoS::AtLeastOnce &&
                         refused_topics_.contains(content.topic) && !mutated(Mutant::NoGoBack);
@@ -331,6 +348,8 @@ void Outbound::on_refused(Time now, Place place, mqtt::ReasonCode reason) {
     set_in_flight(*place, false);
     place->early_copy = false;
     if (is_permanent(reason) && !mutated(Mutant::RejectionRetried)) return reject(place, cause);
+    if (refusal_.on_refused(now, place->message.number))
+        return reject(place, cause + " for a minute while it accepted other messages");
     place->state = State::Queued;
     if (refused_topics_.empty()) {
         retry_at_ = now + backoff_.next();
@@ -360,6 +379,7 @@ void Outbound::reject(Place place, std::string_view cause) {
         return remove(place);
     }
     if (message.number != 0) suspect_.on_answered(message.number, false);
+    refusal_.on_settled(message.number);
     place->state = State::Rejected;
     letters_.send(message, cause, message.packet_id);
     if (message.number == 0 || mutated(Mutant::LetterNotAwaited)) discard(place);

@@ -13,6 +13,7 @@
 #include "broker/connector/bridge/core/dead_letters.h"
 #include "broker/connector/bridge/core/parts.h"
 #include "broker/connector/bridge/core/rate_limit.h"
+#include "broker/connector/bridge/core/refusal.h"
 #include "broker/connector/bridge/core/self_loop.h"
 #include "broker/connector/bridge/core/suspect.h"
 
@@ -75,6 +76,7 @@ class Outbound {
     void set_in_flight(Entry& entry, bool in_flight);
     [[nodiscard]] bool has_room(const Entry& entry) const;
     void send_releases();
+    [[nodiscard]] Place choose_next();
     [[nodiscard]] Place witness(unsigned attempt);
     void send_one(Time now, Place place, bool one_per_topic);
     [[nodiscard]] const char* violation(const mqtt::PublishFields& fields, uint32_t size) const;
@@ -91,6 +93,7 @@ class Outbound {
     RateLimit bytes_;
     Backoff backoff_;
     Suspect suspect_;
+    Refusal refusal_;
     SelfLoop self_loop_;
     std::list<Entry> entries_;  // in the order of the queue
     Place next_;                // none before it is Queued

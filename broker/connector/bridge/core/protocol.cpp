@@ -53,10 +53,12 @@ void Protocol::fence() {
 }
 
 // Some brokers refuse the flag by closing the connection, but so does one that is restarting.
+// So where messages could come back, only a CONNACK counts as a refusal.
 bool Protocol::sends_bridge_flag() const {
     const Options& options = parts_.options;
     if (options.needs_bridge_flag) return true;
-    return options.bridge_flag && !flag_refused_ && silent_closes_ / 2 % 2 == 0;
+    if (!options.bridge_flag || flag_refused_) return false;
+    return silent_closes_ / 2 % 2 == 0 || may_echo(options);
 }
 
 void Protocol::on_open(Time now, const Login& login) {
@@ -182,7 +184,7 @@ bool Protocol::skip_oversized(std::string_view rest, const mqtt::FrameScan& scan
             return false;
         }
     }
-    inbound_.on_oversized(qos, id);
+    inbound_.drop(qos, id, "it is larger than mqtt.max_packet_size");
     connection_.skip = scan.total_size;
     return true;
 }
@@ -191,10 +193,7 @@ void Protocol::on_packet(Time now, const mqtt::Frame& frame) {
     using enum mqtt::PacketType;
     mqtt::DecodeResult result = mqtt::protocol_error("a server does not send this type");
     if (frame.type == Publish) {
-        mqtt::PublishView publish;
-        result = mqtt::decode_publish(parts_.options.version, frame, remote_decode_limits(),
-                                      scratch_, publish);
-        if (result.ok()) inbound_.on_publish(publish);
+        result = on_publish(frame);
     } else if (frame.type >= Puback && frame.type <= Pubcomp) {
         result = on_ack(now, frame);
     } else if (frame.type == Connack) {
@@ -209,6 +208,22 @@ void Protocol::on_packet(Time now, const mqtt::Frame& frame) {
     if (result.ok()) return;
     fail(std::string("the remote broker sent an invalid ") + to_string(frame.type) + ": " +
          result.why);
+}
+
+mqtt::DecodeResult Protocol::on_publish(const mqtt::Frame& frame) {
+    mqtt::PublishView publish;
+    const mqtt::DecodeResult result = mqtt::decode_publish(
+        parts_.options.version, frame, remote_decode_limits(), scratch_, publish);
+    if (result.ok()) {
+        inbound_.on_publish(publish);
+        return result;
+    }
+    // The decoder sets the packet ID before it checks the topic and the properties.
+    const auto qos = static_cast<mqtt::QoS>(frame.flags >> 1U & 3U);
+    const uint16_t id = publish.packet_id.value();
+    if (qos != mqtt::QoS::AtMostOnce && id == 0) return result;
+    inbound_.drop(qos, id, result.why);
+    return {};
 }
 
 mqtt::DecodeResult Protocol::on_connack(Time now, const mqtt::Frame& frame) {

@@ -61,6 +61,7 @@ class Protocol {
     void parse(Time now);
     [[nodiscard]] bool skip_oversized(std::string_view rest, const mqtt::FrameScan& scan);
     void on_packet(Time now, const mqtt::Frame& frame);
+    [[nodiscard]] mqtt::DecodeResult on_publish(const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_connack(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_ack(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_subscription_answer(Time now, const mqtt::Frame& frame);
