@@ -7,6 +7,7 @@ from lib import fixture_case
 from lib.broker import BINARY
 from lib.case import quorate_only
 from lib.feature_level import level_of_build, level_of_cluster
+from lib.fixture_connector import ConnectorChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
 from lib.wait import wait_until
@@ -52,6 +53,10 @@ class ThreeNodesOfLevel5(ThreeNodes):
 
 class ThreeNodesOfLevel6(ThreeNodes):
     release = "level6"
+
+
+class ThreeNodesOfLevel7(ConnectorChecks, ThreeNodes):
+    release = "level7"
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ import unittest
 from lib import fixture_case
 from lib.broker import Broker
 from lib.case import quorate_only
+from lib.fixture_connector import ConnectorChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
 
@@ -70,6 +71,14 @@ class OneNodeOfLevel6(OneNode):
 
 class BackupOfLevel6(Backup):
     release = "level6"
+
+
+class OneNodeOfLevel7(ConnectorChecks, OneNode):
+    release = "level7"
+
+
+class BackupOfLevel7(ConnectorChecks, Backup):
+    release = "level7"
 
 
 if __name__ == "__main__":
