@@ -110,8 +110,9 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
     if (client.channel().version() != mqtt::ProtocolVersion::V5) {
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
     }
-    // For the publish API, 0x83 means that the outcome is unknown.
-    if (client.is_sessionless() && reason == mqtt::ReasonCode::ImplementationSpecificError)
+    // For the publish API and for connectors, 0x83 means that the outcome is unknown.
+    if ((client.is_sessionless() || client.is_internal()) &&
+        reason == mqtt::ReasonCode::ImplementationSpecificError)
         reason = mqtt::ReasonCode::PayloadFormatInvalid;
     if (mqtt::is_failure(reason)) free_identifier(client, publish);
     return {PublishVerdict::Kind::Done, reason};

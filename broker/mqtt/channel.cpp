@@ -56,7 +56,8 @@ bool Channel::reading() const {
 
 // A client that sends and does not read: its answers may not pile up without end.
 bool Channel::output_stuck() const {
-    return output_backlog() > 2 * context_.limits.max_output_bytes;
+    // A client inside the process may have to publish before it can acknowledge what it holds.
+    return !context_.direct && output_backlog() > 2 * context_.limits.max_output_bytes;
 }
 
 uint32_t Channel::packet_limit() const {

@@ -419,6 +419,7 @@ std::vector<std::string> Broker::listeners() const {
 
 void Broker::stop() {
     if (std::exchange(stopped_, true)) return;
+    const bool served = health_.serving() != nullptr;
     health_.set_serving(nullptr);
     if (http_ != nullptr) http_->stop();
     health_server_.reset();
@@ -426,6 +427,9 @@ void Broker::stop() {
     if (inspector_ != nullptr) inspector_->stop();
     if (credentials_) credentials_->stop();
     if (connectors_) connectors_->stop();
+    // Their last acknowledgements leave at the end of the turn that the first call sees.
+    if (served && !fenced() && !cluster_->connectors()->empty() && loops_.loops_are_through())
+        (void)loops_.loops_are_through();
     loops_.stop();
     if (cluster_ != nullptr) cluster_->stop();
     if (spans_ != nullptr) spans_->stop();

@@ -17,6 +17,19 @@ class OneNode(Mechanism, ConnectorCase):
         self.assertEqual(self.hook.await_records(1)[0]["payload"], 0)
         self.assertEqual(node.terminate(), 0)
 
+    def test_a_rejected_message_does_not_block_a_backlog_of_large_ones(self):
+        self.hook.answer = lambda request: 413 if request.body.startswith(b"0") else 200
+        self.put({self.name: {"from": f"{self.name}/#", "queue": {"bytes": "64MiB"},
+                              "retry": {"min": "10ms", "max": "50ms"},
+                              "http": {"url": self.hook.url, "format": "raw"}}})
+        self.hook.stop()
+        writer = self.client()
+        for first in b"0111111111":
+            writer.publish(f"{self.name}/t", bytes([first]) + bytes(3_100_000), 1)
+        self.hook.start()
+        self.assertEqual({each.body[:1] for each in self.hook.await_accepted(9)}, {b"1"})
+        self.assertEqual(self.metric("dead_letters_total", self.name), 1)
+
     def test_a_lower_feature_level_refuses_them(self):
         node = Standalone(1, {})
         node.arguments += ["--set", "cluster.feature_level=6"]

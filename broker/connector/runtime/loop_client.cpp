@@ -340,6 +340,9 @@ void LoopClient::encode_publish(const Outgoing& outgoing) {
                      ? check_publish(input_, front_end_.internal_context().limits.decode)
                      : ReasonCode::PacketTooLarge;
     }
+    // The front-end would answer 0x97, which reads as temporary.
+    if (message.retain && message.payload.size() > front_end_.context().options.retained_bytes_max)
+        reason = ReasonCode::PacketTooLarge;
     if (mqtt::is_failure(reason)) {
         input_.clear();
         if (answered) emit(Published{outgoing.token, reason});

@@ -192,7 +192,7 @@ void Manager::place(const Key& key, const StoredConnector& stored, const Members
     slot.runner = std::make_unique<PartitionRunner>(
         PartitionRunner::Job{key.first, key.second, stored, members.cluster,
                              parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()],
-                             &secrets_, slot.reporter});
+                             &secrets_, &parts_.cluster, slot.reporter});
 }
 
 void Manager::retire(Slot& slot) {
@@ -208,7 +208,7 @@ void Manager::finish_removal(const std::string& name, const Record& record) {
             found != slots_.end() ? found->second.runner.get() : nullptr;
         if (runner == nullptr || !runner->removed() || runner->record() != record) return;
     }
-    if (!writer_.busy()) writer_.finish_removal(name, record.revision);
+    writer_.finish_removal(name, record.revision);
 }
 
 std::vector<RunStatus> Manager::runs() const {

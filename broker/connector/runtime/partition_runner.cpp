@@ -33,6 +33,12 @@ bool PartitionRunner::paused() const {
     return record().state == Record::State::Paused || record().withdrawn;
 }
 
+bool PartitionRunner::record_is_current() const {
+    const auto records = job_.records->connectors();
+    const auto found = records->find(job_.name);
+    return found != records->end() && decode_record(found->second) == record();
+}
+
 AttachPlan PartitionRunner::attach_plan() const {
     AttachPlan plan;
     plan.client_id = client_id_of(job_.name, job_.partition);
@@ -61,7 +67,7 @@ void PartitionRunner::run() {
     const SystemClock clock;
     // Longer than the manager needs to see that another node is preferred.
     Backoff backoff({400ms, 2000ms}, system_seed());
-    while (preferred_.load()) {
+    while (preferred_.load() && record_is_current()) {
         auto pipe = std::make_shared<SessionPipe>([loop = job_.loop] { loop->post([] {}); });
         {
             const std::lock_guard lock(mutex_);

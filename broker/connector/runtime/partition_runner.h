@@ -25,6 +25,7 @@ class PartitionRunner {
         std::string cluster;
         FrontEnd* loop = nullptr;
         const Secrets* secrets = nullptr;
+        const cluster::Cluster* records = nullptr;
         std::shared_ptr<StatusReporter> reporter;
     };
 
@@ -52,6 +53,8 @@ class PartitionRunner {
     void idle(SessionPipe& pipe);
     [[nodiscard]] AttachPlan attach_plan() const;
     [[nodiscard]] bool paused() const;
+    // The manager may be late, and an attachment by an old record could recreate a removed queue.
+    [[nodiscard]] bool record_is_current() const;
 
     const Job job_;
     Interrupt stop_;
