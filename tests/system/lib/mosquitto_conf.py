@@ -157,6 +157,8 @@ def delivered(first, second, third, queues=True):
             back.connect("away", clean=False)
             found["queued"] = [each.payload for each in back.messages(3)]
             back.ping()
+            # The queue is full until the acknowledgements are committed, and SUBACK follows that.
+            back.subscribe("queue", qos=1)
             publisher.publish("queue", b"end", qos=1)
             found["queued"] += [each.payload for each in back.until(b"end")]
     return found
