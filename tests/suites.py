@@ -68,6 +68,7 @@ FAILURE = re.compile(r"^(FAIL|ERROR): |FAILED:$|\w+Error: | error: |^commit \w+,
                      r"took too long|^CMake Error|^env: ")
 FAILURE_LINES = 6
 FAILURES_LINES_MAX = 60
+RELEASE_BUILT = threading.Event()
 
 
 @dataclasses.dataclass
@@ -144,7 +145,10 @@ def build(log, directory, targets, options):
 
 
 def build_release(log):
-    return build(log, BUILD, [], RELEASE_OPTIONS)
+    """Builds once: suites that run together must not both write to the build directory."""
+    if not RELEASE_BUILT.is_set() and build(log, BUILD, [], RELEASE_OPTIONS):
+        RELEASE_BUILT.set()
+    return RELEASE_BUILT.is_set()
 
 
 def build_asan(log):
@@ -481,6 +485,10 @@ SUITES = {
 }
 # Run by name only: one downloads a distribution, the others take ten minutes and more.
 BY_NAME_ONLY = {"attacks", "clean-root", "search"}
+# A default run starts these two groups together: the first mostly waits, and the second has no
+# test that depends on time.
+WAITING = ("cluster", "cluster-conformance")
+COMPUTING = ("lint", "sim", "compile")
 LEFT_OUT = set(os.environ.get("QUORATE_SKIP", "").split())
 
 
@@ -496,17 +504,23 @@ def run_suite(name):
     return log, tally
 
 
-def run_cluster_beside_lint():
-    """The cluster tests mostly wait, so the linters get the processor time that they leave."""
-    def lint():
+def run_together(waiting, computing):
+    """Runs the suites `computing` on the processor time that the suites `waiting` leave."""
+    def compute():
         os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), 19)  # children inherit it
-        return run_suite("lint")
+        return [run_suite(name) for name in computing]
 
-    if not build_release(Log("lint")):
-        return [run_suite("lint"), run_suite("cluster")]
+    if not waiting or not build_release(Log(waiting[0])):
+        return [run_suite(name) for name in (*computing, *waiting)]
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        linted = pool.submit(lint)
-        return [run_suite("cluster"), linted.result()]
+        computed = pool.submit(compute)
+        return [run_suite(name) for name in waiting] + computed.result()
+
+
+def run_default(names):
+    waiting, computing = ([name for name in kind if name in names] for kind in (WAITING, COMPUTING))
+    results = [run_suite(name) for name in names if name not in waiting + computing]
+    return results + run_together(waiting, computing)
 
 
 def main():
@@ -515,22 +529,18 @@ def main():
     if unknown:
         print(f"unknown suite {unknown[0]}; expected some of: {' '.join(SUITES)}", file=sys.stderr)
         return 2
-    together = not sys.argv[1:] and not {"lint", "cluster"} & LEFT_OUT
-    total, failed = Tally(), []
-    for name in names:
-        if not sys.argv[1:] and name in BY_NAME_ONLY | LEFT_OUT:
+    total = Tally()
+    if sys.argv[1:]:
+        results = [run_suite(name) for name in names]
+    else:
+        for name in (each for each in names if each in BY_NAME_ONLY | LEFT_OUT):
             why = "runs by name only" if name in BY_NAME_ONLY else "left out by QUORATE_SKIP"
             print(f"{name}: {Tally(skipped=1)} ({why}: tests/run.sh {name})", flush=True)
             total.skipped += 1
-            continue
-        if together and name == "lint":
-            continue
-        beside_lint = together and name == "cluster"
-        for log, tally in run_cluster_beside_lint() if beside_lint else [run_suite(name)]:
-            total.add(tally)
-            if tally.failed:
-                failed.append(log)
-    for log in failed:
+        results = run_default([name for name in names if name not in BY_NAME_ONLY | LEFT_OUT])
+    for _, tally in results:
+        total.add(tally)
+    for log in (log for log, tally in results if tally.failed):
         print("\n".join([f"{os.path.basename(log.path)}:", *failures(log.path)]), flush=True)
     print(total, flush=True)
     return 1 if total.failed else 0
