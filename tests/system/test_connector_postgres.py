@@ -234,6 +234,12 @@ class PostgresConnector(ConnectorCase):
             self.assertIn(cause, letters[payload]["quorate-error"])
             self.assertEqual(letters[payload]["quorate-topic"], "in/a")
 
+    def test_a_value_that_is_a_syntax_error_for_its_type_blocks_nothing(self):
+        self.create("v tsvector")
+        self.define()
+        self.publish("a:", "word")
+        self.await_values("'word'")
+
     def test_a_missing_table_or_permission_is_retried(self):
         self.define()
         self.publish("first")

@@ -148,6 +148,7 @@ Status Connection::finish_copy(std::string_view data) {
 void Connection::begin_exchange(std::chrono::milliseconds limit, std::size_t sent_bytes) {
     constexpr uint64_t kReplyBytesMax = uint64_t{1} << 20U;
     sqlstate_.clear();
+    error_context_.clear();
     deadline_ = std::chrono::steady_clock::now() + limit;
     // An error may quote a value several times.
     received_max_ = received_bytes() + kReplyBytesMax + 4 * sent_bytes;
@@ -223,8 +224,8 @@ bool Connection::take_result(pg_result* result, Reply& reply) {
     reply.refusal =
         fmt::format("{} (SQLSTATE {})",
                     error_field(result, PG_DIAG_MESSAGE_PRIMARY, kFieldBytesMax), sqlstate_);
-    if (const auto context = error_field(result, PG_DIAG_CONTEXT, kFieldBytesMax); !context.empty())
-        reply.refusal += fmt::format("; {}", context);
+    error_context_ = error_field(result, PG_DIAG_CONTEXT, kFieldBytesMax);
+    if (!error_context_.empty()) reply.refusal += fmt::format("; {}", error_context_);
     return true;
 }
 
@@ -264,6 +265,7 @@ uint64_t Connection::received_bytes() const {
 Error Connection::fail(std::string cause) {
     close();
     sqlstate_.clear();
+    error_context_.clear();
     return {ErrorCode::Unavailable, std::move(cause)};
 }
 

@@ -47,6 +47,8 @@ class Connection {
 
     // Of the last exchange, if the server refused it.
     [[nodiscard]] const std::string& sqlstate() const { return sqlstate_; }
+    // Where the server met the error of sqlstate().
+    [[nodiscard]] const std::string& error_context() const { return error_context_; }
     [[nodiscard]] std::string server_version() const;
 
   private:
@@ -80,6 +82,7 @@ class Connection {
     std::unique_ptr<pg_conn, Close> handle_;
     Dsn dsn_;
     std::string sqlstate_;
+    std::string error_context_;
     std::chrono::steady_clock::time_point deadline_;
     uint64_t received_max_ = 0;
 };

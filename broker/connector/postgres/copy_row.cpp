@@ -94,7 +94,7 @@ Status append_unix_time(std::string& out, const Value& value) {
 
 // JSON has one kind of number, so 21.0 is an integer. The server refuses 21.5.
 void append_whole(std::string& out, std::string_view text) {
-    constexpr double kExactMax = 9'007'199'254'740'992.0;
+    constexpr double kExactMax = 9'007'199'254'740'991.0;
     const std::optional<double> real = number_of<double>(text);
     if (real && std::abs(*real) <= kExactMax && std::trunc(*real) == *real) {
         out += std::to_string(static_cast<int64_t>(*real));
@@ -134,10 +134,10 @@ Status append_field(std::string& out, const Value& value, ColumnType type, bool 
         return append_json(out, value, document);
     } else if (type == ColumnType::Time && is_number) {
         return append_unix_time(out, value);
-    } else if (type == ColumnType::Integer && value.kind == Kind::Real) {
-        append_whole(out, value.text);
-    } else if (wants_number && value.kind == Kind::Boolean) {
+    } else if (wants_number && (value.text == "true" || value.text == "false")) {
         out += value.text == "true" ? '1' : '0';
+    } else if (type == ColumnType::Integer && value.kind != Kind::Integer) {
+        append_whole(out, value.text);  // also text, which ${payload} is
     } else {
         append_escaped(out, value.text);
     }

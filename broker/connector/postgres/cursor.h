@@ -47,8 +47,9 @@ class Cursor {
     [[nodiscard]] CursorUpdate advance(std::span<const Message> batch);
     // Nothing: the rows and COMMIT follow. Otherwise the transaction must be abandoned.
     [[nodiscard]] std::optional<WriteResult> on_advanced(const Result<std::size_t>& changed) const;
-    // The answer to the rows and COMMIT. `sqlstate` is empty unless the server sent the error.
-    [[nodiscard]] WriteResult on_finished(const Status& status, std::string_view sqlstate);
+    // The answer to the rows and COMMIT. The last two are empty unless the server sent the error.
+    [[nodiscard]] WriteResult on_finished(const Status& status, std::string_view sqlstate,
+                                          std::string_view context = {});
 
   private:
     std::string stream_;

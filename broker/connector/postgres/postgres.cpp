@@ -113,7 +113,7 @@ class PostgresSink final : public Sink {
                                                           : moved.error()))
             return std::move(*refused);
         const Status finished = connection_.finish_copy(data_);
-        return cursor_.on_finished(finished, connection_.sqlstate());
+        return cursor_.on_finished(finished, connection_.sqlstate(), connection_.error_context());
     }
 
     // A message is not at fault if it was rendered for a type that ALTER TABLE has replaced.

@@ -54,6 +54,15 @@ TEST_CASE("whole numbers and booleans fit integer columns") {
     CHECK(field_of(Is::Boolean, "true", ColumnType::Integer) == "1");
     CHECK(field_of(Is::Boolean, "false", ColumnType::Number) == "0");
     CHECK(field_of(Is::Boolean, "true", ColumnType::Other) == "true");
+    CHECK(field_of(Is::Real, "9007199254740993.0", ColumnType::Integer) == "9007199254740993.0");
+}
+
+TEST_CASE("a payload that is a bare number or boolean fits a numeric column") {
+    CHECK(field_of(Is::Text, "21.0", ColumnType::Integer) == "21");
+    CHECK(field_of(Is::Text, "9007199254740993", ColumnType::Integer) == "9007199254740993");
+    CHECK(field_of(Is::Text, "true", ColumnType::Integer) == "1");
+    CHECK(field_of(Is::Text, "false", ColumnType::Number) == "0");
+    CHECK(field_of(Is::Text, "on\t", ColumnType::Integer) == R"(on\t)");
 }
 
 TEST_CASE("names are quoted") {
@@ -75,6 +84,20 @@ TEST_CASE("only errors of a row reject a batch, and only once its rows are sent"
     for (const char* sqlstate : {"", "42P01", "42501", "40001", "53100", "57P01"})
         CHECK(cursor.on_finished(error, sqlstate).kind == WriteResult::Kind::Retry);
     CHECK(cursor.on_advanced(error)->kind == WriteResult::Kind::Retry);
+}
+
+TEST_CASE("a value that its type's parser refuses with another SQLSTATE rejects the batch") {
+    Cursor cursor({"c", "c-0-1", 3, 0});
+    const auto rejects = [&cursor](const char* sqlstate, const char* context) {
+        return cursor.on_finished(Error{ErrorCode::Unavailable, "no"}, sqlstate, context).kind ==
+               WriteResult::Kind::Rejected;
+    };
+    const char* in_value = "COPY t, line 1, column v: \"a:\"";
+    for (const char* sqlstate : {"42601", "XX000", "54001"})
+        CHECK(rejects(sqlstate, in_value));
+    CHECK_FALSE(rejects("57014", in_value));
+    CHECK_FALSE(rejects("XX000", "COPY t, line 1: \"a, column b\""));
+    CHECK_FALSE(rejects("42601", "PL/pgSQL function f() line 1 at EXECUTE\nCOPY t, line 1"));
 }
 
 TEST_CASE("a connection string is split by server") {
