@@ -1,5 +1,6 @@
 #include "broker/connector/modbus/point.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <charconv>
@@ -29,6 +30,20 @@ double through_decimal(T number, Format... format) {
     double out = number;
     std::from_chars(text.data(), end, out);
     return out;
+}
+
+// Keeps 15 digits of the larger term. The noise lies below those, also where the terms cancel:
+// 401 * 0.1 - 40 is 0.10000000000000142.
+double scaled_value(const Point& point, double raw) {
+    const double product = raw * point.scale;
+    const double sum = product + point.offset;
+    if (sum == 0 || !std::isfinite(sum)) return sum;
+    const auto exponent = [](double number) {
+        return static_cast<int>(std::floor(std::log10(std::fabs(number))));
+    };
+    const double larger = std::max({std::fabs(product), std::fabs(point.offset), std::fabs(sum)});
+    const int digits = std::numeric_limits<double>::digits10 - (exponent(larger) - exponent(sum));
+    return digits < 1 ? 0.0 : through_decimal(sum, std::chars_format::general, digits);
 }
 
 PointValue raw_value(Type type, uint64_t bits) {
@@ -112,15 +127,11 @@ uint16_t width_of(Type type) {
 }
 
 Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> words) {
-    constexpr int kDigits = std::numeric_limits<double>::digits10;
     uint64_t bits = 0;
     for (std::size_t i = 0; i < words.size(); ++i)
         bits = bits << 16U | words[point.low_word_first ? words.size() - 1 - i : i];
     PointValue value = raw_value(point.type, bits);
-    if (is_scaled(point)) {
-        value = through_decimal(static_cast<double>(widen(value)) * point.scale + point.offset,
-                                std::chars_format::general, kDigits);
-    }
+    if (is_scaled(point)) value = scaled_value(point, static_cast<double>(widen(value)));
     if (!std::isfinite(widen(value))) return unfit("the value is not a finite number");
     return value;
 }

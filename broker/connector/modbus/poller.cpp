@@ -22,7 +22,8 @@ Poller::Poller(const DeviceSettings& device, Outlet& outlet, Reporter& reporter)
 
 const Request& Poller::next(Now now) {
     const Milliseconds late = now.steady - due_;
-    if (late > std::max(device_.every, kGapMin)) std::ranges::fill(states_, PointState{});
+    // After a loss the delay is the back-off, and every point has its gap flag already.
+    if (!lost_ && late > std::max(device_.every, kGapMin)) std::ranges::fill(states_, PointState{});
     if (!cycle_) {
         cycle_.emplace(device_.points);
         cycle_start_ = late < std::min(device_.every, kGapMin) ? due_ : now.steady;
@@ -31,6 +32,7 @@ const Request& Poller::next(Now now) {
 }
 
 void Poller::on_reply(Now now, const Reply& reply) {
+    lost_ = false;
     for (const Reading& reading : cycle_->on_reply(reply)) {
         if (publish_if_changed(now, reading) && !reading.value.ok()) {
             reporter_.warn("cannot read the point " + device_.points[reading.point].name + ": " +
@@ -44,6 +46,7 @@ void Poller::on_reply(Now now, const Reply& reply) {
 }
 
 void Poller::on_device_lost(Now now, std::string_view cause) {
+    lost_ = true;
     cycle_.reset();
     due_ = now.steady;
     for (std::size_t point = 0; point < states_.size(); ++point)

@@ -48,6 +48,7 @@ class Poller {
     std::optional<ReadCycle> cycle_;
     Milliseconds due_{0};
     Milliseconds cycle_start_{0};  // as scheduled, so that the period does not drift
+    bool lost_ = false;            // no read was answered since on_device_lost()
 };
 
 }  // namespace quorate::broker::connector::modbus

@@ -85,6 +85,7 @@ class Rig final : public Session, public Reporter {
     int reads = 0;
     bool counts_up = false;
     bool reachable = true;
+    bool silent = false;  // it takes connections and answers nothing
     bool commits = true;
     std::optional<mqtt::ReasonCode> puback = mqtt::ReasonCode::Success;  // none: no answer
     std::optional<Reply> write_reply;                                    // of the next write
@@ -108,7 +109,7 @@ class Rig final : public Session, public Reporter {
     }
 
     Reply answer(const Request& request) {
-        if (!reachable) return {Reply::Kind::Lost, {}, "down"};
+        if (!reachable || silent) return {Reply::Kind::Lost, {}, "down"};
         if (request.words.empty()) {
             ++reads;
             if (counts_up) value += 3;
@@ -145,6 +146,19 @@ TEST_CASE("nothing is read before the fence that follows a connect") {
     rig.commits = true;
     rig.run(1000);
     CHECK(rig.reads == 10);
+}
+
+TEST_CASE("a silent device's bad quality is published once, however long the back-off") {
+    Rig rig;
+    rig.settings.retry = {Milliseconds(4000), Milliseconds(4000)};
+    rig.gateway.emplace(GatewayParts{rig.device, rig.settings, rig, rig}, 1);
+    rig.silent = true;
+    rig.run(10'000);
+    REQUIRE(rig.counts[Counter::Retries] > 1);
+    CHECK(rig.take("d/p") == Texts{"null gap"});
+    rig.silent = false;
+    rig.run(10'000);
+    CHECK(rig.take("d/p") == Texts{"10 gap"});
 }
 
 TEST_CASE_METHOD(Running, "the deadband counts from the last published value") {

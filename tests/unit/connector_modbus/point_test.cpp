@@ -72,6 +72,16 @@ TEST_CASE("scale and offset apply to readings and are undone for writes") {
     CHECK(encoded(typed(Type::Uint16, 0.1), 0.26) == Words{3});
 }
 
+TEST_CASE("an offset that cancels most of a value leaves no binary noise") {
+    CHECK(decoded(typed(Type::Uint16, 0.1, -40), {401}) == "0.1");
+    CHECK(decoded(typed(Type::Uint16, 0.1, -40), {399}) == "-0.1");
+    CHECK(decoded(typed(Type::Uint16, 0.01, -273.15), {29'316}) == "20.01");
+    CHECK(decoded(typed(Type::Uint16, 0.1, -0.3), {3}) == value_text(0.0));
+    Point point = typed(Type::Uint16, 0.1, -40);
+    point.write->max = 0.1;
+    CHECK(encoded(point, 0.1) == Words{401});
+}
+
 TEST_CASE("a value that does not fit its type is refused, not wrapped or truncated") {
     CHECK(encoded(typed(Type::Uint16), uint64_t{65536}).empty());
     CHECK(encoded(typed(Type::Uint16), int64_t{-1}).empty());
