@@ -3,6 +3,7 @@
 
 import os
 import re
+import ssl
 import subprocess
 import tempfile
 import unittest
@@ -32,6 +33,8 @@ class Image(unittest.TestCase):
                 "/build/bin", os.path.dirname(os.path.abspath(BINARY)))
             subprocess.run(["bash", "-ec", command], check=True, cwd=ROOT)
             inside = ["chroot", "--userspec=10001:10001", folder]
+            authorities = ssl.get_default_verify_paths().openssl_cafile
+            subprocess.run([*inside, "grep", "-q", "BEGIN CERTIFICATE", authorities], check=True)
             mqtt, admin = free_port(), free_port()
             options = ["node.data_dir=/var/lib/quorate", f"admin.listen=127.0.0.1:{admin}",
                        f"listeners=[{{url: 'tcp://127.0.0.1:{mqtt}'}}]", "metrics.listen=''"]
