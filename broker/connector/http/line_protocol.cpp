@@ -147,7 +147,7 @@ std::optional<int64_t> scaled_to_ns(std::string_view text, int64_t unit_ns) {
     return total;
 }
 
-Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields) {
+Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t ordinal) {
     if (!point.timestamp.empty()) {
         const Result<Value> value = point.timestamp.evaluate(fields);
         if (!value) return inexpressible("time", value.error().message);
@@ -159,7 +159,8 @@ Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields) {
     // InfluxDB merges points of equal time. The queue number keeps apart messages that arrived in
     // the same microsecond, and is the same on every redelivery.
     const Message& message = fields.message();
-    return static_cast<int64_t>(message.received_us * 1000 + message.number % 1000);
+    const uint64_t number = message.number != 0 ? message.number : ordinal;
+    return static_cast<int64_t>(message.received_us * 1000 + number % 1000);
 }
 
 }  // namespace
@@ -176,10 +177,10 @@ bool is_influx_name(std::string_view text) {
     return true;
 }
 
-Status InfluxPoint::append(Fields& fields, std::string& out) const {
+Status InfluxPoint::append(Fields& fields, std::string& out, uint64_t ordinal) const {
     if (Status status = append_series(*this, fields, out); !status) return status;
     if (Status status = append_field_set(*this, fields, out); !status) return status;
-    const Result<int64_t> nanoseconds = timestamp_of(*this, fields);
+    const Result<int64_t> nanoseconds = timestamp_of(*this, fields, ordinal);
     if (!nanoseconds) return nanoseconds.error();
     fmt::format_to(std::back_inserter(out), " {}\n", *nanoseconds);
     return {};

@@ -30,8 +30,9 @@ struct InfluxPoint {
     Template timestamp;  // empty: the receive time
     int64_t unit_ns = 1;
 
-    // With its line end. After a failure `out` may end in a part of the line.
-    [[nodiscard]] Status append(Fields& fields, std::string& out) const;
+    // With its line end. After a failure `out` may end in a part of the line. `ordinal` stands in
+    // for the queue number of a message that has none.
+    [[nodiscard]] Status append(Fields& fields, std::string& out, uint64_t ordinal = 0) const;
     [[nodiscard]] bool needs_origin() const;
 };
 

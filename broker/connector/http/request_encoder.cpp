@@ -34,13 +34,14 @@ Result<std::string> url_of(const Template& source, Fields& fields) {
     return url;
 }
 
-Status append_body_part(const HttpSinkSettings& settings, Fields& fields, std::string& body) {
+Status append_body_part(const HttpSinkSettings& settings, Fields& fields, uint64_t ordinal,
+                        std::string& body) {
     switch (settings.format) {
         case HttpSinkSettings::Format::Json:
             body += body.empty() ? '[' : ',';
             return settings.record.append(fields, body);
         case HttpSinkSettings::Format::Influx:
-            return settings.point.append(fields, body);
+            return settings.point.append(fields, body, ordinal);
         case HttpSinkSettings::Format::Raw:
             break;
     }
@@ -112,7 +113,9 @@ EncodedRequest encode_request(const HttpSinkSettings& settings, std::span<const 
             request.route = std::move(*route);
         }
         const std::size_t before = request.body.size();
-        if (const Status appended = append_body_part(settings, fields, request.body); appended) {
+        const Status appended =
+            append_body_part(settings, fields, progress.ordinal(i), request.body);
+        if (appended) {
             request.members.push_back(i);
         } else {
             request.body.resize(before);

@@ -37,6 +37,8 @@ class BatchProgress {
         return from;
     }
     [[nodiscard]] bool done() const { return next_open(0) == entries_.size(); }
+    // Counts the messages of all batches, and is the same in a repeat.
+    [[nodiscard]] uint64_t ordinal(std::size_t index) const { return finished_ + index; }
     // The most messages for the next request.
     [[nodiscard]] std::size_t limit() const { return limit_; }
 
@@ -57,6 +59,7 @@ class BatchProgress {
 
     // Requires: done().
     [[nodiscard]] WriteResult finish() {
+        finished_ += entries_.size();
         entries_.clear();
         return {WriteResult::Kind::Confirmed, {}, std::exchange(rejected_, {})};
     }
@@ -71,6 +74,7 @@ class BatchProgress {
     std::vector<Entry> entries_;
     std::vector<WriteResult::Rejection> rejected_;
     std::size_t limit_ = kLimitMax;
+    uint64_t finished_ = 0;  // messages of earlier batches
 };
 
 }  // namespace quorate::broker::connector

@@ -99,6 +99,27 @@ TEST_CASE("a line has sorted tags, escapes and a time that depends on the messag
           "\n");
 }
 
+TEST_CASE("QoS 0 messages of one microsecond get different times, which a repeat keeps") {
+    const auto settings =
+        http_settings("url: 'http://127.0.0.1/', format: influx, measurement: m, fields: {v: '1'}");
+    Message live = http_message("");
+    live.number = 0;
+    const std::array batch{live, live};
+    BatchProgress progress;
+    progress.begin(batch);
+    CHECK(encode_request(*settings, batch, "s", progress).body ==
+          "m v=1 1700000000000001000\nm v=1 1700000000000001001\n");
+    progress.confirm(std::array<std::size_t, 1>{0});
+    progress.begin(batch);
+    const EncodedRequest repeat = encode_request(*settings, batch, "s", progress);
+    CHECK(repeat.body == "m v=1 1700000000000001001\n");
+    progress.confirm(repeat.members);
+    (void)progress.finish();
+    progress.begin(batch);
+    CHECK(encode_request(*settings, batch, "s", progress).body ==
+          "m v=1 1700000000000001002\nm v=1 1700000000000001003\n");
+}
+
 TEST_CASE("a field has its declared type or is rejected") {
     CHECK(influx_value("float", "20") == "20");
     CHECK(influx_value("float", "-2.5e-1") == "-0.25");
