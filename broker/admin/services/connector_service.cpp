@@ -46,6 +46,41 @@ grpc::Status connector_refusal(Error error) {
     return {grpc::StatusCode::FAILED_PRECONDITION, error.message};
 }
 
+// The first of `failures` decides the code. gRPC sends no reply with an error, so the text has to
+// carry the warnings.
+grpc::Status joined_failure(const std::vector<grpc::Status>& failures,
+                            const v1::ConnectorChangeReply& reply) {
+    if (failures.empty()) return grpc::Status::OK;
+    std::string text = failures.front().error_message();
+    std::vector<std::string> more;
+    for (std::size_t at = 1; at < failures.size(); ++at)
+        more.push_back(". Also, " + failures[at].error_message());
+    for (const std::string& warning : reply.warnings())
+        more.push_back(". Warning: " + warning);
+    for (const std::string& each : more) {
+        if (text.size() + each.size() > kConnectorErrorBytesMax) {
+            text += ". There is more; see `quoratectl connector list`";
+            break;
+        }
+        text += each;
+    }
+    return {failures.front().error_code(), text};
+}
+
+// The audit log writes only the start of a text, but drops an entry of several MiB, which a file
+// with aliases can expand to.
+void add_audited_text(std::string& out, const ConnectorEntry& entry) {
+    constexpr std::size_t kAuditedTextBytesMax = std::size_t{256} << 10U;
+    if (out.size() < kAuditedTextBytesMax) out += entry.text;
+}
+
+void add_failed_test(v1::ConnectorTestReply& reply, const std::string& name,
+                     const std::string& detail) {
+    v1::ConnectorTestReply::Entry& result = *reply.add_results();
+    result.set_name(name);
+    result.set_detail(detail);
+}
+
 std::string why_unplaced(const ConnectorEntry& entry) {
     if (entry.allowed_nodes.empty()) return "no node is serving";
     return fmt::format("none of its nodes ({:.512}) is running and undrained",
@@ -151,7 +186,7 @@ class ConnectorService final : public v1::Connectors::Service {
             on.clear();
             for (const ConnectorEntry& entry : entries) {
                 on += (on.empty() ? "" : ",") + entry.name;
-                change.after += entry.text;
+                add_audited_text(change.after, entry);
             }
         }
     };
@@ -210,19 +245,22 @@ class ConnectorService final : public v1::Connectors::Service {
     }
 
     // A connector that cannot run does not end the wait for the others.
-    [[nodiscard]] grpc::Status await_in_force(ChangeWait wait, std::vector<Awaited> open) const {
-        grpc::Status refused;
+    [[nodiscard]] grpc::Status await_in_force(ChangeWait wait, std::vector<Awaited> open,
+                                              const v1::ConnectorChangeReply& reply) const {
+        std::vector<grpc::Status> refused;
         for (;;) {
             const Reports reports = gather(open.size() == 1 ? open.front().entry.name : "");
-            grpc::Status late;
+            std::vector<grpc::Status> late;
             std::erase_if(open, [&](const Awaited& each) {
                 grpc::Status status = check_in_force(each, reports.status);
                 const bool waits = status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
-                if (!status.ok()) (waits ? late : refused) = std::move(status);
+                if (!status.ok()) (waits ? late : refused).push_back(std::move(status));
                 return !waits;
             });
-            if (open.empty()) return refused;
-            if (!wait.pause()) return late;
+            if (!open.empty() && wait.pause()) continue;
+            // The refusals first: unlike the others, they do not take effect by waiting.
+            refused.insert(refused.end(), late.begin(), late.end());
+            return joined_failure(refused, reply);
         }
     }
 
@@ -234,7 +272,8 @@ class ConnectorService final : public v1::Connectors::Service {
         if (!entries.ok()) return connector_refusal(entries.error());
         audited.note(*entries);
         for (const ConnectorEntry& entry : *entries) {
-            if (const auto before = store().find(entry.name)) audited.change.before += before->text;
+            if (const auto before = store().find(entry.name))
+                add_audited_text(audited.change.before, *before);
         }
         if (audited.change.before.empty()) audited.change.before = "none";
         if (grpc::Status refused = check_feature_level(); !refused.ok()) return refused;
@@ -249,7 +288,8 @@ class ConnectorService final : public v1::Connectors::Service {
             const auto entry = std::ranges::find(*entries, each.name, &ConnectorEntry::name);
             if (entry != entries->end()) awaited.push_back({*entry, each.revision});
         }
-        return request.dry_run() ? grpc::Status::OK : await_in_force(wait, std::move(awaited));
+        if (request.dry_run()) return grpc::Status::OK;
+        return await_in_force(wait, std::move(awaited), reply);
     }
 
     grpc::Status set_paused(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
@@ -273,7 +313,7 @@ class ConnectorService final : public v1::Connectors::Service {
         const char* const done = paused ? "paused" : "resumed";
         add_change(reply, entry->name, same ? "unchanged" : done, *revision);
         if (request.dry_run()) return grpc::Status::OK;
-        return await_in_force(wait, {{*entry, *revision, !paused}});
+        return await_in_force(wait, {{*entry, *revision, !paused}}, reply);
     }
 
     grpc::Status remove(const grpc::ServerContext& context, const v1::ConnectorRequest& request,
@@ -286,6 +326,11 @@ class ConnectorService final : public v1::Connectors::Service {
         describe_connector(*entry, gather(entry->name).status, true, view);
         reply.set_dry_run(request.dry_run());
         add_change(reply, entry->name, "removed", 0).set_discarded(view.connector().lag());
+        if (!view.connector().lag_known()) {
+            reply.add_warnings(fmt::format(
+                "a queue of connector {} has not reported, so more messages may be discarded",
+                entry->name));
+        }
         if (!entry->source.empty() && !entry->withdrawn) {
             reply.add_warnings(fmt::format(
                 "the configuration file of node {} defines connector {}, and creates it again at "
@@ -341,10 +386,14 @@ class ConnectorService final : public v1::Connectors::Service {
             v1::NodeQuestion question;
             question.set_connector_test(entry.text);
             gather_parts(nodes_, testers, question, reply);
-            if (!testers.empty()) continue;
-            v1::ConnectorTestReply::Entry& result = *reply.add_results();
-            result.set_name(entry.name);
-            result.set_detail(fmt::format("no node may run it: {}", why_unplaced(entry)));
+            if (testers.empty()) {
+                add_failed_test(reply, entry.name, "no node may run it: " + why_unplaced(entry));
+                continue;
+            }
+            for (const std::string& name : names) {
+                if (std::ranges::count(testers, name, &cluster::NodeSummary::name) == 0)
+                    add_failed_test(reply, entry.name, "the cluster has no node " + name);
+            }
         }
         return grpc::Status::OK;
     }

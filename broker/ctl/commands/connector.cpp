@@ -14,14 +14,15 @@ namespace {
 constexpr std::size_t kDefinitionsBytesMax = 256U << 10;
 constexpr std::size_t kListedErrorBytesMax = 100;
 
-// For people. A lag of 0 would claim that nothing waits.
+// A lag of 0 would claim that nothing waits, also in CSV, which lacks the column lag_known.
 template <typename View>
-void polish_row(const View& view, const std::vector<std::string>& columns,
+void polish_row(const View& view, const std::vector<std::string>& columns, const Output& form,
                 std::vector<std::string>& row) {
     for (std::size_t at = 0; at < columns.size(); ++at) {
         const std::string& column = columns[at];
         if (!view.lag_known() && (column.starts_with("lag") || column == "age_seconds"))
             row[at] = "?";
+        if (!form.for_people()) continue;
         if (column == "age_seconds" && view.lag_known() && view.lag() == 0) row[at] = "-";
         if (column != "last_error") continue;
         if (row[at].size() > kListedErrorBytesMax)
@@ -36,9 +37,8 @@ Rows status_rows(const google::protobuf::Message& reply, const Views& views,
                  const std::vector<std::string>& columns, const Output& form) {
     Rows rows = columns_of(reply, columns, form);
     auto row = rows.rows.begin();
-    for (const auto& view : views) {
-        if (form.for_people()) polish_row(view, columns, *row++);
-    }
+    for (const auto& view : views)
+        polish_row(view, columns, form, *row++);
     return rows;
 }
 

@@ -162,6 +162,26 @@ class Mechanism:
         self.define(nodes=[f"n{len(self.nodes)}"])
         self.assertIs(self.await_state(self.name), self.nodes[-1])
 
+    def test_nothing_is_left_unsaid_about_connectors_with_a_misspelt_node(self):
+        self.addCleanup(self.remove_all)
+        code, _, err = self.try_put({self.name: self.sink(nodes=["absent"]),
+                                     "other": self.sink(nodes=["absent"])})
+        self.assertEqual(code, CONFLICT, err)
+        for part in f"{self.name} is stored", "other is stored", "the cluster has no node absent":
+            self.assertIn(part, err)
+        self.assertIn(",stopped,-,?,?,", self.run_ctl("-o", "csv", "connector", "list"))
+        self.assertIn("has not reported", self.ctl("remove", self.name, "--dry-run")[2])
+        text = json.dumps({"connectors": {self.name: self.sink(nodes=["n1", "absent"])}})
+        code, out, err = self.ctl("test", "--all-nodes", "-f", self.file("nodes.yaml", text))
+        self.assertEqual((code, "has no node absent" in out), (FAILURE, True), out + err)
+
+    def test_a_put_that_expands_to_megabytes_is_audited(self):
+        large = self.sink(where=f"${{payload}} == '{'a' * 120_000}'")
+        text = f"connectors:\n  large0: &large {json.dumps(large)}\n" + "".join(
+            f"  large{number}: *large\n" for number in range(1, 40))
+        self.run_ctl("connector", "put", "--dry-run", self.file("large.yaml", text))
+        wait_until(lambda: "large38,large39" in self.run_ctl("audit", "tail"), "audit")
+
     def test_a_paused_connector_queues_and_a_new_definition_keeps_both_pause_and_queue(self):
         self.define()
         self.assertEqual(self.change("pause", self.name, "--dry-run"), ["paused"])
