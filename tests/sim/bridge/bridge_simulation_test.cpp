@@ -359,12 +359,14 @@ TEST_CASE("a message that is always refused while others are accepted is rejecte
     w.shard.enqueue("out/a", "1", qos);
     for (const char* payload : {"2", "3"})
         w.shard.enqueue(qos == kTwice ? "out/b" : "out/a", payload, qos);
-    w.run(6500);
+    w.run(400);
     CHECK(w.shard.published.empty());
+    w.run(250);
+    CHECK(w.tally.of(Counter::DeadLettered) == 1);
     REQUIRE(w.settle());
     CHECK(payloads(w.shard.published, "dead") == Payloads{"bad"});
     const Payloads expected =
-        qos == kTwice ? Payloads{"2", "3", "1"} : Payloads{"1", "2", "1", "2", "3"};
+        qos == kTwice ? Payloads{"2", "3", "1"} : Payloads{"1", "1", "1", "2", "3"};
     CHECK(payloads(w.remote.delivered) == expected);
 }
 
@@ -379,7 +381,7 @@ TEST_CASE("a remote that refuses everything, then one topic, causes no dead lett
         w.shard.enqueue(topic, topic, kOnce);
     w.run(9000);
     refused = "out/a";
-    w.run(5000);
+    w.run(2500);
     CHECK(w.remote.delivered.size() == 1);
     refused = "none";
     REQUIRE(w.settle());
@@ -387,7 +389,44 @@ TEST_CASE("a remote that refuses everything, then one topic, causes no dead lett
     CHECK(payloads(w.remote.delivered, "out/a").size() == 2);
 }
 
-TEST_CASE("at QoS 2 a message is rejected only when another topic can pass it", "[bridge]") {
+TEST_CASE("messages that are never accepted do not block their own topic", "[bridge]") {
+    const auto verdict = GENERATE(mqtt::ReasonCode::UnspecifiedError,
+                                  mqtt::ReasonCode::QuotaExceeded, RemoteBroker::kHangUp);
+    const auto qos = GENERATE(kOnce, kTwice);
+    World w;
+    w.options.strict_order = true;
+    w.remote.verdict = [&](const mqtt::Message& m) {
+        return m.payload.starts_with("bad") ? verdict : kAccept;
+    };
+    start(w);
+    for (const char* payload : {"bad1", "bad2", "1", "2", "3"})
+        w.shard.enqueue("out/a", payload, qos);
+    REQUIRE(w.run_until([&] { return w.shard.queued() == 0; }, 7000));
+    REQUIRE(w.settle());
+    CHECK(payloads(w.shard.published, "dead") == Payloads{"bad1", "bad2"});
+    CHECK(payloads(w.remote.delivered) == Payloads{"1", "2", "3"});
+}
+
+TEST_CASE("a long refusal of everything loses nothing of a single topic", "[bridge]") {
+    const int more_steps = GENERATE(range(0, 16));
+    World w;
+    w.options.strict_order = true;
+    w.remote.verdict = [](const mqtt::Message&) { return mqtt::ReasonCode::UnspecifiedError; };
+    start(w);
+    for (const char* payload : {"1", "2", "3"})
+        w.shard.enqueue("out/a", payload, kTwice);
+    w.run(3500 + more_steps);
+    w.remote.verdict = nullptr;
+    REQUIRE(w.settle());
+    CHECK(w.shard.published.empty());
+    Payloads arrived = payloads(w.remote.delivered);
+    REQUIRE(arrived.size() == 3);
+    CHECK(std::is_sorted(arrived.begin() + 1, arrived.end()));  // only a probe can be early
+    std::ranges::sort(arrived);
+    CHECK(arrived == Payloads{"1", "2", "3"});
+}
+
+TEST_CASE("at QoS 2 another topic passes a suspect before its own does", "[bridge]") {
     World w(mqtt::ProtocolVersion::V311);
     w.remote.verdict = [](const mqtt::Message& m) {
         return m.payload == "bad" ? RemoteBroker::kHangUp : kAccept;
@@ -395,8 +434,8 @@ TEST_CASE("at QoS 2 a message is rejected only when another topic can pass it", 
     start(w);
     w.shard.enqueue("out/a", "bad", kTwice);
     w.shard.enqueue("out/a", "1", kTwice);
-    w.run(1000);
-    CHECK(w.shard.published.empty());
+    REQUIRE(w.run_until([&] { return w.tally.of(Counter::Retries) >= 8; }));
+    CHECK(w.remote.delivered.empty());
     w.shard.enqueue("out/b", "2", kTwice);
     CHECK(remote_got(w, {"2", "1"}));
     CHECK(payloads(w.shard.published, "dead") == Payloads{"bad"});

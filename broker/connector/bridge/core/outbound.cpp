@@ -193,7 +193,7 @@ Time Outbound::send(Time now, bool new_messages) {
         if (one_per_topic && busy_topics_.contains(next_->message.content.topic)) break;
         const Time ready = std::max(publishes_.ready_at(), bytes_.ready_at());
         if (now < ready) return ready;
-        const Place place = choose_next();
+        const Place place = choose_next(now);
         sent_alone_ = place != next_ || (number != 0 && suspect_.alone(number));
         send_one(now, place, one_per_topic);
     }
@@ -202,41 +202,51 @@ Time Outbound::send(Time now, bool new_messages) {
 }
 
 // The next message of the queue, or a witness that goes before it.
-Outbound::Place Outbound::choose_next() {
+Outbound::Place Outbound::choose_next(Time now) {
     const uint64_t number = next_->message.number;
     if (number == 0) return next_;
-    Place place = next_;
-    if (const auto attempt = suspect_.witness_due(number)) {
-        place = witness(*attempt);
-        if (place != next_) suspect_.set_witness(place->message.number);
-    } else if (const auto turn = unanswered_ == 0 ? refusal_.take_attempt(number) : std::nullopt) {
-        place = witness(*turn);
-        if (place != next_) refusal_.set_witness(place->message.number);
+    Witness chosen{next_};
+    if (suspect_.witness_due(number)) {
+        chosen = witness(suspect_.may_overtake());
+        if (chosen.place != next_) suspect_.set_witness(chosen.place->message.number);
+    } else if (unanswered_ == 0 && refusal_.take_attempt(number)) {
+        chosen = witness(refusal_.may_overtake(now));
+        if (chosen.place != next_)
+            refusal_.set_witness(chosen.place->message.number, chosen.overtakes);
     }
-    return place;
+    if (chosen.place != next_) tried_.last = chosen.place->message.number;
+    return chosen.place;
 }
 
 // The first message of another topic can pass the suspect. A later QoS 1 message of a topic can
-// only go as an early copy, which is repeated in its turn. Without either, the suspect goes itself.
-Outbound::Place Outbound::witness(unsigned attempt) {
-    std::unordered_set<std::string_view> topics{next_->message.content.topic};
+// only go as an early copy, which is repeated in its turn. When these have all failed, a message of
+// the suspect's topic may overtake it. Without a candidate, the suspect goes itself.
+Outbound::Witness Outbound::witness(bool may_overtake) {
+    const Message& suspect = next_->message;
+    if (tried_.suspect != suspect.number) tried_ = {.suspect = suspect.number};
+    std::unordered_set<std::string_view> topics{suspect.content.topic};
     std::vector<Place> candidates;
     std::vector<Place> copies;
+    std::vector<Place> followers;
     for (auto place = std::next(next_); place != entries_.end(); ++place) {
         if (place->state != State::Queued || place->message.number == 0) continue;
-        if (topics.insert(place->message.content.topic).second) {
+        const mqtt::Message& content = place->message.content;
+        if (topics.insert(content.topic).second) {
             candidates.push_back(place);
-        } else if (!parts_.options.strict_order &&
-                   place->message.content.qos == mqtt::QoS::AtLeastOnce) {
+        } else if (!parts_.options.strict_order && content.qos == mqtt::QoS::AtLeastOnce) {
             copies.push_back(place);
+        } else if (may_overtake && content.topic == suspect.content.topic) {
+            followers.push_back(place);
         }
     }
     const std::size_t firsts = candidates.size();
     candidates.insert(candidates.end(), copies.begin(), copies.end());
-    if (candidates.empty()) return next_;
-    const std::size_t index = attempt % candidates.size();
+    if (!followers.empty() && tried_.in_order >= candidates.size() * (tried_.overtaking + 1))
+        return {followers[tried_.overtaking++ % followers.size()], true};
+    if (candidates.empty()) return {next_};
+    const std::size_t index = tried_.in_order++ % candidates.size();
     candidates[index]->early_copy = index >= firsts;
-    return candidates[index];
+    return {candidates[index]};
 }
 
 const char* Outbound::violation(const mqtt::PublishFields& fields, uint32_t size) const {
@@ -328,6 +338,7 @@ bool Outbound::on_ack(Time now, const mqtt::Ack& ack) {
 void Outbound::on_accepted(Place place) {
     const mqtt::Message& content = place->message.content;
     refusal_.on_accepted(place->message.number);
+    if (place->message.number == tried_.last) tried_ = {};
     // It has passed a refused message of its topic, so it is sent again after that one.
     const bool passed = !refused_topics_.empty() && content.qos == mqtt::QoS::AtLeastOnce &&
                         refused_topics_.contains(content.topic) && !mutated(Mutant::NoGoBack);
@@ -348,14 +359,15 @@ void Outbound::on_refused(Time now, Place place, mqtt::ReasonCode reason) {
     set_in_flight(*place, false);
     place->early_copy = false;
     if (is_permanent(reason) && !mutated(Mutant::RejectionRetried)) return reject(place, cause);
-    if (refusal_.on_refused(now, place->message.number))
-        return reject(place, cause + " for a minute while it accepted other messages");
+    if (refusal_.on_refused(now, place->message.number, reason))
+        return reject(place, cause + " while it accepted other messages");
     place->state = State::Queued;
     if (refused_topics_.empty()) {
         retry_at_ = now + backoff_.next();
         refusal_reported_ = true;
         parts_.reporter.failed(cause);
     }
+    retry_at_ = std::min(retry_at_, refusal_.retry_by(now));
     refused_topics_.insert(place->message.content.topic);
 }
 

@@ -38,6 +38,7 @@ class Outbound {
 
     // Names the oldest packet that the remote has not answered; 0: none.
     [[nodiscard]] uint64_t oldest_unanswered() const;
+    [[nodiscard]] uint32_t unanswered() const { return unanswered_; }
     [[nodiscard]] bool idle() const { return in_flight_ == 0; }
     // A packet ID that is not in use and will not be soon.
     [[nodiscard]] uint16_t spare_id() const;
@@ -70,14 +71,25 @@ class Outbound {
         [[nodiscard]] std::size_t size() const { return message.bytes() + topic.size() + 64; }
     };
     using Place = std::list<Entry>::iterator;
+    struct Witness {
+        Place place;
+        bool overtakes = false;  // it passes messages of its own topic for good
+    };
+    // Since a witness was last accepted.
+    struct Tried {
+        uint64_t suspect = 0;
+        uint64_t last = 0;
+        std::size_t in_order = 0;
+        std::size_t overtaking = 0;
+    };
 
     [[nodiscard]] Place add(Time now, Message message);
     void remove(Place place);
     void set_in_flight(Entry& entry, bool in_flight);
     [[nodiscard]] bool has_room(const Entry& entry) const;
     void send_releases();
-    [[nodiscard]] Place choose_next();
-    [[nodiscard]] Place witness(unsigned attempt);
+    [[nodiscard]] Place choose_next(Time now);
+    [[nodiscard]] Witness witness(bool may_overtake);
     void send_one(Time now, Place place, bool one_per_topic);
     [[nodiscard]] const char* violation(const mqtt::PublishFields& fields, uint32_t size) const;
     void on_accepted(Place place);
@@ -94,6 +106,7 @@ class Outbound {
     Backoff backoff_;
     Suspect suspect_;
     Refusal refusal_;
+    Tried tried_;
     SelfLoop self_loop_;
     std::list<Entry> entries_;  // in the order of the queue
     Place next_;                // none before it is Queued

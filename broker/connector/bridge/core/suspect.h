@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <utility>
 
 namespace quorate::broker::connector::bridge {
@@ -44,17 +43,18 @@ class Suspect {
     }
     // Whether nothing may be in flight together with this message.
     [[nodiscard]] bool alone(uint64_t number) const { return number <= alone_to_; }
-    // Every other connection tries a witness first, each time the next candidate.
-    [[nodiscard]] std::optional<unsigned> witness_due(uint64_t next) const {
-        if (next != number_ || witness_ != 0 || strikes_ < kWitnessAt || strikes_ % 2 == 0)
-            return std::nullopt;
-        return (strikes_ - kWitnessAt) / 2;
+    // Every other connection tries a witness first.
+    [[nodiscard]] bool witness_due(uint64_t next) const {
+        return next == number_ && witness_ == 0 && strikes_ >= kWitnessAt && strikes_ % 2 == 1;
     }
+    // Seldom, since it breaks the order if the remote recovers just then.
+    [[nodiscard]] bool may_overtake() const { return strikes_ % kOvertakeEvery == 1; }
     void set_witness(uint64_t number) { witness_ = number; }
 
   private:
     static constexpr unsigned kIsolateAt = 2;
     static constexpr unsigned kWitnessAt = 3;
+    static constexpr unsigned kOvertakeEvery = 16;
 
     uint64_t number_ = 0;
     uint64_t alone_to_ = 0;
