@@ -12,6 +12,8 @@
 namespace quorate::broker::connector::bridge {
 namespace {
 
+constexpr Time kGatherFor{1};
+
 Time steady_now() {
     return std::chrono::duration_cast<Time>(SystemClock().now());
 }
@@ -91,7 +93,19 @@ void Runner::read() {
     }
 }
 
+// A remote that writes each acknowledgement by itself would otherwise wake this thread for each,
+// and get the next messages in as many writes.
+void Runner::let_answers_gather() {
+    std::array<pollfd, 2> watched{{{context_.interrupt.fd(), POLLIN, 0},
+                                   {stream_->wants_write() ? stream_->fd() : -1, POLLOUT, 0}}};
+    ::poll(watched.data(), watched.size(), static_cast<int>(kGatherFor.count()));
+}
+
 void Runner::wait(Time limit) {
+    if (limit >= kGatherFor && protocol_.remote_is_busy() && !stream_->has_buffered()) {
+        let_answers_gather();
+        limit -= kGatherFor;
+    }
     std::array<pollfd, 3> watched{
         {{context_.interrupt.fd(), POLLIN, 0}, {context_.session.fd(), POLLIN, 0}, {-1, 0, 0}}};
     const bool reads = stream_ != nullptr && protocol_.wants_input();

@@ -25,6 +25,7 @@ class Runner {
     // True: it wrote something, or the stream ended.
     bool write();
     void read();
+    void let_answers_gather();
     void wait(Time limit);
 
     const BridgeSettings& settings_;

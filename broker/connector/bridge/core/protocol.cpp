@@ -129,6 +129,11 @@ bool Protocol::wants_input() const {
     return state_ == State::Up && !inbound_.full() && output().size() <= most;
 }
 
+bool Protocol::remote_is_busy() const {
+    constexpr uint32_t kBusyFrom = 256;
+    return state_ == State::Up && outbound_.unanswered() >= kBusyFrom;
+}
+
 void Protocol::on_input(Time now, std::string_view bytes) {
     connection_.received_at = now;
     connection_.ping_at = kNever;

@@ -49,6 +49,8 @@ class Protocol {
     [[nodiscard]] std::string_view output() const;
     void on_written(Time now, std::size_t size);
     [[nodiscard]] bool wants_input() const;
+    // The remote has so much to answer that it stays busy if its answers are read a little later.
+    [[nodiscard]] bool remote_is_busy() const;
     // Counts attempts that got no connection running; it selects the next address.
     [[nodiscard]] uint64_t failed_attempts() const { return failed_attempts_; }
 
