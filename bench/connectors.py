@@ -188,7 +188,8 @@ def main() -> int:
     parser.add_argument("--messages", type=int, default=300_000, help="of a run of rates")
     parser.add_argument("--backlog", type=int, default=1_000_000)
     parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--quorate", default=os.path.join(BIN, "quorate"), type=os.path.abspath)
+    parser.add_argument("--quorate", default=os.path.join(BIN, "quorate"),
+                        type=lambda path: os.path.abspath(str(path)))
     options = parser.parse_args()
     if min(options.messages, options.backlog, options.runs) < 1:
         parser.error("--messages, --backlog and --runs are at least 1")

@@ -33,7 +33,7 @@ std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_of(const StoredConn
         for (const Subscription& each : plan.subscriptions)
             filters->get_or_insert(each.filter) = true;
     }
-    return filters->size() == 0 ? nullptr : filters;
+    return filters->empty() ? nullptr : filters;
 }
 
 }  // namespace

@@ -38,6 +38,7 @@ void RemoteBroker::hang_up() {
 std::vector<std::string> RemoteBroker::lose_session(bool restart_ids) {
     hang_up();
     std::vector<std::string> lost;
+    lost.reserve(owed_.size());
     for (const Owed& each : owed_)
         lost.push_back(each.message.payload);
     owed_.clear();

@@ -41,7 +41,8 @@ TEST_CASE("no race or crash loses a change of a connector") {
         std::map<GroupId, RecordWorld> worlds;
         const DiskSimulationResult result = simulate_worlds(seed, worlds);
         INFO("seed " << seed << ", step " << result.step);
-        REQUIRE(result.violation == "");
+        INFO(result.violation);
+        REQUIRE(result.violation.empty());
         crashes += result.crashes;
         for (const auto& [group, world] : worlds) {
             applied += world.applied.size();
@@ -60,7 +61,8 @@ TEST_CASE("no crash breaks a promise of a shard to the partitions of a connector
         std::map<GroupId, PartitionWorld> worlds;
         const DiskSimulationResult result = simulate_worlds(seed, worlds);
         INFO("seed " << seed << ", step " << result.step);
-        REQUIRE(result.violation == "");
+        INFO(result.violation);
+        REQUIRE(result.violation.empty());
         crashes += result.crashes;
         for (const auto& [group, world] : worlds) {
             all.promoted += world.counts().promoted;

@@ -41,7 +41,8 @@ void check_schedule(const Setup& setup, const std::function<void(World&)>& sched
                     const Totals& totals, std::initializer_list<Caught> mutants) {
     World sound(setup);
     schedule(sound);
-    CHECK(sound.checker().violation() == std::string());
+    INFO(sound.checker().violation());
+    CHECK(sound.checker().violation().empty());
     CHECK(sound.checker().stored() == totals.stored);
     CHECK(sound.checker().repeats() == totals.repeats);
     CHECK(sound.checker().dead_letters() == totals.dead_letters);
