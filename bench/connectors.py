@@ -130,10 +130,10 @@ def sink_rate(kind: str, binary: str, count: int) -> float:
         return count / (time.monotonic() - began)
 
 
-def bridge_rate(binary: str, count: int) -> float:
+def bridge_rate(binary: str, count: int, version: str) -> float:
     with running(Mosquitto()) as far, running(Node(binary)) as node:
-        node.put({"mqtt": {"url": f"tcp://{far.hosts()}"}, "out": [{"topic": TOPIC, "qos": 1}],
-                  "queue": QUEUE})
+        node.put({"mqtt": {"url": f"tcp://{far.hosts()}", "version": version},
+                  "out": [{"topic": TOPIC, "qos": 1}], "queue": QUEUE})
         return rate_to_subscriber(node.mqtt[0], far.mqtt[0], count)
 
 
@@ -149,7 +149,9 @@ def compare_rates(binary: str, count: int, runs: int) -> bool:
         "postgres": lambda: sink_rate("postgres", binary, count),
         "kafka": lambda: sink_rate("kafka", binary, count),
         "mosquitto bridge": lambda: mosquitto_rate(count),
-        "bridge": lambda: bridge_rate(binary, count)}
+        "bridge": lambda: bridge_rate(binary, count, "5"),
+        # The version that mosquitto's bridge speaks by default.
+        "bridge, MQTT 3.1.1": lambda: bridge_rate(binary, count, "3.1.1")}
     rates: dict[str, list[float]] = {name: [] for name in loads}
     for run in range(runs):
         for name, load in loads.items():
