@@ -57,7 +57,10 @@ enum class Transport : uint8_t {
     Http,
     Https,
     Grpc,
-    SecureGrpc
+    SecureGrpc,
+    MqttSn,
+    SecureMqttSn,
+    Quic
 };
 enum class VerifyClient : uint8_t { None, Optional, Require };
 enum class TlsVersionOption : uint8_t { Tls12, Tls13 };
@@ -94,6 +97,7 @@ struct TlsFiles {
 };
 
 // tcp://host:port tls://host:port ws://host:port/path wss://host:port/path unix:///path
+// Over UDP: mqttsn://host:port mqttsns://host:port quic://host:port
 // For the publish API: http://host:port https://host:port grpc://host:port grpcs://host:port
 struct ListenerUrl {
     Transport transport = Transport::Tcp;
@@ -104,8 +108,13 @@ struct ListenerUrl {
 
     [[nodiscard]] bool secure() const {
         return transport == Transport::Tls || transport == Transport::SecureWebSocket ||
-               transport == Transport::Https || transport == Transport::SecureGrpc;
+               transport == Transport::Https || transport == Transport::SecureGrpc ||
+               transport == Transport::SecureMqttSn || transport == Transport::Quic;
     }
+    [[nodiscard]] bool mqttsn() const {
+        return transport == Transport::MqttSn || transport == Transport::SecureMqttSn;
+    }
+    [[nodiscard]] bool udp() const { return mqttsn() || transport == Transport::Quic; }
     [[nodiscard]] bool http() const {
         return transport == Transport::Http || transport == Transport::Https;
     }
@@ -134,14 +143,49 @@ struct ListenerAuth {
     bool operator==(const ListenerAuth&) const = default;
 };
 
+struct PredefinedTopic {
+    uint16_t id = 0;
+    std::string name;
+    bool operator==(const PredefinedTopic&) const = default;
+};
+
+struct MqttSnConfig {
+    std::vector<PredefinedTopic> predefined{};  // IDs and names are unique
+    std::string qos_minus_one_user{};           // empty: QoS -1 is off
+    Milliseconds retry{10'000};
+    uint32_t retries = 4;
+    Milliseconds max_sleep = std::chrono::hours(18);
+    Milliseconds session_expiry = std::chrono::hours(7 * 24);  // without CleanSession
+    uint32_t max_topics = 256;                                 // registered, of one session
+    ByteSize max_datagram{1'200};
+    bool operator==(const MqttSnConfig&) const = default;
+};
+
+enum class QuicRetry : uint8_t { UnderLoad, Always, Never };
+
+struct QuicConfig {
+    QuicRetry retry = QuicRetry::UnderLoad;
+    bool migration = true;
+    bool operator==(const QuicConfig&) const = default;
+};
+
+struct SparkplugConfig {
+    bool aware = false;
+    bool replace_death_time = false;
+    bool operator==(const SparkplugConfig&) const = default;
+};
+
 struct ListenerConfig {
     ListenerUrl url;
     TlsFiles tls;
     ListenerAuth auth;
     bool proxy_protocol = false;
     uint32_t max_connections = 100'000;
-    std::vector<std::string> origins;  // of ws, wss, http and https
-    uint32_t socket_mode = 0700;       // of unix
+    std::vector<std::string> origins;       // of ws, wss, http and https
+    uint32_t socket_mode = 0700;            // of unix
+    std::vector<std::string> allow_from{};  // address ranges; empty: all
+    MqttSnConfig mqttsn{};
+    QuicConfig quic{};
     bool operator==(const ListenerConfig&) const = default;
 };
 
@@ -413,6 +457,7 @@ struct Config {
     AuditConfig audit;
     TracingConfig tracing;
     ConnectorsConfig connectors{};
+    SparkplugConfig sparkplug{};
     std::vector<ResolvedPath> resolved_paths{};
 
     // auth.allow_anonymous with `auto` decided: true only while clients have no other way to

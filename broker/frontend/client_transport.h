@@ -15,9 +15,9 @@
 
 namespace quorate::broker {
 
+class GatewayTransport;
 class TlsContext;
 struct TlsPeer;
-struct WillOrigin;
 
 class ClientTransport {
   public:
@@ -50,8 +50,11 @@ class ClientTransport {
     [[nodiscard]] virtual const TlsPeer* tls() const { return nullptr; }
     // The peer's certificate or pre-shared key is not valid under `current`.
     [[nodiscard]] virtual bool withdrawn(const TlsContext& /*current*/) const { return false; }
-    // Adds the TLS credentials, so that the will can be revoked with them.
-    virtual void add_credentials(WillOrigin& /*origin*/) const {}
+    // Of the peer's certificate or pre-shared key, so that a will can be revoked with it; see
+    // TlsContext::mark_of(). 0: it showed neither.
+    [[nodiscard]] virtual uint64_t tls_mark() const { return 0; }
+    // Null unless it translates MQTT-SN.
+    [[nodiscard]] virtual GatewayTransport* gateway() { return nullptr; }
 
     // Hints that a transport may ignore; see net/connection.h.
     virtual void set_established() {}

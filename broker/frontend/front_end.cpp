@@ -69,6 +69,11 @@ void FrontEnd::add_listener(std::unique_ptr<Listener> listener) {
     listeners_.push_back(std::move(listener));
 }
 
+void FrontEnd::add_endpoint(std::unique_ptr<Endpoint> endpoint) {
+    listeners_.emplace_back();
+    endpoints_.push_back(std::move(endpoint));
+}
+
 void FrontEnd::reconfigure(const FrontEndOptions& options) {
     loop_.options = options;
     loop_.channels.limits = options.limits;
@@ -79,8 +84,10 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
     const auto low_water = std::min<uint64_t>(kLowWater, options.limits.max_output_bytes / 2);
     event_loop_.set_limits(options.write_stall_timeout, options.handshakes_open_max, low_water);
     for (auto& listener : listeners_) {
-        listener->set_limits(options.connect_limits, options.reserved_descriptors);
+        if (listener) listener->set_limits(options.connect_limits, options.reserved_descriptors);
     }
+    for (auto& endpoint : endpoints_)
+        endpoint->reconfigure();
     authenticator_.end_withdrawn();
 }
 
@@ -378,8 +385,16 @@ void FrontEnd::end_memory_sessions() {
 }
 
 void FrontEnd::stop_listening() {
-    for (auto& listener : listeners_)
-        listener->stop();
+    for (auto& listener : listeners_) {
+        if (listener) listener->stop();
+    }
+    for (auto& endpoint : endpoints_)
+        endpoint->stop_listening();
+}
+
+void FrontEnd::close_endpoints() {
+    for (auto& endpoint : endpoints_)
+        endpoint->close_all();
 }
 
 void FrontEnd::on_wakeup() {
@@ -403,11 +418,15 @@ void FrontEnd::receive() {
 void FrontEnd::end_turn() {
     if (!internal_.empty()) serve_internal();
     if (!loop_.ending.empty()) end_noted();
+    for (auto& endpoint : endpoints_)
+        endpoint->work();
     pacer_.release_due();
     memory_queues_.end_turn();
     sessions_.end_turn();
     port_->flush();
     order_.end_turn();
+    for (auto& endpoint : endpoints_)
+        endpoint->flush();
     over_.clear();
     loop_.channels.enough = false;
     tracer_.end_turn();

@@ -19,7 +19,9 @@
 #include <vector>
 
 #include "broker/frontend/authenticator.h"
+#include "broker/frontend/endpoint.h"
 #include "broker/frontend/front_end_metrics.h"
+#include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
 #include "broker/frontend/retained_desk.h"
@@ -41,6 +43,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Before the loop runs.
     void set_port(std::unique_ptr<cluster::LoopPort> port);
     void add_listener(std::unique_ptr<Listener> listener);
+    // Takes the place of a listener in their numbering.
+    void add_endpoint(std::unique_ptr<Endpoint> endpoint);
 
     // A client on any transport, which must stay valid until on_transport_closed().
     [[nodiscard]] Client& open(ClientTransport& transport);
@@ -76,6 +80,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] OrderDesk& order() { return order_; }
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
     [[nodiscard]] SessionDesk& sessions() { return sessions_; }
+    [[nodiscard]] GatewayDesk& gateways() { return gateways_; }
     [[nodiscard]] SubscriptionDesk& subscriptions() { return subscriptions_; }
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
@@ -125,6 +130,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
         return client_count_.load(std::memory_order_relaxed);
     }
     void stop_listening();
+    // Thread: the loop's, as the last thing before it stops.
+    void close_endpoints();
 
     // Of LoopHooks:
     void on_wakeup() override;
@@ -182,6 +189,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     PublishPacer pacer_{loop_};
     MemoryQueues memory_queues_{loop_, loop_.status.queue_memory, pacer_};
     SessionDesk sessions_{loop_, *this};
+    GatewayDesk gateways_{loop_, *this};
     OrderDesk order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
     RetainedDesk retained_{loop_, access_};
@@ -192,7 +200,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::unique_ptr<PublishDesk> publishes_;
     RetainedWatch retained_watch_;
     LoopReporter reporter_;
-    std::vector<std::unique_ptr<Listener>> listeners_;
+    std::vector<std::unique_ptr<Listener>> listeners_;  // by index; null for an endpoint
+    std::vector<std::unique_ptr<Endpoint>> endpoints_;
 
     ChannelContext internal_context_;
     std::vector<std::pair<ClientKey, std::unique_ptr<InternalClient>>> internal_;

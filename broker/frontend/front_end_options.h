@@ -81,8 +81,10 @@ struct FrontEndOptions {
     // By listener, as new clients find it; null: no TLS.
     std::vector<std::shared_ptr<const TlsContext>> tls;
     std::vector<std::string> ordered_topics;  // filters; see mqtt.ordered_topics
-    bool denied_ends = false;                 // a denied publish ends its client's connection
-    std::string server_reference;             // who else serves clients; empty: nobody knows
+    bool sparkplug_aware = false;
+    bool sparkplug_death_time = false;  // the timestamp of an NDEATH will is replaced
+    bool denied_ends = false;           // a denied publish ends its client's connection
+    std::string server_reference;       // who else serves clients; empty: nobody knows
     LoopTime publish_timeout{10'000};
     LoopTime attach_timeout{15'000};
     uint64_t unauthenticated_max = 4096;

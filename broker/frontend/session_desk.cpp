@@ -125,7 +125,8 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
         WillOrigin origin;
         origin.proof = client.auth.proof.get();
         origin.delayed = request.will->delay_seconds > 0;
-        client.transport()->add_credentials(origin);
+        origin.tls = client.transport()->tls();
+        origin.tls_mark = client.transport()->tls_mark();
         const std::string author =
             will_author(client.principal(), origin, request.will->message, message.topic);
         message.author = internal == nullptr ? author : mqtt::kTrustedAuthor;

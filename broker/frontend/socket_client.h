@@ -5,7 +5,6 @@
 
 #include "broker/frontend/client.h"
 #include "broker/net/connection.h"
-#include "broker/security/will_rights.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -50,7 +49,7 @@ class SocketTransport final : public ClientTransport {
     bool too_fast() const override { return connection_.too_fast(); }
     const TlsPeer* tls() const override { return connection_.tls(); }
     bool withdrawn(const TlsContext& now) const override { return connection_.withdrawn(now); }
-    void add_credentials(WillOrigin& origin) const override { origin.connection = &connection_; }
+    uint64_t tls_mark() const override { return connection_.tls_mark(); }
 
     void set_established() override { connection_.set_established(); }
     void probe_when_idle(std::chrono::seconds idle) override { connection_.probe_when_idle(idle); }

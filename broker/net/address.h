@@ -57,8 +57,8 @@ class OpenCount {
     std::atomic<uint64_t>* counter_ = nullptr;
 };
 
-// What a listener speaks. From Http on it is TCP or TLS, and the handler speaks the protocol itself
-// (metrics, health, the publish API).
+// What a listener speaks. From Http to GrpcTls it is TCP or TLS, and the handler speaks the
+// protocol itself (metrics, health, the publish API). The rest is UDP.
 enum class TransportKind : uint8_t {
     Tcp,
     Tls,
@@ -68,12 +68,16 @@ enum class TransportKind : uint8_t {
     Http,
     Https,
     Grpc,
-    GrpcTls
+    GrpcTls,
+    MqttSn,
+    MqttSnDtls,
+    Quic
 };
 
-// "tcp", "tls", "ws", "wss", "unix", "http", "https", "grpc", "grpcs".
+// "tcp", "tls", "ws", "wss", "unix", "http", "https", "grpc", "grpcs", "mqttsn", "mqttsns", "quic".
 [[nodiscard]] std::string_view to_string(TransportKind kind);
 [[nodiscard]] bool uses_tls(TransportKind kind);
+[[nodiscard]] bool uses_udp(TransportKind kind);
 [[nodiscard]] bool uses_websocket(TransportKind kind);
 
 struct ListenAddress {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/access/will_author.h"
-#include "broker/net/connection.h"
+#include "broker/net/stages/tls_context.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 
@@ -117,10 +117,9 @@ std::string will_author(const Principal& who, const WillOrigin& origin,
     author.peer = who.peer;
     author.groups.assign(who.groups.begin(), who.groups.end());
     author.delayed = origin.delayed;
-    if (origin.connection != nullptr && origin.connection->tls() != nullptr) {
-        author.key_identity = origin.connection->tls()->psk_identity;
-        (author.key_identity.empty() ? author.certificate : author.key) =
-            origin.connection->tls_mark();
+    if (origin.tls != nullptr) {
+        author.key_identity = origin.tls->psk_identity;
+        (author.key_identity.empty() ? author.certificate : author.key) = origin.tls_mark;
     }
     if (const Proof* const proof = origin.proof) {
         author.basis = basis_of(*proof);

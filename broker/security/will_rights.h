@@ -25,12 +25,14 @@
 
 namespace quorate::broker {
 
-class Connection;
+class TlsContext;
+struct TlsPeer;
 
 // How a will came to be left.
 struct WillOrigin {
-    const Proof* proof = nullptr;            // null: by an anonymous client
-    const Connection* connection = nullptr;  // null: it has ended
+    const Proof* proof = nullptr;  // null: by an anonymous client
+    const TlsPeer* tls = nullptr;  // null: without TLS
+    uint64_t tls_mark = 0;         // see ClientTransport::tls_mark()
     bool delayed = false;
 };
 

@@ -26,10 +26,12 @@ enum class Feature : uint32_t {
     FewerCommands = 6,      // shared groups and QoS 2 need fewer commands of shards
     UnstoredSysTopics = 6,  // every node serves `$SYS/brokers/` from metrics, so none stores it
     Connectors = 7,         // their records, origins of messages, partitions and QoS 0 in queues
+    SleepingClients = 8,    // MQTT-SN: topic IDs, sleep and will updates of sessions
+    BirthCertificates = 8,  // Sparkplug: retained messages that name their writer, and alias names
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 7;  // of this build
+inline constexpr uint32_t kFeatureLevel = 8;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

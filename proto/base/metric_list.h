@@ -17,7 +17,20 @@
     VALUE(Mqtt31, "3.1") VALUE(Mqtt311, "3.1.1") VALUE(Mqtt5, "5.0")
 #define QUORATE_LABEL_TRANSPORT(VALUE) \
     VALUE(Tcp, "tcp") VALUE(Tls, "tls") VALUE(WebSocket, "ws") VALUE(SecureWebSocket, "wss") \
-    VALUE(Unix, "unix")
+    VALUE(Unix, "unix") VALUE(MqttSn, "mqttsn") VALUE(SecureMqttSn, "mqttsns") VALUE(Quic, "quic")
+#define QUORATE_LABEL_DATAGRAM_DROP(VALUE) \
+    VALUE(Malformed, "malformed") VALUE(Oversized, "oversized") VALUE(NotAllowed, "not_allowed") \
+    VALUE(UnknownPeer, "unknown_peer") VALUE(Forged, "forged") VALUE(Refused, "refused") \
+    VALUE(Overload, "overload") VALUE(SendFailed, "send_failed")
+#define QUORATE_LABEL_MQTTSN_EVENT(VALUE) \
+    VALUE(Sleep, "sleep") VALUE(Wake, "wake") VALUE(Retransmission, "retransmission") \
+    VALUE(Duplicate, "duplicate") VALUE(TopicRegistered, "topic_registered") \
+    VALUE(QosMinusOne, "qos_minus_one")
+#define QUORATE_LABEL_QUIC_EVENT(VALUE) \
+    VALUE(Retry, "retry") VALUE(AddressChange, "address_change") VALUE(Forwarded, "forwarded")
+#define QUORATE_LABEL_SPARKPLUG_EVENT(VALUE) \
+    VALUE(CertificateWritten, "certificate_written") \
+    VALUE(CertificateRefused, "certificate_refused") VALUE(DeathTimeReplaced, "death_time_replaced")
 #define QUORATE_LABEL_CONNECT_RESULT(VALUE) \
     VALUE(Accepted, "accepted") VALUE(BadProtocol, "bad_protocol") \
     VALUE(BadClientId, "bad_client_id") VALUE(BadCredentials, "bad_credentials") \
@@ -175,6 +188,10 @@
     LABEL(NoLabel, "", QUORATE_LABEL_NONE) \
     LABEL(ProtocolLabel, "protocol", QUORATE_LABEL_PROTOCOL) \
     LABEL(TransportLabel, "transport", QUORATE_LABEL_TRANSPORT) \
+    LABEL(DatagramDrop, "reason", QUORATE_LABEL_DATAGRAM_DROP) \
+    LABEL(MqttSnEvent, "event", QUORATE_LABEL_MQTTSN_EVENT) \
+    LABEL(QuicEvent, "event", QUORATE_LABEL_QUIC_EVENT) \
+    LABEL(SparkplugEvent, "event", QUORATE_LABEL_SPARKPLUG_EVENT) \
     LABEL(ConnectResult, "result", QUORATE_LABEL_CONNECT_RESULT) \
     LABEL(DisconnectReason, "reason", QUORATE_LABEL_DISCONNECT_REASON) \
     LABEL(PacketTypeLabel, "type", QUORATE_LABEL_PACKET_TYPE) \
@@ -325,6 +342,14 @@
            "Bytes read from client sockets.") \
     METRIC(BytesSent, Counter, Bytes, "quorate_bytes_sent_total", TransportLabel, \
            "Bytes written to client sockets.") \
+    METRIC(DatagramsDropped, Counter, None, "quorate_datagrams_dropped_total", DatagramDrop, \
+           "Datagrams that MQTT-SN and QUIC listeners dropped.") \
+    METRIC(MqttSnEvents, Counter, None, "quorate_mqttsn_events_total", MqttSnEvent, \
+           "Events of MQTT-SN clients.") \
+    METRIC(QuicEvents, Counter, None, "quorate_quic_events_total", QuicEvent, \
+           "Retry packets sent, client address changes, and datagrams passed to another loop.") \
+    METRIC(SparkplugEvents, Counter, None, "quorate_sparkplug_events_total", SparkplugEvent, \
+           "Birth certificates written or refused, and NDEATH timestamps replaced.") \
     METRIC(SocketReads, Counter, None, "quorate_socket_reads_total", NoLabel, \
            "Reads from client sockets.") \
     METRIC(SocketWrites, Counter, None, "quorate_socket_writes_total", NoLabel, \
