@@ -10,6 +10,7 @@ constexpr std::chrono::hours kTicketKeyLife{24};
 
 TlsOptions listener_tls(const ListenerConfig& listener) {
     TlsOptions options = tls_options(listener.tls);
+    options.datagram = listener.url.transport == Transport::SecureMqttSn;
     options.http2 = listener.url.grpc();
     return options;
 }

@@ -174,7 +174,8 @@ TlsContext::~TlsContext() {
 }
 
 Status TlsContext::add(const TlsIdentityFiles& files, const TlsOptions& options) {
-    TlsIdentity& identity = *identities_.emplace_back(std::make_unique<TlsIdentity>());
+    TlsIdentity& identity =
+        *identities_.emplace_back(std::make_unique<TlsIdentity>(options.datagram));
     SSL_CTX* const context = identity.context();
     if (context == nullptr || !set_rules(context, options) || !ticket_keys_->install(context))
         return rejected_settings();

@@ -38,7 +38,8 @@ struct TlsOptions : TlsIdentityFiles {
     std::string ciphers;       // of TLS 1.2
     std::string ciphersuites;  // of TLS 1.3
     std::string groups;
-    bool http2 = false;  // ALPN selects h2, as gRPC requires
+    bool http2 = false;     // ALPN selects h2, as gRPC requires
+    bool datagram = false;  // DTLS 1.2 instead of TLS; the versions above do not apply
 };
 
 // A value of TlsOptions that cannot be used: which option, and "expected ..., got ...".

@@ -52,7 +52,8 @@ Error tls_error(const Error& error) {
     return {ErrorCode::InvalidArgument, "TLS: " + error.message};
 }
 
-TlsIdentity::TlsIdentity() : context_(SSL_CTX_new(TLS_server_method())) {}
+TlsIdentity::TlsIdentity(bool datagram)
+    : context_(SSL_CTX_new(datagram ? DTLS_server_method() : TLS_server_method())) {}
 
 TlsIdentity::~TlsIdentity() {
     SSL_CTX_free(context_);

@@ -25,8 +25,8 @@ struct TlsIdentityFiles {
 
 class TlsIdentity {
   public:
-    // A context without settings.
-    TlsIdentity();
+    // A context without settings, for TLS or DTLS.
+    explicit TlsIdentity(bool datagram = false);
     ~TlsIdentity();
     TlsIdentity(const TlsIdentity&) = delete;
     TlsIdentity& operator=(const TlsIdentity&) = delete;

@@ -18,6 +18,9 @@ namespace {
 
 // TLS 1.2 with certificates: forward secrecy and authenticated encryption only.
 constexpr std::string_view kDefaultCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
+// RFC 7925 §4.4 prescribes CCM for devices with certificates, and many have nothing else.
+constexpr std::string_view kDefaultDtlsCiphers =
+    "ECDHE-ECDSA-AES128-CCM:ECDHE-ECDSA-AES256-CCM:ECDHE-ECDSA-AES128-CCM8:ECDHE-ECDSA-AES256-CCM8";
 // Those with forward secrecy first; many devices that use a PSK cannot compute a key exchange.
 constexpr std::string_view kDefaultPskCiphers =
     "ECDHE-PSK-CHACHA20-POLY1305:ECDHE-PSK-AES128-CBC-SHA256:ECDHE-PSK-AES256-CBC-SHA384:"
@@ -132,7 +135,8 @@ std::string check_groups(SSL_CTX* scratch, const std::string& list) {
     return "expected at least one group, and none twice";
 }
 
-int version_number(TlsVersion version) {
+int version_number(TlsVersion version, bool datagram) {
+    if (datagram) return DTLS1_2_VERSION;
     return version == TlsVersion::Tls12 ? TLS1_2_VERSION : TLS1_3_VERSION;
 }
 
@@ -194,6 +198,8 @@ std::vector<TlsFault> check_tls_protocol(const TlsOptions& options) {
     check_list(Option::Groups, options.groups, check_groups);
     if (options.min_version > options.max_version)
         faults.push_back({Option::MinVersion, "expected a version that is not above max_version"});
+    if (options.datagram && options.min_version != TlsVersion::Tls12)
+        faults.push_back({Option::MinVersion, "expected 1.2, the only version of DTLS offered"});
     if (options.psk_hint.empty()) return faults;
     if (options.psk_file.empty()) {
         faults.push_back({Option::PskHint, "expected psk_file, because psk_hint is set"});
@@ -209,18 +215,22 @@ bool set_tls_protocol(SSL_CTX* context, const TlsOptions& options) {
     const bool psk = !options.psk_file.empty();
     std::string ciphers = colon_list(options.ciphers);
     if (ciphers.empty())
-        ciphers = fmt::format("{}:{}", kDefaultCiphers, psk ? kDefaultPskCiphers : "");
+        ciphers =
+            fmt::format("{}:{}:{}", kDefaultCiphers, options.datagram ? kDefaultDtlsCiphers : "",
+                        psk ? kDefaultPskCiphers : "");
     ciphers += kNeverEnabled;
     std::string suites = colon_list(options.ciphersuites);
     if (suites.empty() && psk) suites = kDefaultPskSuites;
     const std::string groups = colon_list(options.groups.empty() ? kDefaultGroups : options.groups);
-    if (options.groups.empty() && options.max_version == TlsVersion::Tls13)
+    if (options.groups.empty() && options.max_version == TlsVersion::Tls13 && !options.datagram)
         SSL_CTX_set_client_hello_cb(context, prefer_fast_groups, nullptr);
     SSL_CTX_set0_security_ex_data(context,
                                   reinterpret_cast<void*>(SSL_CTX_get_security_callback(context)));
     SSL_CTX_set_security_callback(context, allow_ccm8);
-    return SSL_CTX_set_min_proto_version(context, version_number(options.min_version)) == 1 &&
-           SSL_CTX_set_max_proto_version(context, version_number(options.max_version)) == 1 &&
+    return SSL_CTX_set_min_proto_version(
+               context, version_number(options.min_version, options.datagram)) == 1 &&
+           SSL_CTX_set_max_proto_version(
+               context, version_number(options.max_version, options.datagram)) == 1 &&
            SSL_CTX_set_cipher_list(context, ciphers.c_str()) == 1 &&
            (suites.empty() || SSL_CTX_set_ciphersuites(context, suites.c_str()) == 1) &&
            SSL_CTX_set1_groups_list(context, groups.c_str()) == 1 &&

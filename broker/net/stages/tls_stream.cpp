@@ -9,8 +9,8 @@
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
+#include "broker/net/stages/tls_peer.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -51,79 +51,6 @@ struct TlsStream::Wire {
         return 1;
     }
 };
-
-namespace {
-
-// Empty when the text has a zero in it: "admin\0.example.org" must not pass for "admin".
-std::string text_of(const ASN1_STRING* value) {
-    unsigned char* utf8 = nullptr;
-    int size = ASN1_STRING_to_UTF8(&utf8, value);
-    if (size < 0) return {};
-    std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
-    OPENSSL_free(utf8);
-    return text.find('\0') == std::string::npos ? text : std::string();
-}
-
-// Empty when there is none, or several: which one counts would be anybody's guess.
-std::string common_name_of(const X509_NAME* subject) {
-    int first = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    if (first < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, first) >= 0) return {};
-    return text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
-}
-
-std::string subject_of(const X509_NAME* subject) {
-    BIO* bio = BIO_new(BIO_s_mem());
-    if (bio == nullptr) return {};
-    X509_NAME_print_ex(bio, subject, 0, XN_FLAG_RFC2253);
-    char* data = nullptr;
-    long size = BIO_get_mem_data(bio, &data);
-    std::string text(data, size > 0 ? static_cast<std::size_t>(size) : 0);
-    BIO_free(bio);
-    return text;
-}
-
-std::string fingerprint_of(const X509* certificate) {
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    if (X509_digest(certificate, EVP_sha256(), digest, &size) != 1) return {};
-    std::string text;
-    for (unsigned i = 0; i < size; ++i)
-        text += fmt::format("{:02x}", digest[i]);
-    return text;
-}
-
-void add_alternative_names(const X509* certificate, TlsPeer& peer) {
-    auto* names = static_cast<GENERAL_NAMES*>(
-        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
-    for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names); ++i) {
-        const GENERAL_NAME* name = sk_GENERAL_NAME_value(names, i);
-        std::vector<std::string>* into = nullptr;
-        if (name->type == GEN_DNS) into = &peer.dns_names;
-        if (name->type == GEN_URI) into = &peer.uris;
-        if (name->type == GEN_EMAIL) into = &peer.emails;
-        if (into == nullptr) continue;
-        std::string text = text_of(name->d.ia5);
-        if (!text.empty()) into->push_back(std::move(text));
-    }
-    GENERAL_NAMES_free(names);
-}
-
-std::unique_ptr<TlsPeer> describe(SSL* ssl) {
-    auto peer = std::make_unique<TlsPeer>();
-    peer->psk_identity = PskKeys::identity_of(ssl);
-    X509* certificate = SSL_get1_peer_certificate(ssl);
-    if (certificate == nullptr) return peer;
-    peer->verified = SSL_get_verify_result(ssl) == X509_V_OK;
-    const X509_NAME* subject = X509_get_subject_name(certificate);
-    peer->common_name = common_name_of(subject);
-    peer->subject = subject_of(subject);
-    peer->fingerprint_sha256 = fingerprint_of(certificate);
-    add_alternative_names(certificate, *peer);
-    X509_free(certificate);
-    return peer;
-}
-
-}  // namespace
 
 bio_method_st* TlsStream::make_bio_method() {
     BIO_METHOD* method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "quorate");
@@ -181,7 +108,7 @@ void TlsStream::handshake() {
     ERR_clear_error();
     int result = SSL_do_handshake(ssl_);
     if (result == 1) {
-        peer_ = describe(ssl_);
+        peer_ = std::make_unique<TlsPeer>(describe_peer(ssl_));
         state_ = State::Open;
         return;
     }
@@ -209,33 +136,18 @@ void TlsStream::close(OutputBuffer& out) {
 }
 
 void TlsStream::fail() {
-    const char* when = state_ == State::Handshake ? "handshake" : "connection";
-    unsigned long code = ERR_peek_error();
-    const char* reason = ERR_reason_error_string(code);
-    error_ = fmt::format("TLS {} failed: {}", when, reason != nullptr ? reason : "protocol error");
-    long verify = SSL_get_verify_result(ssl_);
-    if (verify != X509_V_OK)
-        error_ += fmt::format(" (client certificate: {})", X509_verify_cert_error_string(verify));
-    ERR_clear_error();
+    error_ =
+        fmt::format("TLS {} failed: {}", state_ == State::Handshake ? "handshake" : "connection",
+                    take_failure_reason(ssl_));
     state_ = State::Failed;
 }
 
 uint64_t TlsStream::peer_mark() const {
-    if (peer_ == nullptr) return 0;
-    if (!peer_->psk_identity.empty()) return context_->shared_key_mark(peer_->psk_identity);
-    const X509* const certificate = SSL_get0_peer_certificate(ssl_);
-    return certificate != nullptr ? TlsContext::mark_of(*certificate) : 0;
+    return peer_ != nullptr ? mark_of_peer(ssl_, *peer_, *context_) : 0;
 }
 
 bool TlsStream::withdrawn(const TlsContext& now) const {
-    if (peer_ == nullptr || &now == context_.get()) return false;
-    const std::string& identity = peer_->psk_identity;
-    if (!identity.empty()) return now.shared_key(identity) != context_->shared_key(identity);
-    const auto* const chain = SSL_get0_verified_chain(ssl_);  // a resumed session has none
-    for (int above = 1; above < sk_X509_num(chain); ++above) {
-        if (now.revokes(sk_X509_value(chain, above))) return true;
-    }
-    return now.revokes(SSL_get0_peer_certificate(ssl_));
+    return peer_ != nullptr && peer_withdrawn(ssl_, *peer_, *context_, now);
 }
 
 }  // namespace quorate::broker

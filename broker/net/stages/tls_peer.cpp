@@ -1,0 +1,122 @@
+#include "broker/net/stages/tls_peer.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <openssl/bio.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+namespace quorate::broker {
+namespace {
+
+// Empty when the text has a zero in it: "admin\0.example.org" must not pass for "admin".
+std::string text_of(const ASN1_STRING* value) {
+    unsigned char* utf8 = nullptr;
+    int size = ASN1_STRING_to_UTF8(&utf8, value);
+    if (size < 0) return {};
+    std::string text(reinterpret_cast<const char*>(utf8), static_cast<std::size_t>(size));
+    OPENSSL_free(utf8);
+    return text.find('\0') == std::string::npos ? text : std::string();
+}
+
+// Empty when there is none, or several: which one counts would be anybody's guess.
+std::string common_name_of(const X509_NAME* subject) {
+    int first = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (first < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, first) >= 0) return {};
+    return text_of(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
+}
+
+std::string subject_of(const X509_NAME* subject) {
+    BIO* bio = BIO_new(BIO_s_mem());
+    if (bio == nullptr) return {};
+    X509_NAME_print_ex(bio, subject, 0, XN_FLAG_RFC2253);
+    char* data = nullptr;
+    long size = BIO_get_mem_data(bio, &data);
+    std::string text(data, size > 0 ? static_cast<std::size_t>(size) : 0);
+    BIO_free(bio);
+    return text;
+}
+
+std::string fingerprint_of(const X509* certificate) {
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    if (X509_digest(certificate, EVP_sha256(), digest, &size) != 1) return {};
+    std::string text;
+    for (unsigned i = 0; i < size; ++i)
+        text += fmt::format("{:02x}", digest[i]);
+    return text;
+}
+
+void add_alternative_names(const X509* certificate, TlsPeer& peer) {
+    auto* names = static_cast<GENERAL_NAMES*>(
+        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+    for (int i = 0; names != nullptr && i < sk_GENERAL_NAME_num(names); ++i) {
+        const GENERAL_NAME* name = sk_GENERAL_NAME_value(names, i);
+        std::vector<std::string>* into = nullptr;
+        if (name->type == GEN_DNS) into = &peer.dns_names;
+        if (name->type == GEN_URI) into = &peer.uris;
+        if (name->type == GEN_EMAIL) into = &peer.emails;
+        if (into == nullptr) continue;
+        std::string text = text_of(name->d.ia5);
+        if (!text.empty()) into->push_back(std::move(text));
+    }
+    GENERAL_NAMES_free(names);
+}
+
+}  // namespace
+
+TlsPeer describe_certificate(const X509& certificate, bool verified) {
+    TlsPeer peer;
+    peer.verified = verified;
+    const X509_NAME* subject = X509_get_subject_name(&certificate);
+    peer.common_name = common_name_of(subject);
+    peer.subject = subject_of(subject);
+    peer.fingerprint_sha256 = fingerprint_of(&certificate);
+    add_alternative_names(&certificate, peer);
+    return peer;
+}
+
+bool chain_revoked(std::span<X509* const> chain, const TlsContext& current) {
+    return std::ranges::any_of(chain, [&current](X509* each) { return current.revokes(each); });
+}
+
+TlsPeer describe_peer(SSL* ssl) {
+    TlsPeer peer;
+    if (const X509* const certificate = SSL_get0_peer_certificate(ssl))
+        peer = describe_certificate(*certificate, SSL_get_verify_result(ssl) == X509_V_OK);
+    peer.psk_identity = PskKeys::identity_of(ssl);
+    return peer;
+}
+
+uint64_t mark_of_peer(const SSL* ssl, const TlsPeer& peer, const TlsContext& used) {
+    if (!peer.psk_identity.empty()) return used.shared_key_mark(peer.psk_identity);
+    const X509* const certificate = SSL_get0_peer_certificate(ssl);
+    return certificate != nullptr ? TlsContext::mark_of(*certificate) : 0;
+}
+
+bool peer_withdrawn(const SSL* ssl, const TlsPeer& peer, const TlsContext& used,
+                    const TlsContext& current) {
+    if (&current == &used) return false;
+    const std::string& identity = peer.psk_identity;
+    if (!identity.empty()) return current.shared_key(identity) != used.shared_key(identity);
+    std::vector<X509*> chain{SSL_get0_peer_certificate(ssl)};
+    const auto* const verified = SSL_get0_verified_chain(ssl);  // a resumed session has none
+    for (int above = 1; above < sk_X509_num(verified); ++above)
+        chain.push_back(sk_X509_value(verified, above));
+    return chain_revoked(chain, current);
+}
+
+std::string take_failure_reason(const SSL* ssl) {
+    const char* const known = ERR_reason_error_string(ERR_peek_error());
+    std::string reason = known != nullptr ? known : "protocol error";
+    if (const long verify = SSL_get_verify_result(ssl); verify != X509_V_OK)
+        reason += fmt::format(" (client certificate: {})", X509_verify_cert_error_string(verify));
+    ERR_clear_error();
+    return reason;
+}
+
+}  // namespace quorate::broker
