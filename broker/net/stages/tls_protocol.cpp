@@ -177,6 +177,11 @@ int allow_ccm8(const SSL* ssl, const SSL_CTX* context, int operation, int bits, 
     return standard(ssl, context, operation, bits, nid, subject, nullptr);
 }
 
+// The DTLS server checks a cookie itself, before it gives a peer any state in OpenSSL.
+int accept_cookie(SSL*, const unsigned char*, unsigned) noexcept {
+    return 1;
+}
+
 }  // namespace
 
 std::vector<TlsFault> check_tls_protocol(const TlsOptions& options) {
@@ -224,6 +229,7 @@ bool set_tls_protocol(SSL_CTX* context, const TlsOptions& options) {
     const std::string groups = colon_list(options.groups.empty() ? kDefaultGroups : options.groups);
     if (options.groups.empty() && options.max_version == TlsVersion::Tls13 && !options.datagram)
         SSL_CTX_set_client_hello_cb(context, prefer_fast_groups, nullptr);
+    if (options.datagram) SSL_CTX_set_cookie_verify_cb(context, accept_cookie);
     SSL_CTX_set0_security_ex_data(context,
                                   reinterpret_cast<void*>(SSL_CTX_get_security_callback(context)));
     SSL_CTX_set_security_callback(context, allow_ccm8);

@@ -1,0 +1,81 @@
+// OpenSSL's side of one DTLS association, fed one record at a time.
+//
+// Thread: as UdpHost. Errors: state() Failed with error().
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "broker/net/stages/tls_context.h"
+#include "broker/udp/dtls_record.h"
+#include "broker/udp/udp_host.h"
+
+struct ssl_st;
+
+namespace quorate::broker {
+
+class DtlsConnection {
+  public:
+    // Hello: before the first record. Ended: either side sent close_notify.
+    enum class State : uint8_t { Hello, Handshake, Open, Ended, Failed };
+    static constexpr std::size_t kMessageMax = 16U << 10U;
+
+    struct Received {
+        bool authentic = false;
+        std::size_t size = 0;  // of the message; 0: the record had none
+    };
+
+    // Requires: the peer has returned its cookie, and `context` is one for datagrams.
+    DtlsConnection(UdpHost& host, const UdpPath& path, std::shared_ptr<const TlsContext> context,
+                   std::size_t datagram_max);
+    ~DtlsConnection();
+    DtlsConnection(const DtlsConnection&) = delete;
+    DtlsConnection& operator=(const DtlsConnection&) = delete;
+
+    // Requires: Hello or Handshake. The first record is the start of the ClientHello.
+    void handshake(const DtlsRecord& record);
+    // None: no flight waits for an answer. OpenSSL keeps this timer by its own clock.
+    [[nodiscard]] std::optional<std::chrono::nanoseconds> retransmit_in() const;
+    void retransmit();
+
+    // Requires: Open. A record that is not authentic, or is a replay, changes nothing.
+    [[nodiscard]] Received receive(const DtlsRecord& record,
+                                   std::span<std::byte, kMessageMax> into);
+    void send(ByteView message);
+    void close();
+
+    [[nodiscard]] State state() const { return state_; }
+    [[nodiscard]] const std::string& error() const { return error_; }
+    [[nodiscard]] const UdpPath& path() const { return path_; }
+    // These have a meaning once it has been Open.
+    [[nodiscard]] const TlsPeer& peer() const { return peer_; }
+    [[nodiscard]] bool withdrawn(const TlsContext& current) const;
+    [[nodiscard]] uint64_t peer_mark() const;
+
+  private:
+    struct Wire;  // what OpenSSL reads from and writes to
+    class Buffers;
+
+    void open();
+    void fail();
+
+    UdpHost& host_;
+    UdpPath path_;
+    std::shared_ptr<const TlsContext> context_;
+    ssl_st* ssl_;  // owned
+    ByteView input_;
+    TlsPeer peer_;
+    std::string error_;
+    uint16_t mtu_;
+    uint16_t body_min_ = 0;  // of an encrypted record
+    uint16_t message_max_ = kMessageMax;
+    bool wrote_ = false;
+    State state_ = State::Hello;
+};
+
+}  // namespace quorate::broker
