@@ -18,3 +18,8 @@ endif()
 if(QUORATE_FUZZ)
     target_compile_options(quorate_sparkplug PRIVATE -fsanitize=fuzzer-no-link)
 endif()
+
+quorate_library(quorate_sparkplug_payload
+    SOURCES payload.cpp payload_json.cpp topic.cpp
+    DEPS quorate_base
+    PRIVATE_DEPS quorate_sparkplug fmt::fmt nlohmann_json::nlohmann_json OpenSSL::Crypto)
