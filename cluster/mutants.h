@@ -63,6 +63,7 @@ enum class RuleMutant : uint8_t {
     PromotedOnlyAttached,  // QoS 0 is not promoted for a session that is offline
     ReleaseAllIgnored,     // a Release of packet ID 0 frees nothing
     StaleAckApplied,       // an Ack of an earlier epoch is answered Applied
+    OlderWriterRetained,   // an older connection replaces the certificate of a newer one
 };
 
 #ifdef QUORATE_MUTANTS

@@ -6,12 +6,14 @@
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "proto/base/hash.h"
+#include "proto/sparkplug/topic.h"
 
 namespace quorate::broker {
 namespace {
 
 // Subscriptions looked at in one turn after a change; with thousands of rules some milliseconds.
 constexpr std::size_t kLookedATurn = 128;
+constexpr std::string_view kSparkplugRoot = "$sparkplug/";
 
 }  // namespace
 
@@ -28,6 +30,10 @@ const AccessRules* AccessDesk::acl_of(const Client& client) const {
 const AccessRules& AccessDesk::rules(const Client& client) const {
     const AccessRules* const acl = acl_of(client);
     return acl != nullptr ? *acl : kNone;
+}
+
+bool AccessDesk::guards_certificates(std::string_view topic) const {
+    return loop_.options.sparkplug_aware && topic.starts_with(kSparkplugRoot);
 }
 
 bool AccessDesk::free(const Client& client) const {
@@ -81,16 +87,24 @@ bool AccessDesk::may_leave_will(const Client& client, std::string_view topic, Ac
 AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEntry& entry) {
     if (free(client)) return {true, false, nullptr};
     const AccessKinds kind = subscribe_kind(entry.qos, !entry.share_name.empty());
-    const AccessVerdict verdict =
+    AccessVerdict verdict =
         rules(client).decide_subscription(client.principal(), entry.filter, kind);
+    // Each certificate is checked by the topic of its birth as well.
+    if (verdict.allowed && entry.filter.starts_with(kSparkplugRoot)) verdict.partly = true;
     if (!verdict.allowed) note_denied(client, "subscribe", entry.filter);
     count(AclResult::SubscribeAllowed, AclResult::SubscribeDenied, verdict.allowed);
     return verdict;
 }
 
 bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
-    return free(client) || count(AclResult::DeliverAllowed, AclResult::DeliverDenied,
-                                 ask(client, kAllSubscribe, topic));
+    if (free(client)) return true;
+    bool allowed = ask(client, kAllSubscribe, topic);
+    if (allowed && guards_certificates(topic) && topic.starts_with(sparkplug::kCertificatePrefix))
+        [[unlikely]] {
+        const std::string_view birth = topic.substr(sparkplug::kCertificatePrefix.size());
+        allowed = !birth.empty() && ask(client, kAllSubscribe, birth);
+    }
+    return count(AclResult::DeliverAllowed, AclResult::DeliverDenied, allowed);
 }
 
 PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
@@ -158,7 +172,7 @@ ContentOutcome AccessDesk::judge_content(Client& client, mqtt::MessageView& mess
 }
 
 bool AccessDesk::may_leave_will(Client& client, const mqtt::MessageView& will) {
-    if (will.topic.starts_with("$SYS/")) return false;
+    if (will.topic.starts_with("$SYS/") || guards_certificates(will.topic)) return false;
     const AccessKinds kind = publish_kind(will.qos, will.retain);
     if (!may_leave_will(client, will.topic, kind)) return false;
     client.extras().will_topic = will.topic;

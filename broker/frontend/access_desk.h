@@ -43,6 +43,8 @@ class AccessDesk {
     // Access rules have changed, and not all subscriptions were looked at since.
     [[nodiscard]] bool looks_again() const { return looks_again_; }
 
+    // Whether the topic is below $sparkplug/, and that is reserved for the broker.
+    [[nodiscard]] bool guards_certificates(std::string_view topic) const;
     // Nothing limits this client.
     [[nodiscard]] bool free(const Client& client) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);

@@ -38,6 +38,10 @@ void Admission::await_credit(Client& client, std::size_t bytes) {
     give_back(client, bytes);
 }
 
+void Admission::await_certificates(Client& client) {
+    throttle(client, busy_, LimitLabel::PublishCredit);
+}
+
 bool Admission::take_large(Client& client, std::size_t bytes) {
     if (loop_.port->admit_large(cluster::LargeUse::Publish, bytes)) {
         large_refused_since_.reset();

@@ -50,6 +50,8 @@ class Admission {
     [[nodiscard]] bool take_large(Client& client, std::size_t bytes);
     // A PUBLISH that was charged found no credit: it is refunded and waits for on_credit().
     void await_credit(Client& client, std::size_t bytes);
+    // The same for a birth that has taken nothing of its rate yet.
+    void await_certificates(Client& client);
     // Brings the expiry of a message that may be kept down to mqtt.message_expiry_max.
     void limit_expiry(mqtt::MessageView& message) const;
 

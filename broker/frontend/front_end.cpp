@@ -88,6 +88,7 @@ void FrontEnd::reconfigure(const FrontEndOptions& options) {
     }
     for (auto& endpoint : endpoints_)
         endpoint->reconfigure();
+    sparkplug_.reconfigure();
     authenticator_.end_withdrawn();
 }
 
@@ -96,16 +97,26 @@ void FrontEnd::adopt(AcceptedSocket accepted) {
     if (index < listeners_.size()) listeners_[index]->adopt(std::move(accepted));
 }
 
-PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
+bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) const {
+    const std::string_view topic = message.topic;
+    if (access_.guards_certificates(topic)) return true;
     // The broker's own statistics are not for clients to write.
+    return topic.starts_with("$SYS/") &&
+           !(client.is_internal() && is_connector_state(topic, message.payload)) &&
+           !is_own_state(topic, message.payload, client.client_id());
+}
+
+PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) {
     const std::string_view topic = publish.message.topic;
-    if (topic.starts_with("$SYS/") &&
-        !(client.is_internal() && is_connector_state(topic, publish.message.payload)) &&
-        !is_own_state(topic, publish.message.payload, client.client_id())) [[unlikely]] {
+    if (topic.starts_with('$') && reserved(client, publish.message)) [[unlikely]] {
         // A bridge that is disconnected for it would come back and send it again, for ever.
         if (client.channel().bridge() || topic.starts_with(kBridgeStatePrefix))
             return access_.refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::NotAuthorized};
+    }
+    if (sparkplug_.active() && !sparkplug_.before_publish(client, topic)) [[unlikely]] {
+        admission_.await_certificates(client);
+        return {PublishVerdict::Kind::Busy, {}};
     }
     if (publish.message.retain &&
         publish.message.payload.size() > loop_.options.retained_bytes_max) {
@@ -150,20 +161,28 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     const PublishVerdict verdict =
         outbox ? sessions_.publish_qos2(client, stamped) : publishes_->publish(client, stamped);
     if (verdict.kind == PublishVerdict::Kind::Busy) admission_.await_credit(client, bytes);
+    if (sparkplug_.active() && verdict.kind != PublishVerdict::Kind::Busy) [[unlikely]]
+        sparkplug_.after_publish(client, stamped.message);
     if (verdict.kind == PublishVerdict::Kind::Done) loop_.note_ack(publish.message.qos, loop_.now);
     return verdict;
 }
 
 void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {
     bool wanted = false;
-    loop_.options.origin_filters->match(message.topic, [&wanted](bool) { wanted = true; });
+    bool decoded = false;
+    loop_.options.origin_filters->match(message.topic, [&](bool decodes) {
+        wanted = true;
+        decoded = decoded || decodes;
+    });
     if (!wanted) return;
+    const std::string birth = decoded ? sparkplug_.birth_of(client, message) : std::string();
     const auto since_epoch = std::chrono::duration_cast<std::chrono::microseconds>(
         std::chrono::system_clock::now().time_since_epoch());
     const Proof* proof = client.auth.proof.get();
     origin_.clear();
-    mqtt::encode_origin(origin_, {static_cast<uint64_t>(since_epoch.count()), client.client_id(),
-                                  proof != nullptr ? proof->username : std::string_view()});
+    mqtt::encode_origin(
+        origin_, {static_cast<uint64_t>(since_epoch.count()), client.client_id(),
+                  proof != nullptr ? proof->username : std::string_view(), std::nullopt, birth});
     message.origin = origin_;
 }
 
@@ -284,6 +303,7 @@ void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
         std::chrono::nanoseconds(loop_.now - client.opened_at()));
     loop_.metrics.add<Metric::Connections>(protocol_label(client.channel().version()));
     client.lifecycle.counted_connected = true;
+    sparkplug_.connected(client);
     if (tracer_.traced()) tracer_.trace(client, {.what = "connect"});
     watch_deadline(client);
 }
@@ -311,6 +331,7 @@ void FrontEnd::forget_if_over(Client& client) {
     const uint32_t slot = client.slot();
     if (clients_[slot].get() != &client) return;
     tracer_.end_spans(client);
+    sparkplug_.forget(client);
     over_.push_back(std::move(clients_[slot]));
     free_slots_.push_back(slot);
     if (!client.is_internal()) --client_count_;
@@ -423,6 +444,7 @@ void FrontEnd::end_turn() {
     pacer_.release_due();
     memory_queues_.end_turn();
     sessions_.end_turn();
+    sparkplug_.end_turn(*publishes_);
     port_->flush();
     order_.end_turn();
     for (auto& endpoint : endpoints_)
@@ -503,6 +525,8 @@ void FrontEnd::on_moved(ShardId shard) {
 void FrontEnd::update_metrics() {
     reporter_.report(loop_.metrics, loop_.channels.counters, event_loop_);
     loop_.metrics.add<Metric::PublishUnmatched>(publishes_->take_unmatched());
+    loop_.metrics.add<Metric::SparkplugEvents>(SparkplugEvent::DeathTimeReplaced,
+                                               loop_.status.death_times.take_replaced());
     loop_.metrics.set<Metric::Subscriptions>(subscriptions_.in_memory());
     loop_.metrics.add<Metric::RetainedLookups>(retained_.take_begun());
     loop_.metrics.add<Metric::Throttled>(LimitLabel::RetainedScans, retained_.take_delayed());

@@ -27,6 +27,7 @@
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/shared_deliveries.h"
+#include "broker/frontend/sparkplug/sparkplug_desk.h"
 #include "broker/frontend/subscription_desk.h"
 #include "broker/frontend/sys_desk.h"
 #include "broker/frontend/time_wheel.h"
@@ -170,6 +171,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void end_memory_sessions() override;
 
   private:
+    // For a topic that begins with $: whether only the broker may write it.
+    [[nodiscard]] bool reserved(const Client& client, const mqtt::MessageView& message) const;
     void update_packet_limit();
     void serve_internal();
     void end_turn();
@@ -196,6 +199,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     SysDesk sys_{loop_, access_};
     SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_};
     SharedDeliveries shared_{loop_, access_};
+    SparkplugDesk sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;
     std::unique_ptr<PublishDesk> publishes_;
     RetainedWatch retained_watch_;

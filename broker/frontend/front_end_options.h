@@ -17,6 +17,7 @@
 #include "broker/frontend/client_rates.h"
 #include "broker/frontend/memory_queues.h"
 #include "broker/frontend/shared_budgets.h"
+#include "broker/frontend/sparkplug/death_times.h"
 #include "broker/metrics/retained_watch.h"
 #include "broker/net/connect_limiter.h"
 #include "broker/tracing/span_exporter.h"
@@ -45,6 +46,7 @@ struct NodeStatus {
     SharedBudgets budgets;
     QueueMemory queue_memory;
     TraceHub traces;
+    DeathTimes death_times;
     // Asks for SysDesk::on_values(). Thread: any. Null: none come. Set before the loops run.
     std::function<void()> want_sys_values;
     const std::atomic<int64_t>* sessions = nullptr;  // of the whole broker; before the loops run
@@ -73,7 +75,8 @@ struct FrontEndOptions {
     std::shared_ptr<const QueueRules> queue_rules;  // null: all sessions have the same limits
     // A user of the cluster has shown the password of an outdated hash. Thread: any. May be null.
     std::function<void(const std::string& user, SecretText password)> rehash;
-    // Messages of these topics carry their origin, for connectors. Null: none does.
+    // Messages of these topics carry their origin, for connectors, and where the value is
+    // true also the names of their Sparkplug metrics. Null: none does.
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters;
     TraceOptions traces;
     bool stamps = false;  // messages may be given the time of day; not in simulations
@@ -82,6 +85,7 @@ struct FrontEndOptions {
     std::vector<std::shared_ptr<const TlsContext>> tls;
     std::vector<std::string> ordered_topics;  // filters; see mqtt.ordered_topics
     bool sparkplug_aware = false;
+    bool sparkplug_decoded = false;     // by some connector
     bool sparkplug_death_time = false;  // the timestamp of an NDEATH will is replaced
     bool denied_ends = false;           // a denied publish ends its client's connection
     std::string server_reference;       // who else serves clients; empty: nobody knows

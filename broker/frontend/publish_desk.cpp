@@ -82,6 +82,18 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
     return offered;
 }
 
+bool PublishDesk::retain_own(const mqtt::MessageView& message, uint64_t token) {
+    const cluster::Ticket ticket = open(nullptr, {message, {}});
+    if (!loop_.port->publish_to_owner(ticket, message, false)) {
+        close(ticket);
+        return false;
+    }
+    Waiting& waiting = *find(ticket);
+    waiting.awaited = 1;
+    waiting.own_token = token;
+    return true;
+}
+
 bool PublishDesk::look_due(std::size_t receivers) {
     receivers_ += receivers;
     if (receivers_ < kReceiversPerLook) return false;
@@ -128,6 +140,8 @@ void PublishDesk::arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::Reas
                              "storage.disk_high_water or mqtt.queue_full"});
         }
     }
+    if (waiting->own_token != 0) [[unlikely]]
+        own_answers_.push_back({std::exchange(waiting->own_token, 0), waiting->code});
     settle_order(*waiting);
     answer(*waiting);
     close(ticket);

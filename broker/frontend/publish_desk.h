@@ -40,6 +40,16 @@ class PublishDesk {
                                           const mqtt::MessageView& message) const = 0;
     // A message of the broker itself ($SYS): QoS 0, unanswered; dropped without credit.
     virtual void publish_own(const mqtt::MessageView& message) = 0;
+    struct OwnAnswer {
+        uint64_t token = 0;
+        mqtt::ReasonCode code = mqtt::ReasonCode::Success;
+    };
+    // A retained message of the broker itself, on a topic that no client writes. False: there is
+    // no credit. Requires: token > 0.
+    [[nodiscard]] bool retain_own(const mqtt::MessageView& message, uint64_t token);
+    [[nodiscard]] std::vector<OwnAnswer> take_own_answers() {
+        return std::exchange(own_answers_, {});
+    }
     // Its connection is over, and with it what it waited for.
     virtual void gone(const Client& /*client*/) {}
 
@@ -65,6 +75,7 @@ class PublishDesk {
         bool in_use = false;
         bool held = false;  // its topic is held until it is taken
         LoopTime since{0};
+        uint64_t own_token = 0;  // of retain_own()
         // The connection whose order counts this publish, also at QoS 0. Generation 0: none.
         ClientKey order_client;
         OrderMarks marks;
@@ -104,6 +115,7 @@ class PublishDesk {
     EncodedPublishCache encoded_;
     std::vector<Waiting> tickets_;
     std::vector<uint32_t> free_;
+    std::vector<OwnAnswer> own_answers_;
     std::string flat_;
     std::size_t receivers_ = 0;  // since the last look at the time
 };

@@ -240,6 +240,8 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     };
     options.publish_timeout = node_.config.mqtt.publish_timeout;
     options.may_publish_will = [this](const auto& will) { return will_rights_.judge(will); };
+    node_.status.death_times.enable(node_.config.sparkplug.replace_death_time);
+    options.rewrite_will = std::bind_front(&DeathTimes::replace, &node_.status.death_times);
     options.rights_changed = [this] { wake_for_rights(); };
     options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };

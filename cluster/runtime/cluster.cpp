@@ -135,7 +135,8 @@ void Cluster::Impl::make_threads() {
             options.retained_max, users.get(),
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
-            options.host.metrics, options.node.feature_level, budgets.get()}));
+            options.host.metrics, options.node.feature_level, budgets.get(),
+            options.rewrite_will ? &options.rewrite_will : nullptr}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }

@@ -84,6 +84,7 @@ struct ClusterOptions {
     uint64_t unread_bytes_max = 32ULL << 20;            // of each thread, see Exchange
     std::chrono::milliseconds publish_timeout{10'000};  // among other nodes
     WillJudge may_publish_will{};                       // null: everybody may
+    WillRewriter rewrite_will{};                        // null: wills stay as they are
     // Users, access rules or connectors have changed; see Cluster::obey(). Called on a worker,
     // perhaps often.
     std::function<void()> rights_changed{};

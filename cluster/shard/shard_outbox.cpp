@@ -136,6 +136,9 @@ void ShardState::Impl::on(const Retain& body) {
         answer(AnswerCode::Malformed);
         return;
     }
+    // Before its source is noted: a repeat would count as written, and go to subscribers.
+    if (retained_.superseded(*view) && !mutated(RuleMutant::OlderWriterRetained))
+        return answer(AnswerCode::Applied, RetainResult{mqtt::ReasonCode::SessionTakenOver});
     RetainResult result;
     const bool room = view->payload.empty() || retained_.has_room(view->topic, body.message.size());
     const bool refused = body.refusal == Retain::Refusal::Decided ||

@@ -43,6 +43,13 @@ bool RetainedTable::has_room(std::string_view topic, std::size_t bytes) const {
            bytes_ - found->second.bytes + bytes <= limits_.bytes_max;
 }
 
+bool RetainedTable::superseded(const mqtt::MessageView& view) const {
+    const auto writer = RetainedWriter::of(view.origin);
+    if (!writer) return false;
+    const auto stored = writers_.find(view.topic);
+    return stored != writers_.end() && writer->older_than(stored->second);
+}
+
 bool RetainedTable::put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
                         storage::StateBatch& batch) {
     if (!has_room(view.topic, message.size())) return false;
@@ -53,7 +60,7 @@ bool RetainedTable::put(ClusterTime now, std::string_view message, const mqtt::M
         retained.expires_at = ClusterTime(now.value() + uint64_t{*view.message_expiry_s} * 1000);
     }
     if (const auto found = topics_.find(view.topic); found != topics_.end()) forget(found);
-    add(view.topic, retained);
+    add(view, retained);
     batch.put_with(StateKey(Family::Retained).last_text(view.topic).view(), [&](RecordWriter& out) {
         out.u8(kVersion);
         out.id(retained.expires_at);
@@ -84,7 +91,9 @@ std::optional<ClusterTime> RetainedTable::next_expiry() const {
     return expiring_.begin()->first;
 }
 
-void RetainedTable::add(std::string_view topic, const Retained& retained) {
+void RetainedTable::add(const mqtt::MessageView& view, const Retained& retained) {
+    const std::string_view topic = view.topic;
+    if (const auto writer = RetainedWriter::of(view.origin)) writers_.emplace(topic, *writer);
     topics_.emplace(topic, retained);
     bytes_ += retained.bytes;
     count(retained, 1);
@@ -95,6 +104,7 @@ void RetainedTable::forget(Topics::iterator at) {
     bytes_ -= at->second.bytes;
     count(at->second, -1);
     if (at->second.expires_at.value() != 0) expiring_.erase({at->second.expires_at, at->first});
+    writers_.erase(at->first);
     topics_.erase(at);
 }
 
@@ -177,7 +187,7 @@ Status RetainedTable::load_record(std::string_view key, std::string_view value) 
     }
     retained.bytes = static_cast<uint32_t>(in.rest().size());
     retained.user = mqtt::publishing_user(message->publisher);
-    add(message->topic, retained);
+    add(*message, retained);
     return {};
 }
 

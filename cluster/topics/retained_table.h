@@ -17,6 +17,7 @@
 #include <string_view>
 #include <utility>
 
+#include "cluster/topics/retained_writer.h"
 #include "cluster/topics/user_counts.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -47,6 +48,8 @@ class RetainedTable {
 
     // Whether put() would take a message of so many bytes.
     [[nodiscard]] bool has_room(std::string_view topic, std::size_t bytes) const;
+    // Whether the message names its writer, and the stored one names a newer one.
+    [[nodiscard]] bool superseded(const mqtt::MessageView& view) const;
     // Stores or replaces; `message` decodes to `view`, whose payload is not empty. False: at a
     // limit, nothing changed (a replacement that does not grow beyond it is allowed).
     bool put(ClusterTime now, std::string_view message, const mqtt::MessageView& view,
@@ -80,7 +83,7 @@ class RetainedTable {
     };
     using Topics = std::map<std::string, Retained, std::less<>>;
 
-    void add(std::string_view topic, const Retained& retained);
+    void add(const mqtt::MessageView& view, const Retained& retained);
     void forget(Topics::iterator at);
     void count(const Retained& retained, int difference);
     Result<bool> read(Topics::const_iterator at, ClusterTime now, const storage::StateStore& store,
@@ -90,6 +93,7 @@ class RetainedTable {
     UserCounts* users_;
     Topics topics_;  // in order, for scans
     std::set<std::pair<ClusterTime, std::string>> expiring_;
+    std::map<std::string, RetainedWriter, std::less<>> writers_;  // of the messages that name one
     uint64_t bytes_ = 0;
 };
 

@@ -2,8 +2,12 @@
 //
 // Encoding, integers little-endian:
 //   u8 version (1) | u64 received_us | u32 length | client ID | user
+//   u8 version (2) | u64 received_us | u32 length | client ID | u32 length | user | u8 has a writer
+//   [| u64 session | u64 epoch | u64 connected_us] | birth
+// Version 2 is written only for a writer or a birth.
 //
-// Pure. Thread: any. In a cluster, messages have an origin only from Feature::Connectors on.
+// Pure. Thread: any. In a cluster, messages have an origin only from Feature::Connectors on, and
+// version 2 only from Feature::BirthCertificates on.
 #pragma once
 
 #include <cstdint>
@@ -13,10 +17,23 @@
 
 namespace quorate::mqtt {
 
+// A connection of the client that Origin names.
+struct WriterConnection {
+    uint64_t session = 0;  // rises with each new session of a client ID; 0: it has none
+    uint64_t epoch = 0;    // rises with each connection of the session
+    uint64_t connected_us = 0;
+
+    bool operator==(const WriterConnection&) const = default;
+};
+
 struct Origin {
     uint64_t received_us = 0;  // since the Unix epoch; 0: unknown
     std::string_view client_id;
     std::string_view user;  // empty: anonymous
+    // Of a retained message that an older connection must not replace.
+    std::optional<WriterConnection> writer{};
+    // The part of a Sparkplug birth that names the message's metrics.
+    std::string_view birth{};
 
     bool operator==(const Origin&) const = default;
 };

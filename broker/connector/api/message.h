@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "proto/mqtt/message.h"
 
@@ -21,9 +22,22 @@ struct Message {
     uint64_t received_us = 0;  // since the Unix epoch
     std::string client_id;
     std::string user;
+    std::string birth{};  // see mqtt::Origin; needs SessionPlan::decodes_sparkplug
+    // Set by `decode`. Each document makes one record, and all of them are written together.
+    std::vector<std::string> documents{};
+    std::string decode_error{};
 
+    [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
+    // What templates see as the payload. A dead letter has the original.
+    [[nodiscard]] const std::string& payload(std::size_t record) const {
+        return documents.empty() ? content.payload : documents[record];
+    }
     [[nodiscard]] std::size_t bytes() const {
-        return content.topic.size() + content.forward.size() + content.payload.size();
+        std::size_t sum =
+            content.topic.size() + content.forward.size() + content.payload.size() + birth.size();
+        for (const std::string& document : documents)
+            sum += document.size();
+        return sum;
     }
 };
 

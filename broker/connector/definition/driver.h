@@ -43,6 +43,7 @@ struct SessionPlan {
     std::vector<Subscription> subscriptions;
     uint16_t window = 1;
     bool needs_origin = false;
+    bool decodes_sparkplug = false;
     std::optional<mqtt::Message> will;  // published whenever an attachment ends
 };
 

@@ -213,6 +213,8 @@ HttpSinkSettings read_http_settings(Section& connector) {
     read_http_url(http, out);
     out.put = http.choice("method", {"POST", "PUT"}, 0) == 1;
     out.format = static_cast<HttpFormat>(http.choice("format", {"json", "raw", "influx"}, 0));
+    if (out.format == HttpFormat::Raw && out.sink.decode == Decode::SparkplugMetrics)
+        connector.fail("decode", "decode: sparkplug_metrics needs the format json or influx");
     if (out.format == HttpFormat::Json) out.record = read_json_record(http);
     if (out.format == HttpFormat::Influx) out.point = read_influx_point(http, out.url);
     if (out.format == HttpFormat::Raw) {

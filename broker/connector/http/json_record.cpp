@@ -73,7 +73,7 @@ Status JsonRecord::append(Fields& fields, std::string& out) const {
         out += ',';
     }
     if (with_payload_) {
-        append_payload_members(out, fields.message().content.payload);
+        append_payload_members(out, fields.payload());
     } else if (!members_.empty()) {
         out.pop_back();
     }

@@ -45,7 +45,24 @@ Status append_body_part(const HttpSinkSettings& settings, Fields& fields, uint64
         case HttpSinkSettings::Format::Raw:
             break;
     }
-    body += fields.message().content.payload;
+    body += fields.payload();
+    return {};
+}
+
+// They share a request, so that a message is confirmed or rejected as a whole.
+Status append_further_records(const HttpSinkSettings& settings, const Message& message,
+                              std::string_view stream, uint64_t ordinal, EncodedRequest& request) {
+    for (std::size_t record = 1; record < message.records(); ++record) {
+        Fields fields(message, stream, record);
+        if (!settings.constant_route()) {
+            const Result<RequestRoute> route = route_of(settings, fields);
+            if (!route) return route.error();
+            if (*route != request.route)
+                return unroutable("the metrics of one message need the same URL and headers");
+        }
+        if (Status part = append_body_part(settings, fields, ordinal, request.body); !part)
+            return part;
+    }
     return {};
 }
 
@@ -113,8 +130,10 @@ EncodedRequest encode_request(const HttpSinkSettings& settings, std::span<const 
             request.route = std::move(*route);
         }
         const std::size_t before = request.body.size();
-        const Status appended =
-            append_body_part(settings, fields, progress.ordinal(i), request.body);
+        const uint64_t ordinal = progress.ordinal(i);
+        Status appended = append_body_part(settings, fields, ordinal, request.body);
+        if (appended)
+            appended = append_further_records(settings, batch[i], stream, ordinal, request);
         if (appended) {
             request.members.push_back(i);
         } else {

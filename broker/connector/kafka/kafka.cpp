@@ -33,6 +33,9 @@ class KafkaDriver final : public SinkDriver {
 
 std::unique_ptr<Driver> read_kafka(Section& connector, const Settings& settings) {
     SinkSettings sink = read_sink_settings(connector);
+    // Kafka could store some records of a message and reject others.
+    if (sink.decode == Decode::SparkplugMetrics)
+        connector.fail("decode", "decode: Kafka takes one record per message; use sparkplug");
     return std::make_unique<KafkaDriver>(
         std::move(sink), read_kafka_settings(connector.section("kafka"), settings.name));
 }

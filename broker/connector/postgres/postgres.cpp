@@ -98,9 +98,13 @@ class PostgresSink final : public Sink {
         WriteResult result{WriteResult::Kind::Rejected};
         data_.clear();
         for (std::size_t i = 0; i < batch.size(); ++i) {
-            Fields fields(batch[i], context_.session.info().stream);
-            const Status row = append_row(data_, fields, settings_.columns, types_);
-            if (!row.ok()) result.rejected.push_back({i, row.error().message});
+            for (std::size_t record = 0; record < batch[i].records(); ++record) {
+                Fields fields(batch[i], context_.session.info().stream, record);
+                const Status row = append_row(data_, fields, settings_.columns, types_);
+                if (row.ok()) continue;
+                result.rejected.push_back({i, row.error().message});
+                break;
+            }
         }
         return result;
     }

@@ -29,9 +29,13 @@ std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_of(const StoredConn
             continue;
         }
         const SessionPlan plan = stored.definition->driver->plan();
-        if (!plan.needs_origin && !stored.definition->settings.where.needs_origin()) continue;
-        for (const Subscription& each : plan.subscriptions)
-            filters->get_or_insert(each.filter) = true;
+        if (!plan.needs_origin && !plan.decodes_sparkplug &&
+            !stored.definition->settings.where.needs_origin())
+            continue;
+        for (const Subscription& each : plan.subscriptions) {
+            bool& decoded = filters->get_or_insert(each.filter);
+            decoded = decoded || plan.decodes_sparkplug;
+        }
     }
     return filters->empty() ? nullptr : filters;
 }
@@ -48,6 +52,13 @@ Manager::Manager(Parts parts)
 
 Manager::~Manager() {
     stop();
+}
+
+bool Manager::decodes_sparkplug() const {
+    return std::ranges::any_of(*followed_, [](const auto& each) {
+        const std::optional<Definition>& definition = each.second.definition;
+        return !definition || definition->driver->plan().decodes_sparkplug;
+    });
 }
 
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {

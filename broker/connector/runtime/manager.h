@@ -49,6 +49,8 @@ class Manager {
     [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
         return origin_filters_;
     }
+    // Whether some connector may. It changes only with origin_filters().
+    [[nodiscard]] bool decodes_sparkplug() const;
     // At the start and after a reload. They are stored in the background.
     [[nodiscard]] Status load_file(const DefinitionSource& source);
     // The file's definitions are stored, and what runs here has its subscriptions.

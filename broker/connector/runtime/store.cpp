@@ -148,6 +148,16 @@ Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
 
 Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
                                  const std::string& source, bool dry_run) {
+    for (const Definition& wanted : definitions) {
+        if (!wanted.driver->plan().decodes_sparkplug) continue;
+        const auto summary = cluster_.summary();
+        if (!summary.ok()) return summary.error();
+        if (allows(summary->feature_level, cluster::Feature::BirthCertificates)) break;
+        return Error{ErrorCode::Unavailable,
+                     fmt::format("connector {}: decode needs feature level 8; upgrade every node "
+                                 "of the cluster first",
+                                 wanted.settings.name)};
+    }
     PutResult result;
     for (const bool rehearsal : {true, false}) {
         result.entries.clear();

@@ -25,6 +25,8 @@ SinkSettings read_sink_settings(Section& connector) {
         }
     }
     out.retained = connector.flag("retained", false);
+    out.decode = static_cast<Decode>(
+        connector.choice("decode", {"none", "sparkplug", "sparkplug_metrics"}, 0));
     Section batch = connector.section("batch");
     out.batch.messages = batch.number("messages", {1, 30'000}, out.batch.messages);
     out.batch.bytes = batch.size("bytes", {1024, uint64_t{8} << 20U}, out.batch.bytes);
@@ -44,6 +46,7 @@ SessionPlan SinkDriver::plan() const {
     plan.window = static_cast<uint16_t>(
         std::clamp<std::size_t>(kBatches * settings_.batch.messages, 256, 60'000));
     plan.needs_origin = needs_origin();
+    plan.decodes_sparkplug = settings_.decode != Decode::None;
     return plan;
 }
 
@@ -52,7 +55,7 @@ void SinkDriver::run(const RunContext& context) const {
     const auto now = [&] { return std::chrono::duration_cast<SinkPump::Time>(clock.now()); };
     const std::unique_ptr<Sink> sink = make_sink(context);
     SinkPump pump({context.settings.where, context.settings.dead_letter, context.settings.retry,
-                   settings_.batch, system_seed()},
+                   settings_.batch, system_seed(), settings_.decode},
                   context.session, context.reporter);
     std::vector<SessionEvent> events;
     while (!context.interrupt.requested()) {

@@ -26,11 +26,12 @@ class Sink {
     [[nodiscard]] virtual WriteResult write(std::span<const Message> batch) = 0;
 };
 
-// The keys `from`, `batch` and `retained` of a connector.
+// The keys `from`, `batch`, `retained` and `decode` of a connector.
 struct SinkSettings {
     std::vector<std::string> from;
     BatchSettings batch;
     bool retained = false;  // a new subscription begins with the retained messages
+    Decode decode = Decode::None;
 };
 [[nodiscard]] SinkSettings read_sink_settings(Section& connector);
 

@@ -41,14 +41,33 @@ void SinkPump::on_event(Time now, SessionEvent event) {
     }
 }
 
+bool SinkPump::select(Message& message) const {
+    const auto wanted = [&](std::size_t record) {
+        if (options_.where.empty()) return true;
+        Fields fields(message, session_.info().stream, record);
+        return options_.where.holds(fields);
+    };
+    if (options_.decode == Decode::None) return wanted(0);
+    auto decoded = decode_sparkplug(message, options_.decode);
+    std::string().swap(message.birth);
+    if (!decoded.ok()) {
+        message.decode_error = decoded.error().message;
+        return true;
+    }
+    message.documents = std::move(decoded).value();
+    std::vector<std::string> kept;
+    for (std::size_t record = 0; record < message.documents.size(); ++record) {
+        if (wanted(record)) kept.push_back(std::move(message.documents[record]));
+    }
+    message.documents = std::move(kept);
+    return !message.documents.empty();
+}
+
 void SinkPump::take(Time now, Message message) {
-    if (!options_.where.empty()) {
-        Fields fields(message, session_.info().stream);
-        if (!options_.where.holds(fields)) {
-            reporter_.count(Counter::Filtered, 1);
-            if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
-            return;
-        }
+    if (!select(message)) {
+        reporter_.count(Counter::Filtered, 1);
+        if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
+        return;
     }
     if (message.number == 0 && live_bytes_ > kLiveBytesMax)
         return reporter_.count(Counter::Dropped, 1);
@@ -82,13 +101,21 @@ SinkPump::Step SinkPump::next_batch(Time now) {
     const Time due = first_queued_ + options_.batch.delay;
     if (!full && now < due) return {Step::Kind::Wait, due - now};
     std::size_t bytes = 0;
+    bool rejected = false;
     while (!queue_.empty() && batch_.size() < batch_limit_) {
         Message& first = queue_.front();
         if (!batch_.empty() && bytes + first.bytes() > options_.batch.bytes) break;
+        // A dead letter leaves in its turn, and is committed before anything behind it is written.
+        const bool undecodable = !first.decode_error.empty();
+        if (undecodable ? !batch_.empty() : rejected) break;
         queue_bytes_ -= first.bytes();
         if (first.number != 0 && first.number <= stored_) {
             settle(first, Ack::Done);  // an earlier write stored it and was not acknowledged
             if (failing_) on_progress();
+        } else if (undecodable) {
+            const std::string cause = first.decode_error;
+            reject(std::move(first), cause);
+            rejected = true;
         } else {
             bytes += first.bytes();
             batch_.push_back(std::move(first));

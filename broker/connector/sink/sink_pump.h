@@ -24,6 +24,7 @@
 #include "broker/connector/api/reporter.h"
 #include "broker/connector/api/session.h"
 #include "broker/connector/template/condition.h"
+#include "broker/connector/template/sparkplug_decoder.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker::connector {
@@ -65,6 +66,7 @@ class SinkPump {
         RetrySettings retry;
         BatchSettings batch;
         uint64_t seed = 0;
+        Decode decode = Decode::None;
     };
     struct Step {
         enum class Kind : uint8_t {
@@ -95,6 +97,8 @@ class SinkPump {
     };
 
     void take(Time now, Message message);
+    // Decodes the message and applies `where`. False: nothing of it is left.
+    [[nodiscard]] bool select(Message& message) const;
     void on_published(Time now, const Published& answer);
     [[nodiscard]] Time resend_dead_letters(Time now);
     [[nodiscard]] Step next_batch(Time now);

@@ -51,6 +51,8 @@ Value user_property(std::string_view properties, std::string_view name) {
     return {};
 }
 
+}  // namespace
+
 Value time_value(uint64_t time_us) {
     constexpr uint64_t kSecondUs = 1'000'000;
     constexpr uint64_t kDaySeconds = 86'400;
@@ -74,21 +76,18 @@ Value time_value(uint64_t time_us) {
     return {Value::Kind::Time, std::move(text), time_us};
 }
 
-}  // namespace
-
 struct Fields::Document {
     Result<JsonDocument> parsed;
 };
 
-Fields::Fields(const Message& message, std::string_view stream)
-    : message_(message), stream_(stream) {}
+Fields::Fields(const Message& message, std::string_view stream, std::size_t record)
+    : message_(message), stream_(stream), record_(record) {}
 
 Fields::~Fields() = default;
 
 Result<Value> Fields::json(const std::string& pointer) {
     if (document_ == nullptr) {
-        document_ =
-            std::make_unique<Document>(Document{JsonDocument::parse(message_.content.payload)});
+        document_ = std::make_unique<Document>(Document{JsonDocument::parse(payload())});
     }
     if (!document_->parsed.ok()) return document_->parsed.error();
     return document_->parsed->find(pointer);
@@ -170,7 +169,7 @@ Result<Value> Template::value_of(const Part& part, Fields& fields) {
         case Source::TopicLevel:
             return topic_level(content.topic, part.level);
         case Source::Payload:
-            return Value{kind_of_bytes(content.payload), content.payload};
+            return Value{kind_of_bytes(fields.payload()), fields.payload()};
         case Source::Json:
             return fields.json(part.argument);
         case Source::ClientId:

@@ -35,17 +35,22 @@ struct Value {
     uint64_t time_us = 0;  // of Kind::Time
 };
 
-// A message for templates. It parses the payload as JSON at most once, and only when asked.
+// A time after the year 9999 becomes the end of that year.
+[[nodiscard]] Value time_value(uint64_t time_us);
+
+// One record of a message for templates. It parses the payload as JSON at most once, and only when
+// asked.
 class Fields {
   public:
     // Both outlive it.
-    Fields(const Message& message, std::string_view stream);
+    Fields(const Message& message, std::string_view stream, std::size_t record = 0);
     ~Fields();
     Fields(const Fields&) = delete;
     Fields& operator=(const Fields&) = delete;
 
     [[nodiscard]] const Message& message() const { return message_; }
     [[nodiscard]] std::string_view stream() const { return stream_; }
+    [[nodiscard]] const std::string& payload() const { return message_.payload(record_); }
     // Fails when the payload is not JSON.
     [[nodiscard]] Result<Value> json(const std::string& pointer);
 
@@ -54,6 +59,7 @@ class Fields {
 
     const Message& message_;
     std::string_view stream_;
+    std::size_t record_;
     std::unique_ptr<Document> document_;
 };
 

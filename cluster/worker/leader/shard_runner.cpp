@@ -824,6 +824,11 @@ void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& 
         origin = origin_as_of(message.origin, worker_->clock().wall());
         message.origin = origin;
     }
+    const WillRewriter* const rewrite = services_.context().rewrite_will;
+    std::optional<std::string> payload;
+    if (!message.author.empty() && rewrite != nullptr && worker_ != nullptr)
+        payload = (*rewrite)(message, worker_->clock().wall());
+    if (payload) message.payload = *payload;
     message.author = {};
     mqtt::encode_message(flat, message);
     switch (target.kind) {

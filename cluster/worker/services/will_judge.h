@@ -2,8 +2,10 @@
 // will is due. The broker of that node answers, by MessageView::author.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "proto/mqtt/message.h"
 
@@ -12,5 +14,10 @@ namespace quorate::cluster {
 // Nothing: not known yet, right after a start; to be asked again. Called on any worker, which it
 // must not hold up.
 using WillJudge = std::function<std::optional<bool>(const mqtt::MessageView& will)>;
+
+// The payload that a will gets when it is published at the time of day `wall`. Nothing: its own.
+// Called like WillJudge.
+using WillRewriter = std::function<std::optional<std::string>(const mqtt::MessageView& will,
+                                                              std::chrono::microseconds wall)>;
 
 }  // namespace quorate::cluster

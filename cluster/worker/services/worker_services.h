@@ -42,8 +42,9 @@ class WorkerServices {
         const WillJudge* wills = nullptr;          // outlives the router; null: all are published
         const Log* log = nullptr;  // both for Owner::watch, among other nodes; or null
         Metrics* metrics = nullptr;
-        uint32_t feature_level = kFeatureLevel;  // of a node that is alone
-        QueueBudgets* budgets = nullptr;         // outlives the shards; null: the node has none
+        uint32_t feature_level = kFeatureLevel;      // of a node that is alone
+        QueueBudgets* budgets = nullptr;             // outlives the shards; null: the node has none
+        const WillRewriter* rewrite_will = nullptr;  // outlives the router; or null
     };
     explicit WorkerServices(const Context& context)
         : context_(context),

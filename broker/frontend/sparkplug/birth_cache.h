@@ -1,0 +1,51 @@
+// The metrics that each connection's latest births declared, so that a message for a connector can
+// carry the names of its aliases. Births and data share a connection, so the birth that is kept
+// here is the one that was current when the message was read.
+//
+// Thread: the loop's. Owner: the SparkplugDesk. Bounded: a birth beyond the limits is not kept, and
+// its aliases stay unresolved.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "broker/frontend/client.h"
+#include "proto/sparkplug/payload.h"
+#include "proto/sparkplug/topic.h"
+
+namespace quorate::broker {
+
+class BirthCache {
+  public:
+    static constexpr std::size_t kConnectionBytesMax = std::size_t{32} << 20U;
+    static constexpr std::size_t kBytesMax = std::size_t{128} << 20U;
+
+    // Forgets what a birth or a death on `topic` ends: a device, or an edge node and its devices.
+    void forget(ClientKey who, const sparkplug::Topic& topic);
+    void forget(ClientKey who);
+    void clear();
+    // False: there is no room. A birth that cannot be decoded is ignored.
+    [[nodiscard]] bool add(ClientKey who, const sparkplug::Topic& topic, std::string_view birth);
+    // See BirthMetrics::excerpt(). Empty: no birth is known.
+    [[nodiscard]] std::string excerpt(ClientKey who, const sparkplug::Topic& topic,
+                                      std::string_view payload) const;
+    [[nodiscard]] bool empty() const { return connections_.empty(); }
+
+  private:
+    struct Birth {
+        sparkplug::BirthMetrics metrics;
+        std::size_t bytes = 0;
+    };
+    struct Births {
+        std::map<std::string, Birth, std::less<>> by_source;  // GROUP/EDGE_NODE/[DEVICE]
+        std::size_t bytes = 0;
+    };
+
+    std::map<ClientKey, Births> connections_;
+    std::size_t bytes_ = 0;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,79 @@
+#include "broker/frontend/sparkplug/sparkplug_desk.h"
+
+#include <chrono>
+
+#include "proto/base/environment.h"
+
+namespace quorate::broker {
+
+void SparkplugDesk::reconfigure() {
+    active_ = loop_.options.sparkplug_aware || loop_.options.sparkplug_decoded;
+    // Births that are missed meanwhile would leave wrong names here.
+    if (!active_) births_.clear();
+    loop_.status.death_times.enable(loop_.options.sparkplug_death_time);
+}
+
+void SparkplugDesk::connected(const Client& client) {
+    if (!loop_.options.sparkplug_aware) return;
+    if (client.slot() >= connected_at_.size()) connected_at_.resize(client.slot() + 1);
+    connected_at_[client.slot()] = SystemClock().wall();
+}
+
+bool SparkplugDesk::before_publish(const Client& client, std::string_view topic) {
+    using enum sparkplug::MessageType;
+    const auto parsed = sparkplug::parse_topic(topic);
+    if (!parsed) return true;
+    // Also if the message is then denied: the edge node has given up its earlier aliases.
+    if (parsed->birth() || parsed->type == NDeath || parsed->type == DDeath)
+        births_.forget(client.key(), *parsed);
+    return !parsed->birth() || !certificates_.full();
+}
+
+void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView& message) {
+    const auto topic = sparkplug::parse_topic(message.topic);
+    // An empty message is no birth, and as a certificate it would be a deletion.
+    if (!topic || !topic->birth() || message.payload.empty()) return;
+    if (loop_.options.sparkplug_aware) certificates_.add(client, connection_of(client), message);
+    // A caller of the publish API may send its next birth on another connection.
+    if (client.is_sessionless()) return;
+    if (!births_.add(client.key(), *topic, message.payload) && loop_.options.sparkplug_decoded) {
+        loop_.log_limit({{"sparkplug_birth_not_kept",
+                          "no room for the metrics of a birth; connectors get its aliases "
+                          "without names"},
+                         client.client_id(),
+                         "decode"});
+    }
+    loop_.look_at_time();
+}
+
+std::string SparkplugDesk::birth_of(const Client& client, const mqtt::MessageView& message) const {
+    using enum sparkplug::MessageType;
+    if (births_.empty() || !loop_.port->has(cluster::Feature::BirthCertificates)) return {};
+    const auto topic = sparkplug::parse_topic(message.topic);
+    if (!topic || (topic->type != NData && topic->type != DData)) return {};
+    return births_.excerpt(client.key(), *topic, message.payload);
+}
+
+mqtt::WriterConnection SparkplugDesk::connection_of(const Client& client) const {
+    std::chrono::microseconds began = SystemClock().wall();
+    // These pass on the births of others, so the age of their own connection says nothing.
+    const bool relays =
+        client.is_internal() || client.is_sessionless() || client.channel().bridge();
+    if (!relays) {
+        const bool noted =
+            client.slot() < connected_at_.size() && connected_at_[client.slot()].count() != 0;
+        began = noted ? connected_at_[client.slot()] : began - (loop_.now - client.opened_at());
+    }
+    return {client.session.id.value(), client.session.epoch.value(),
+            static_cast<uint64_t>(began.count())};
+}
+
+void SparkplugDesk::write_certificates(PublishDesk& publishes) {
+    const bool was_full = certificates_.full();
+    certificates_.work(publishes);
+    if (!was_full || certificates_.full()) return;
+    admission_.on_credit();
+    certificates_.work(publishes);  // for the births that this has let in
+}
+
+}  // namespace quorate::broker
