@@ -7,7 +7,8 @@
 # valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
-# containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS).
+# containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS). On Debian 12, which has
+# no python3-aioquic, it puts conda-forge's into build-tools/aioquic/ (or QUORATE_AIOQUIC_TOOLS).
 #
 # Does nothing, and needs neither root nor network, where everything is installed already. Messages
 # go to standard error. Exit codes: 0 all is there, 1 something is missing and cannot be installed.
@@ -48,6 +49,8 @@ kubernetes_from_conda=('kubernetes-'{server,node,client}'=1.34.3' 'kubernetes-he
 kubernetes_unpacked=(containerd etcd-server)
 project=$(realpath "$(dirname "$0")/..")
 kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$project/build-kubernetes}
+aioquic_from_conda=('python=3.11' 'aioquic=1.3')
+aioquic_tools=${QUORATE_AIOQUIC_TOOLS:-$project/build-tools/aioquic}
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
 
@@ -131,6 +134,18 @@ install_kubernetes_tools() (
     echo "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" >../installed
 )
 
+has_aioquic() {
+    installed python3-aioquic || grep -qsxF "${aioquic_from_conda[*]}" "$aioquic_tools/installed"
+}
+
+install_aioquic() (
+    say "installing: aioquic"
+    mkdir -p "$aioquic_tools" && cd "$aioquic_tools" && rm -rf installed conda &&
+        micromamba create -y -q -p "$PWD/conda" --override-channels -c conda-forge \
+            "${aioquic_from_conda[@]}" &&
+        echo "${aioquic_from_conda[*]}" >installed
+)
+
 tools=()
 case "${1:-}" in
     '') required=("${build_requirements[@]}") optional=() ;;
@@ -140,6 +155,11 @@ case "${1:-}" in
         if command -v micromamba >/dev/null; then
             optional+=("${kubernetes_requirements[@]}")
             has_kubernetes_tools || tools=(kubernetes)
+        fi
+        if ! grep -qs '^12\.' /etc/debian_version; then
+            optional+=(python3-aioquic)
+        elif command -v micromamba >/dev/null && ! has_aioquic && ! install_aioquic >&2; then
+            say "could not install aioquic into $aioquic_tools; tests that need it are skipped"
         fi
         ;;
     *) say "expected no argument or --tests, got $1"; exit 2 ;;

@@ -3,7 +3,8 @@
 # `N passed, N failed, N skipped`. Exit code 0 only if none failed.
 #
 #   tests/run.sh                    every suite: style lint unit seeds sim compile asan tsan system
-#                                   cluster cluster-conformance interop helm kubernetes chaos fuzz
+#                                   cluster cluster-conformance quic-conformance interop helm
+#                                   kubernetes chaos fuzz
 #   tests/run.sh unit system ...    only these
 #   tests/run.sh clean-root         installation in bare Debian 12 and 13; needs root and a mirror
 #   tests/run.sh search             every state of small Raft groups, in wider scopes than `sim` has
@@ -17,7 +18,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 case "${1:-}" in
     -h | --help)
-        sed -n '2,15s/^# \{0,1\}//p' "$0"
+        sed -n '2,16s/^# \{0,1\}//p' "$0"
         exit 0
         ;;
 esac

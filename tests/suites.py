@@ -356,6 +356,14 @@ def suite_cluster_conformance(log):
                     {"QUORATE_TEST_NODES": "3"})
 
 
+def suite_quic_conformance(log):
+    """Without the tests of the WebSocket binding, which is defined over TCP only."""
+    if not build_release(log):
+        return Tally(failed=1, note="does not build")
+    return reported(log, ["/usr/bin/python3", "tests/system/run.py", "--without", "websocket",
+                          "test_conformance"], {"QUORATE_TEST_TRANSPORT": "quic"})
+
+
 def suite_chaos(log):
     if not build_release(log):
         return Tally(failed=1, note="does not build")
@@ -475,6 +483,7 @@ SUITES = {
     "system": suite_system,
     "cluster": suite_cluster,
     "cluster-conformance": suite_cluster_conformance,
+    "quic-conformance": suite_quic_conformance,
     "attacks": suite_attacks,
     "interop": suite_interop,
     "helm": suite_helm,
@@ -487,7 +496,7 @@ SUITES = {
 BY_NAME_ONLY = {"attacks", "clean-root", "search"}
 # A default run starts these two groups together: the first mostly waits, and the second has no
 # test that depends on time.
-WAITING = ("cluster", "cluster-conformance")
+WAITING = ("cluster", "cluster-conformance", "quic-conformance")
 COMPUTING = ("lint", "sim", "compile")
 LEFT_OUT = set(os.environ.get("QUORATE_SKIP", "").split())
 

@@ -49,7 +49,7 @@ class StartFailed(Exception):
 
 
 class Broker:
-    """`options` go to --set. `transports` names listeners: tcp, ws, tls, wss, unix."""
+    """`options` go to --set. `transports` names listeners: tcp, ws, tls, wss, unix, quic."""
 
     def __init__(self, options=None, transports=("tcp",), listener=None, arguments=(),
                  file_limit=None):
@@ -59,11 +59,11 @@ class Broker:
         self.arguments, self.file_limit = list(arguments), file_limit
         self.home = tempfile.mkdtemp(prefix="quorate-test-")
         self.data_dir = os.path.join(self.home, "data")
-        self.ports = {name: free_port() for name in ("tcp", "ws", "tls", "wss")}
+        self.ports = {name: free_port() for name in ("tcp", "ws", "tls", "wss", "quic")}
         self.metrics_port, self.admin_port, self.link_port = free_port(), free_port(), free_port()
         self.socket_path = os.path.join(self.home, "mqtt.sock")
         self.certificates = None
-        if {"tls", "wss"} & set(transports):
+        if {"tls", "wss", "quic"} & set(transports):
             self.certificates = Certificates(os.path.join(self.home, "tls"))
         self.process, self.lines, self.reader, self.mark = None, [], None, 0
 
@@ -132,7 +132,7 @@ class Broker:
                                 **self.listener_extra.get(name, {})})
                 continue
             entry = {"url": f"{name}://127.0.0.1:{self.ports[name]}"}
-            if name in ("tls", "wss"):
+            if name in ("tls", "wss", "quic"):
                 cert, key = self.certificates.server
                 entry["tls"] = {"cert": cert, "key": key, "ca": self.certificates.authority[0]}
                 entry["tls"].update(self.listener_extra.get("tls_options", {}))
@@ -215,6 +215,10 @@ class Broker:
             return transport.open_tcp("127.0.0.1", self.ports["tcp"], **options)
         if name == "unix":
             return transport.open_unix(self.socket_path)
+        if name == "quic":
+            from lib.quic import open_quic  # needs aioquic
+            return open_quic("127.0.0.1", options.pop("port", self.ports["quic"]),
+                             self.certificates.authority[0], **options)
         if name == "ws":
             return transport.WebSocket(transport.open_tcp("127.0.0.1", self.ports["ws"]),
                                        **options)

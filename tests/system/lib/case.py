@@ -3,6 +3,7 @@
 A test file shares one broker per set of options among its tests; each test works with client
 ids and topics of its own. Files are independent of one another and run in parallel.
 With QUORATE_TEST_NODES=3 that broker is a cluster of three, see lib/spread_broker.py.
+With QUORATE_TEST_TRANSPORT=quic a QUIC listener takes the place of the TCP listener.
 """
 
 import itertools
@@ -13,12 +14,15 @@ import unittest
 from lib import mqtt_wire as wire
 from lib.broker import BACKEND, Broker
 from lib.client import Closed
+from lib.quic_python import switch_to_aioquic
 from lib.spread_broker import SpreadBroker
 from lib.transport import Timeout
 from lib.wait import in_time, let_pass, wait_until
 
 V4_AND_V5 = (4, 5)
 NODES = int(os.environ.get("QUORATE_TEST_NODES", "1"))
+TRANSPORT = os.environ.get("QUORATE_TEST_TRANSPORT", "tcp")
+TRANSPORT_MISSING = switch_to_aioquic() if TRANSPORT == "quic" else ""
 _shared = {}
 _serial = itertools.count(1)
 
@@ -45,6 +49,10 @@ def quorate_only(item):
 
 def make_broker(options, transports=("tcp",), listener=None):
     """The broker under test, not yet started: one process, or a cluster of NODES."""
+    if TRANSPORT_MISSING:
+        raise unittest.SkipTest(TRANSPORT_MISSING)
+    if transports == ("tcp",):
+        transports = (TRANSPORT,)
     if NODES > 1:
         return SpreadBroker(NODES, options, transports, listener)
     return Broker(options, transports, listener)
