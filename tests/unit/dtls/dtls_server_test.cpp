@@ -1,0 +1,343 @@
+#include <fstream>
+#include <thread>
+
+#include <malloc.h>
+
+#include "broker/net/stages/tls_peer.h"
+#include "broker/udp/dtls_cookies.h"
+#include "tests/unit/catch.h"
+#include "tests/unit/dtls/dtls_rig.h"
+#include "tests/unit/net/certificates.h"
+
+namespace quorate::broker::test {
+namespace {
+
+using std::chrono::seconds;
+
+std::shared_ptr<const TlsContext> dtls_context(TlsOptions options) {
+    options.datagram = true;
+    auto made = TlsContext::create(options);
+    INFO((made ? "" : made.error().message));
+    REQUIRE(made.ok());
+    return *made;
+}
+
+std::shared_ptr<const TlsContext> psk_context(std::string_view lines = kPumpKeyLine,
+                                              TlsOptions options = {}) {
+    const TempDir dir;
+    options.psk_file = dir.file("keys");
+    std::ofstream(options.psk_file) << lines;
+    return dtls_context(options);
+}
+
+DtlsClientOptions with_certificate(const Certificates& files, const std::string& name) {
+    return {.ciphers = "ECDHE-ECDSA-AES128-CCM8",
+            .certificate_file = files.file(name + ".crt"),
+            .key_file = files.file(name + ".key")};
+}
+
+// Splits a ClientHello after `size` bytes of its body; the second record gets the next number.
+Datagrams fragments_of(const std::string& hello, std::size_t size) {
+    constexpr std::size_t kHeaders = 25;
+    const auto part = [&hello](std::size_t offset, std::size_t length) {
+        std::string out = hello.substr(0, kHeaders) + hello.substr(kHeaders + offset, length);
+        const auto put = [&out](std::size_t at, std::size_t value) {
+            out[at] = static_cast<char>(value >> 8U);
+            out[at + 1] = static_cast<char>(value);
+        };
+        put(11, length + 12);
+        put(20, offset);
+        put(23, length);
+        if (offset > 0) out[10] = static_cast<char>(out[10] + 20);
+        return out;
+    };
+    return {part(0, size), part(size, hello.size() - kHeaders - size)};
+}
+
+// OpenSSL times retransmissions by the real clock.
+template <typename Step>
+Datagrams await_retransmission(Step step) {
+    for (int i = 0; i < 3'000; ++i) {
+        if (Datagrams flight = step(); !flight.empty()) return flight;
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return {};
+}
+
+TEST_CASE("DTLS: a peer has no state until it returns a cookie", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    const Datagrams hello = client.receive();
+    const Datagrams answer = rig.turn(1, hello);
+    REQUIRE(answer.size() == 1);
+    CHECK(rig.connections == 0);
+    CHECK_FALSE(rig.server->next_deadline());
+    const Datagrams second = client.receive(answer);
+
+    SECTION("the answer is smaller than the shortest hello, and than many in one datagram") {
+        const std::string shortest = fragments_of(hello[0], 36)[0];
+        CHECK(rig.turn(2, {shortest}).at(0).size() < shortest.size());
+        CHECK(rig.turn(2, {fragments_of(hello[0], 35)[0]}).empty());
+        CHECK(rig.turn(2, {shortest + shortest + shortest}).size() == 1);
+    }
+    SECTION("the cookie is good only at its address") {
+        CHECK(rig.turn(2, second).at(0).size() == answer[0].size());
+        CHECK(rig.connections == 0);
+    }
+    SECTION("it outlasts one change of the secret") {
+        rig.time += DtlsCookies::kPeriod;
+        CHECK(rig.converse(client, second));
+    }
+    SECTION("but not two") {
+        rig.time += 2 * DtlsCookies::kPeriod;
+        rig.turn(1, second);
+        CHECK(rig.connections == 0);
+    }
+    SECTION("answers have a rate") {
+        rig.answers_strangers = false;
+        CHECK(rig.turn(2, hello).empty());
+        CHECK(rig.drops[DatagramDrop::Overload] == 1);
+    }
+}
+
+TEST_CASE("DTLS: a ClientHello may come in fragments", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1, {.ciphers = "ALL", .mtu = 256});
+    const Datagrams hello = rig.verified_hello(client);
+    REQUIRE(hello.size() > 1);
+    CHECK(rig.converse(client, hello));
+    CHECK(rig.echoes(client));
+}
+
+TEST_CASE("DTLS: the suites of devices work, and no forged record ends them", "[dtls]") {
+    static const Certificates files;
+    const std::string suite = GENERATE(
+        "PSK-AES128-CCM8", "PSK-AES128-CCM", "PSK-AES128-GCM-SHA256", "PSK-AES128-CBC-SHA256",
+        "PSK-AES128-CBC-SHA", "PSK-AES256-CBC-SHA384", "ECDHE-PSK-AES128-CBC-SHA256",
+        "ECDHE-PSK-CHACHA20-POLY1305", "ECDHE-ECDSA-AES128-CCM8", "ECDHE-ECDSA-AES128-GCM-SHA256");
+    INFO(suite);
+    DtlsRig rig(psk_context(kPumpKeyLine, files.options()));
+    DtlsClient client(1, {.ciphers = suite});
+    REQUIRE(rig.connect(client));
+    for (std::size_t size = 1; size <= 32; ++size) {
+        CHECK(rig.turn(1, {client.seal(std::string(size, 'x'))}).at(0).size() <=
+              size + DtlsServer::kOverheadMax);
+    }
+    const std::string valid = client.seal("once");
+    Datagrams forged;
+    for (std::size_t size = 1; size <= 130; ++size) {
+        for (const char type : {'\x15', '\x16', '\x17'}) {
+            forged.push_back(type + valid.substr(1, 11) + static_cast<char>(size) +
+                             std::string(size, '\x02'));
+        }
+    }
+    for (std::size_t at = DtlsRecord::kHeaderBytes; at < valid.size(); ++at)
+        forged.emplace_back(valid)[at] ^= 1;
+    forged.emplace_back("\x15\xFE\xFD\0\0\0\0\0\0\0\x63\0\x02\x02\x28", 15);  // a plain alert
+    CHECK(rig.turn(1, forged).empty());
+    CHECK(rig.drops[DatagramDrop::Forged] == forged.size());
+    CHECK(rig.turn(1, {valid, valid}).size() == 1);
+    CHECK(rig.echoes(client));
+    CHECK(rig.closes == 0);
+}
+
+TEST_CASE("DTLS: other datagrams are counted and get no answer", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    REQUIRE(rig.connect(client));
+    const std::string record = client.seal("x");
+    CHECK(rig.turn(2, {record, record.substr(0, record.size() - 1), "\x02\x16"}).empty());
+    CHECK(rig.drops[DatagramDrop::UnknownPeer] == 1);
+    CHECK(rig.drops[DatagramDrop::Malformed] == 2);
+}
+
+TEST_CASE("DTLS: a new handshake replaces an association only when it has finished", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient old(1);
+    const Datagrams hello = rig.verified_hello(old);
+    REQUIRE(rig.converse(old, hello));
+    CHECK(rig.turn(1, hello).empty());
+    DtlsClient impostor(1, {.key = "fedcba9876543210"});
+    CHECK_FALSE(rig.connect(impostor));
+    CHECK(rig.echoes(old));
+    CHECK(rig.closes == 0);
+    DtlsClient rebooted(1);
+    REQUIRE(rig.connect(rebooted));
+    CHECK(rig.closes == 1);
+    CHECK(rig.connections == 1);
+    CHECK(rig.echoes(rebooted));
+    CHECK_FALSE(rig.echoes(old));
+}
+
+TEST_CASE("DTLS: lost flights are sent again", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    REQUIRE_FALSE(rig.turn(1, rig.verified_hello(client)).empty());
+    const Datagrams finished = client.receive(await_retransmission([&] {
+        rig.time += std::chrono::milliseconds(10);
+        return rig.turn(1);
+    }));
+    REQUIRE_FALSE(rig.turn(1, finished).empty());
+    CHECK(rig.converse(client, await_retransmission([&] { return client.receive(); })));
+    CHECK(rig.echoes(client));
+    CHECK(rig.handshakes == 1);
+}
+
+TEST_CASE("DTLS: handshakes are limited", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    DtlsClient other(2, {.key = "fedcba9876543210"});
+    SECTION("in number and time") {
+        rig.open_max = 1;
+        CHECK_FALSE(rig.connect(other));
+        const Datagrams hello = rig.verified_hello(client);
+        CHECK(rig.turn(1, hello).empty());
+        CHECK(rig.refusals == 1);
+        rig.time += DtlsRig::kTimeout;
+        rig.turn(2);
+        CHECK(rig.failures.at(0).first == TlsFailure::Timeout);
+        CHECK(rig.failures.at(0).second.find("wrong pre-shared key") != std::string::npos);
+        CHECK(rig.connections == 0);
+        CHECK(rig.converse(client, hello));
+    }
+    SECTION("by the listener") {
+        rig.admits = false;
+        CHECK_FALSE(rig.connect(client));
+        CHECK(rig.drops[DatagramDrop::Refused] == 1);
+    }
+    SECTION("in each turn, with a bounded backlog") {
+        rig.computes = false;
+        const Datagrams hello = rig.verified_hello(client);
+        CHECK(rig.turn(1, Datagrams(1'000, hello.at(0))).empty());
+        CHECK(rig.drops[DatagramDrop::Overload] > 500);
+        CHECK(rig.work_requested);
+        rig.computes = true;
+        CHECK(rig.converse(client, {}));
+    }
+}
+
+TEST_CASE("DTLS: how an association ends", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    REQUIRE(rig.connect(client));
+    REQUIRE(rig.echoes(client));
+    CHECK(rig.session->peer().psk_identity == "pump");
+    CHECK(rig.session->tls_mark() == rig.context->shared_key_mark("pump"));
+    rig.session->set_established();
+    CHECK(rig.newcomers == 0);
+    SECTION("a valid record postpones the deadline") {
+        rig.time += DtlsRig::kTimeout - seconds(1);
+        CHECK(rig.echoes(client));
+        rig.time += DtlsRig::kTimeout - seconds(1);
+        CHECK(rig.converse(client, {}));
+        rig.time += seconds(1);
+    }
+    SECTION("a sleeper keeps it") {
+        rig.session->close_at(std::nullopt);
+        CHECK_FALSE(rig.server->next_deadline());
+        rig.session->close_at(rig.time + seconds(3'600));
+        rig.time += seconds(3'599);
+        CHECK(rig.converse(client, {}));
+        rig.time += seconds(1);
+    }
+    SECTION("by the gateway") {
+        rig.session->close();
+        CHECK(rig.closes == 0);
+    }
+    SECTION("by the client") {
+        SSL_shutdown(client.ssl);
+    }
+    SECTION("with the loop") {
+        rig.server->close_all();
+    }
+    SECTION("by a reload that changes its key") {
+        rig.context = psk_context();
+        CHECK(rig.echoes(client));
+        rig.context = psk_context("pump:00112233445566778899aabbccddeeff\n");
+    }
+    CHECK_FALSE(rig.converse(client, client.output()));
+    CHECK(rig.closes == 1);
+    CHECK(rig.connections == 0);
+}
+
+TEST_CASE("DTLS: a key that is withdrawn during the handshake is refused", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    const Datagrams finished = client.receive(rig.turn(1, rig.verified_hello(client)));
+    rig.context = psk_context("other:00112233445566778899aabbccddeeff\n");
+    CHECK_FALSE(rig.converse(client, finished));
+    CHECK(rig.connections == 0);
+}
+
+TEST_CASE("DTLS: client certificates are verified and revoked", "[dtls]") {
+    Certificates files;
+    TlsOptions options = files.options(ClientCertificate::Require);
+    DtlsRig rig(dtls_context(options), 300);
+    DtlsClient device(1, with_certificate(files, files.make_client("device", "/CN=device-7")));
+    const Datagrams flight = rig.turn(1, rig.verified_hello(device));
+    CHECK(std::ranges::all_of(flight, [](const std::string& each) { return each.size() <= 300; }));
+    REQUIRE(rig.converse(device, device.receive(flight)));
+    REQUIRE(rig.echoes(device));
+    CHECK(rig.session->peer().verified);
+    CHECK(rig.session->peer().common_name == "device-7");
+
+    DtlsClient resumed(2, with_certificate(files, "device"));
+    SSL_set_session(resumed.ssl, SSL_get_session(device.ssl));
+    Datagrams last = resumed.receive(rig.turn(2, rig.verified_hello(resumed)));
+    REQUIRE(SSL_session_reused(resumed.ssl) == 1);
+    last.push_back(resumed.seal("at once"));
+    CHECK(rig.converse(resumed, last));
+    CHECK(resumed.messages == Datagrams{"at once"});
+
+    DtlsClient stranger(3, with_certificate(files, files.make_stranger()));
+    DtlsClient bare(4, {.ciphers = "ECDHE"});
+    options.crl_file = files.revoke("device");
+    rig.context = dtls_context(options);
+    DtlsClient revoked(5, with_certificate(files, "device"));
+    for (DtlsClient* const each : {&stranger, &bare, &revoked}) {
+        CHECK_FALSE(rig.connect(*each));
+        CHECK(rig.failures.back().first == TlsFailure::Certificate);
+    }
+    CHECK(rig.failures.size() == 3);
+    CHECK_FALSE(rig.converse(device, {}));
+    CHECK(rig.connections == 0);
+}
+
+TEST_CASE("DTLS: the name that a client asks for chooses the certificate", "[dtls]") {
+    Certificates files;
+    files.make_client("plant", "/CN=plant", "DNS:plant.example");
+    TlsOptions options = files.options();
+    options.others.push_back({files.file("plant.crt"), files.file("plant.key"), "", ""});
+    DtlsRig rig(dtls_context(options));
+    DtlsClient client(1, {.ciphers = "ECDHE", .host = "plant.example"});
+    REQUIRE(rig.connect(client));
+    X509* const shown = SSL_get0_peer_certificate(client.ssl);
+    CHECK(describe_certificate(*shown, false).common_name == "plant");
+}
+
+TEST_CASE("DTLS: a message above the client's fragment length is dropped alone", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1, {.fragment_length = TLSEXT_max_fragment_length_512});
+    REQUIRE(rig.connect(client));
+    REQUIRE(rig.echoes(client, std::string(512, 'x')));
+    rig.session->send(as_bytes(std::string(513, 'x')));
+    CHECK(rig.drops[DatagramDrop::SendFailed] == 1);
+    CHECK(rig.echoes(client));
+}
+
+TEST_CASE("DTLS: an idle association holds no record buffers", "[dtls]") {
+    constexpr uint16_t kClients = 50;
+    DtlsRig rig(psk_context());
+    const auto connect = [&rig](uint16_t port) {
+        DtlsClient client(port);
+        REQUIRE((rig.connect(client) && rig.echoes(client)));
+    };
+    connect(0);
+    const std::size_t before = mallinfo2().uordblks;
+    for (uint16_t port = 1; port <= kClients; ++port)
+        connect(port);
+    CHECK((mallinfo2().uordblks - before) / kClients < 56U << 10U);
+}
+
+}  // namespace
+}  // namespace quorate::broker::test
