@@ -64,6 +64,16 @@ enum class RuleMutant : uint8_t {
     ReleaseAllIgnored,     // a Release of packet ID 0 frees nothing
     StaleAckApplied,       // an Ack of an earlier epoch is answered Applied
     OlderWriterRetained,   // an older connection replaces the certificate of a newer one
+    TopicIdsNotLoaded,     // topic IDs are lost in a snapshot
+    TopicIdReused,         // an ID that names another topic is answered as stored
+    RefusedTopicRepeated,  // a repeat of a refused registration is answered as stored
+    GatewayEpochIgnored,   // an earlier connection changes topic IDs and the will
+    WokenWillAtNodeDown,   // a woken session does not sleep again when its node is down
+    WakeWithoutSleep,      // a wake-up attaches a session that does not sleep
+    WillAtSleep,           // the will is published when a sleep begins
+    SleepTimerNotLoaded,   // the end of a sleep is lost in a snapshot
+    SleeperLosesQos0,      // a woken session does not queue QoS 0
+    PromotedByState,       // a promoted message reaches those that sleep when it is applied
 };
 
 #ifdef QUORATE_MUTANTS

@@ -188,6 +188,7 @@ const std::map<std::string, const char*> kHeadings{{"age_seconds", "age"},
                                                    {"queued_ms", "cpu wait"},
                                                    {"retained_bytes", "retained"},
                                                    {"seconds_left", "expires in"},
+                                                   {"sleep_seconds_left", "sleep ends in"},
                                                    {"system_ms", "system time"},
                                                    {"until", "expires"},
                                                    {"uptime_seconds", "uptime"},
@@ -222,12 +223,13 @@ std::string number_cell(const std::string& field, uint64_t number, const Json& e
         !is_own_id(field, entry))
         return form.node(static_cast<uint32_t>(number));
     if (number == 0 && field == "seconds_left") {
+        if (entry.value("sleep_seconds_left", 0U) != 0) return "-";
         // The expiry of a connected session has not started to run.
         return entry.value("node", 0U) != 0 || entry.value("state", "") == "expired" ? "-"
                                                                                      : "never";
     }
-    if (number == 0 &&
-        is_one_of(field, {"away_seconds", "retained_bytes", "disk_bytes", "incarnation"}))
+    if (number == 0 && is_one_of(field, {"away_seconds", "sleep_seconds_left", "retained_bytes",
+                                         "disk_bytes", "incarnation"}))
         return "-";
     if (number == 0 && field == "pace_delay_ms") return "no";
     if (number == UINT32_MAX && field == "expiry_seconds") return "never";

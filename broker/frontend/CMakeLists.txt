@@ -1,7 +1,8 @@
 quorate_library(quorate_frontend
     SOURCES access_desk.cpp admission.cpp auth_failures.cpp authenticator.cpp client.cpp
             client_rates.cpp cluster_publisher.cpp front_end.cpp
-            front_end_metrics.cpp limit_events.cpp local_publisher.cpp local_subscriptions.cpp
+            front_end_metrics.cpp gateway_desk.cpp
+            limit_events.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
             route_cache.cpp session_deliveries.cpp session_desk.cpp shared_budgets.cpp

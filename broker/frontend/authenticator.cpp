@@ -6,6 +6,7 @@
 
 #include "broker/auth/key_url.h"
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
@@ -247,7 +248,7 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
     }
     // Counted only now: or anybody could keep a client out who knows its id.
     const bool counted = client.auth.proof == nullptr && !client.is_sessionless();
-    const bool connects = counted && !attempt.client_id.empty();
+    const bool connects = counted && !attempt.client_id.empty() && !GatewayDesk::wakes(client);
     const uint64_t who = hash64(attempt.client_id, hash64(outcome.identity));
     if (connects && !loop_.status.connects.take(who, loop_.options.connects,
                                                 loop_.options.connects_period, loop_.now)) {

@@ -55,6 +55,8 @@ struct SessionState {
     bool want_again : 1 = false;  // ... as Want::again
     bool gap_asked : 1 = false;   // numbers are missing and were asked for
     bool detaching : 1 = false;   // Detached is on its way to the shard
+    bool gateway : 1 = false;     // of an MQTT-SN client
+    bool woken : 1 = false;       // by GatewayAttach::Wake
 };
 
 // Written by Authenticator.

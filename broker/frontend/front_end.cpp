@@ -482,6 +482,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     mode_->tick();
     order_.tick();
     sessions_.tick(loop_.now);
+    gateways_.tick();
     admission_.watch_lease();
     if (loop_.now - last_sweep_ < LoopTime(1000)) return;
     last_sweep_ = loop_.now;

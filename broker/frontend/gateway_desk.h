@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <optional>
 
 #include "broker/frontend/gateway_transport.h"
@@ -27,9 +29,49 @@ class GatewayDesk {
     [[nodiscard]] bool update_will(Client& client, uint64_t token,
                                    const std::optional<GatewayWill>& will);
 
+    // For the other desks.
+
+    // Whether its CONNECT stands for a wake-up.
+    [[nodiscard]] static bool wakes(const Client& client);
+    // Before the channel is told.
+    void on_attached(Client& client, const cluster::AttachResult& result);
+    // After anything that may have ended the backlog of a woken client.
+    void check_caught_up(Client& client);
+    // Of a woken client: all messages below `number` are written or settled. False: this one came
+    // after the wake-up. It stays queued, since the transport may have stopped forwarding.
+    [[nodiscard]] bool may_deliver(Client& client, MessageNumber number);
+    // Answers SessionDesk::store() and an Ack of a woken client.
+    void on_stored(Client& client, uint64_t operation, cluster::AnswerCode code);
+    void on_acknowledged(Client& client, const cluster::Answer& answer);
+    // Ten times a second.
+    void tick();
+
   private:
+    struct Request {
+        uint64_t token = 0;
+        uint64_t operation = 0;  // of SessionDesk; 0: refused here
+        LoopTime since{0};
+        std::optional<StoreResult> result;
+    };
+    // A woken client that has not caught up.
+    struct Backlog {
+        MessageNumber end;      // the first number that was not queued at the wake-up
+        MessageNumber passed;   // the shard has nothing to send below it
+        MessageNumber at_tick;  // the channel's next number
+        bool asked = false;     // an empty Ack is unanswered
+    };
+
+    [[nodiscard]] bool send(Client& client, uint64_t token, const cluster::CommandBody& body);
+    void refuse(Client& client, uint64_t token);
+    void answer_requests(ClientKey key);
+    [[nodiscard]] bool valid_topic(std::string_view name) const;
+    void expire_requests();
+    void ask_for_progress();
+
     LoopContext& loop_;
     FrontEnd& front_end_;
+    std::map<ClientKey, std::deque<Request>> requests_;  // never empty, in the order of the calls
+    std::map<ClientKey, Backlog> backlogs_;
 };
 
 }  // namespace quorate::broker

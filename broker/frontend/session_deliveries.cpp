@@ -85,6 +85,10 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
             if (!client->session.gap_asked) want_again(*client);
             return;
         }
+        if (client->session.woken && !front_end_.gateways().may_deliver(*client, view.number)) {
+            client->session.gap_asked = false;
+            return;
+        }
         Delivery delivery;
         delivery.number = view.number;
         delivery.message = &view.message;
@@ -142,6 +146,7 @@ void SessionDesk::acknowledge(Client& client, MessageNumber number, AckKind kind
     client.extras().acks.push_back({number, ack_kind(kind)});
     client.session.acks_staged = true;
     stage(client);
+    if (client.session.woken) front_end_.gateways().check_caught_up(client);
 }
 
 void SessionDesk::window_open(Client& client) {

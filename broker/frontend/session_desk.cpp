@@ -42,6 +42,8 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
             return "there are too many sessions, or the disk is full";
         case mqtt::ReasonCode::ServerBusy:
             return "another connection with this client ID took the session first";
+        case cluster::kNotSleeping:
+            return "no sleeping session has this client ID";
         default:
             return "the session's shard is unavailable";
     }
@@ -80,6 +82,20 @@ bool connects_without_will(LoopContext& loop, Client& client, const mqtt::Messag
     return true;
 }
 
+// After a normal DISCONNECT of an MQTT-SN client.
+void ask_for_sleep(const Client& client, cluster::Detached& body) {
+    if (client.session.detach_when_attached) return;  // it was refused, and has sent none
+    if (client.transport() == nullptr) {
+        // It was taken over with the DISCONNECT unread, whose duration is unknown.
+        if (client.session.woken) body.how = cluster::DetachHow::TakenOver;
+        return;
+    }
+    const auto seconds = client.transport()->gateway()->sleep_seconds();
+    if (!seconds) return;
+    body.how = cluster::DetachHow::Asleep;
+    body.sleep_s = *seconds;
+}
+
 }  // namespace
 
 uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
@@ -89,20 +105,49 @@ uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
     return token;
 }
 
+SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequest& will,
+                                                  std::string& flat) {
+    if (!may_leave_will(front_end_.access(), client, will.message)) {
+        if (!client.session.gateway && connects_without_will(loop_, client, will.message))
+            return {};
+        return {mqtt::ReasonCode::NotAuthorized,
+                "the ACL denies the will topic, or it is under $SYS/"};
+    }
+    mqtt::MessageView message = will.message;
+    std::string place;
+    const ContentOutcome content = front_end_.access().judge_content(client, message, place);
+    if (mqtt::is_failure(content.reason))
+        return {content.reason, "a content rule rejects the will"};
+    if (!content.goes_on) return {};
+    message.publisher = client.publisher();
+    WillOrigin origin;
+    origin.proof = client.auth.proof.get();
+    // No connection watches over the will of a sleeper.
+    origin.delayed = will.delay_seconds > 0 || client.session.gateway;
+    origin.tls = client.transport()->tls();
+    origin.tls_mark = client.transport()->tls_mark();
+    const std::string author = will_author(client.principal(), origin, will.message, message.topic);
+    message.author = client.is_internal() ? mqtt::kTrustedAuthor : std::string_view(author);
+    if (loop_.options.origin_filters != nullptr) front_end_.stamp_origin(client, message);
+    front_end_.admission().limit_expiry(message);
+    mqtt::encode_message(flat, message);
+    return {};
+}
+
 void SessionDesk::attach(Client& client, const AttachRequest& request) {
-    const bool has_will =
-        request.will && may_leave_will(front_end_.access(), client, request.will->message);
-    if (request.will && !has_will && !connects_without_will(loop_, client, request.will->message)) {
-        refused_.push_back({client.key(), mqtt::ReasonCode::NotAuthorized,
-                            "the ACL denies the will topic, or it is under $SYS/"});
+    const GatewayTransport* const gateway = client.transport()->gateway();
+    client.session.gateway = gateway != nullptr;
+    client.session.woken = GatewayDesk::wakes(client);
+    if (gateway != nullptr && !front_end_.gateways().available()) {
+        refused_.push_back({client.key(), mqtt::ReasonCode::ServerUnavailable,
+                            "MQTT-SN requires feature level 8; upgrade all nodes"});
         return;
     }
-    mqtt::MessageView message = request.will ? request.will->message : mqtt::MessageView();
-    std::string place;
-    ContentOutcome content;
-    if (has_will) content = front_end_.access().judge_content(client, message, place);
-    if (mqtt::is_failure(content.reason)) {
-        refused_.push_back({client.key(), content.reason, "a content rule rejects the will"});
+    std::string will;
+    const WillVerdict verdict =
+        request.will ? encode_will(client, *request.will, will) : WillVerdict();
+    if (mqtt::is_failure(verdict.reason)) {
+        refused_.push_back({client.key(), verdict.reason, verdict.text});
         return;
     }
     client.session.shard = shard_of(request.client_id, loop_.port->layout().shards);
@@ -119,21 +164,14 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.connection = client.ref();
     body.queue_limits = internal != nullptr ? internal->queue_limits()
                                             : front_end_.memory_queues().apply_rules(client);
-    std::string will;
-    if (has_will && content.goes_on) {
-        message.publisher = client.publisher();
-        WillOrigin origin;
-        origin.proof = client.auth.proof.get();
-        origin.delayed = request.will->delay_seconds > 0;
-        origin.tls = client.transport()->tls();
-        origin.tls_mark = client.transport()->tls_mark();
-        const std::string author =
-            will_author(client.principal(), origin, request.will->message, message.topic);
-        message.author = internal == nullptr ? author : mqtt::kTrustedAuthor;
-        if (loop_.options.origin_filters != nullptr) front_end_.stamp_origin(client, message);
-        front_end_.admission().limit_expiry(message);
-        mqtt::encode_message(will, message);
-        body.will = cluster::WillRequest{will, request.will->delay_seconds};
+    if (!will.empty()) body.will = cluster::WillRequest{will, request.will->delay_seconds};
+    if (client.session.woken) {
+        body.gateway = cluster::GatewayRequest{.wake = true};
+    } else if (gateway != nullptr) {
+        body.gateway = cluster::GatewayRequest{.transient = gateway->transient(),
+                                               .deletes_will = request.will && will.empty()};
+        // Durable whatever mqtt.session_expiry_max allows.
+        body.session_expiry_s = std::max(body.session_expiry_s, 1U);
     }
     const uint64_t token = begin(client, Attaching{});
     if (!loop_.port->command(client.session.shard, token, body)) {
@@ -187,6 +225,8 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
     if (mqtt::is_failure(outcome.reason)) outcome.text = attach_refusal(outcome.reason);
     if (InternalClient* internal = client.internal(); internal && client.session.attached)
         internal->on_attached(client.session.shard, *result);
+    if (client.session.gateway && client.session.attached)
+        front_end_.gateways().on_attached(client, *result);
     client.channel().on_attached(loop_.now, outcome);
     front_end_.attached(client, outcome.reason);
     if (client.session.durable && client.session.attached) {
@@ -200,6 +240,7 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
         // Retained messages that an earlier connection of the session did not see queued.
         for (const cluster::OwedReplay& replay : result->replays)
             front_end_.retained().go_on(client, replay.filter, replay.from);
+        if (client.session.woken) front_end_.gateways().check_caught_up(client);
     }
     loop_.after_event(client);
 }
@@ -234,9 +275,12 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     body.session = client.session.id;
     body.epoch = client.session.epoch;
     // Of a will that the client may not publish any more nothing is to be left.
-    body.how = client.acl.will_denied ? cluster::DetachHow::Normal : detach_how(how);
+    // That of an MQTT-SN client outlives the connection, and is judged when it is due.
+    const bool will_denied = client.acl.will_denied && !client.session.gateway;
+    body.how = will_denied ? cluster::DetachHow::Normal : detach_how(how);
     const bool refused = client.session.detach_when_attached && how == DetachHow::ServerClosed;
-    if (refused && !client.acl.will_denied) body.how = cluster::DetachHow::Refused;
+    if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
+    if (client.session.gateway && how == DetachHow::Disconnected) ask_for_sleep(client, body);
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
@@ -328,6 +372,14 @@ void SessionDesk::release(Client& client, PacketId packet_id) {
                   cluster::Release{client.session.id, client.session.epoch, packet_id});
 }
 
+std::optional<uint64_t> SessionDesk::store(Client& client, const cluster::CommandBody& body) {
+    if (deferred_.contains(client.session.shard)) return std::nullopt;
+    const uint64_t token = begin(client, Storing{});
+    if (loop_.port->command(client.session.shard, token, body)) return token;
+    operations_.erase(token);
+    return std::nullopt;
+}
+
 void SessionDesk::end_turn() {
     std::vector<Refused> refused;
     refused.swap(refused_);
@@ -341,6 +393,24 @@ void SessionDesk::end_turn() {
     if (any_moved_) want_moved();
     send_staged();
     send_unhurried(false);
+}
+
+void SessionDesk::on_put(Client& client, const Putting& putting, LoopTime since,
+                         const cluster::Answer& answer) {
+    if (putting.retained) front_end_.order().retained_in_outbox(client);
+    if (putting.told) return;
+    const auto* result = std::get_if<cluster::OutboxPutResult>(&answer.result);
+    const auto code = result != nullptr ? result->code : mqtt::ReasonCode::QuotaExceeded;
+    if (result != nullptr && code == mqtt::ReasonCode::QuotaExceeded) {
+        log_limit_on(loop_, client,
+                     {"publish_outbox_full", "publish refused: the shard's QoS 2 outbox is full"},
+                     "mqtt.max_outbox_messages");
+    }
+    loop_.note_ack(mqtt::QoS::ExactlyOnce, since);
+    front_end_.tracer().end_span(client, putting.channel_ticket, code);
+    const bool held = !mqtt::is_failure(code) &&
+                      front_end_.pacer().hold(client, putting.channel_ticket, result->hold_ms);
+    client.channel().on_published(putting.channel_ticket, code, held);
 }
 
 bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
@@ -371,28 +441,18 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         front_end_.detached(*client);
         return true;
     }
+    if (std::holds_alternative<Storing>(operation.kind)) {
+        front_end_.gateways().on_stored(*client, token, answer.code);
+        return true;
+    }
     if (const auto* acking = std::get_if<Acking>(&operation.kind); acking && acking->fence != 0) {
         if (InternalClient* internal = client->internal())
             internal->on_fenced(acking->fence, fence_result(answer.code, *loop_.port));
         return true;
     }
     if (const auto* putting = std::get_if<Putting>(&operation.kind)) {
-        if (putting->retained) front_end_.order().retained_in_outbox(*client);
+        on_put(*client, *putting, operation.since, answer);
         if (putting->told) return true;
-        const auto* result = std::get_if<cluster::OutboxPutResult>(&answer.result);
-        const auto code = result != nullptr ? result->code : mqtt::ReasonCode::QuotaExceeded;
-        if (result != nullptr && code == mqtt::ReasonCode::QuotaExceeded) {
-            log_limit_on(
-                loop_, *client,
-                {"publish_outbox_full", "publish refused: the shard's QoS 2 outbox is full"},
-                "mqtt.max_outbox_messages");
-        }
-        loop_.note_ack(mqtt::QoS::ExactlyOnce, operation.since);
-        front_end_.tracer().end_span(*client, putting->channel_ticket, code);
-        const bool held =
-            !mqtt::is_failure(code) &&
-            front_end_.pacer().hold(*client, putting->channel_ticket, result->hold_ms);
-        client->channel().on_published(putting->channel_ticket, code, held);
     } else if (!applied(answer.code)) {
         // Refused, as by a later epoch: the session goes on as it was before. A client that had its
         // PUBREL would take the message again, one that had its PUBCOMP would use the identifier
@@ -405,6 +465,7 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         for (const MessageNumber number : acking->pubrecs) {
             client->channel().on_ack_committed(number);
         }
+        if (client->session.woken) front_end_.gateways().on_acknowledged(*client, answer);
     }
     loop_.after_event(*client);
     return true;
@@ -425,7 +486,9 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
         if (client->session.attached && client->session.epoch == let_go.epoch) {
             const bool first = client->channel().state() == Channel::State::Connected;
             if (first && front_end_.order().takeover_pending(*client)) return;
-            if (first && front_end_.admission().takeover_too_fast(*client))
+            // A device that wakes again, or connects, fights with nobody.
+            if (first && !client->session.woken &&
+                front_end_.admission().takeover_too_fast(*client))
                 return;  // the shard asks again
             if (first && front_end_.order().delays_takeover(*client)) return;
             client->channel().let_go(loop_.now, mqtt::ReasonCode::SessionTakenOver);

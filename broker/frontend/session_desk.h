@@ -33,9 +33,20 @@ class SessionDesk {
     void forget(Client& client, PacketId packet_id);
     void acknowledge(Client& client, MessageNumber number, AckKind kind);
     void window_open(Client& client);
-    // Commits the acknowledgements of an internal client, even none, and answers by
+    // Commits the acknowledgements of a client, even none. With a token other than 0 it answers by
     // InternalClient::on_fenced(). False: the lane is full.
     [[nodiscard]] bool fence(Client& client, uint64_t token);
+    // Sends a command of GatewayDesk and returns the number by which it is answered there.
+    // Nothing: the lane is full.
+    [[nodiscard]] std::optional<uint64_t> store(Client& client, const cluster::CommandBody& body);
+    // Applies the ACL and the content rules to a will, and encodes it with its author. `flat` stays
+    // empty if the client goes on without the will.
+    struct WillVerdict {
+        mqtt::ReasonCode reason = mqtt::ReasonCode::Success;
+        const char* text = "";  // of a failure
+    };
+    [[nodiscard]] WillVerdict encode_will(Client& client, const WillRequest& will,
+                                          std::string& flat);
     // Before an Unsubscribe, which gives what is unacknowledged back to shared groups.
     void flush_acks(Client& client);
     // Its Detached has not left yet: a stop has to wait for it, or the will would be published.
@@ -87,11 +98,12 @@ class SessionDesk {
         std::vector<MessageNumber> pubrecs;
         uint64_t fence = 0;
     };
+    struct Storing {};
     struct Operation {
         ClientKey client;
         ShardId shard;
         LoopTime since{0};
-        std::variant<Detaching, Attaching, Putting, Releasing, Acking> kind;
+        std::variant<Detaching, Attaching, Putting, Releasing, Acking, Storing> kind;
     };
     // A command that its lane had no room for and that cannot be refused: a good-bye, or a PUBREL,
     // of which a client may have Receive Maximum unanswered.
@@ -125,6 +137,8 @@ class SessionDesk {
     void send_gathered(Client& client, bool may_wait);
     [[nodiscard]] uint64_t begin(Client& client, decltype(Operation::kind) kind);
     void attached(Client& client, const cluster::Answer& answer);
+    void on_put(Client& client, const Putting& putting, LoopTime since,
+                const cluster::Answer& answer);
     // Sends now, or behind what waits for the shard's lane already.
     template <typename Body>
     void send_or_defer(ShardId shard, uint64_t token, const Body& body);

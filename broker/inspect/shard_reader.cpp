@@ -87,6 +87,11 @@ void fill(const ShardRunner& shard, const SessionView& session, v1::Session& out
         const uint64_t left_ms = session.expires_at->value() - now.value();
         out.set_seconds_left(static_cast<uint32_t>((left_ms + 999) / 1000));
     }
+    if (session.sleep_until) {
+        const uint64_t now = shard.time().value();
+        const uint64_t left_ms = std::max(session.sleep_until->value(), now + 1) - now;
+        out.set_sleep_seconds_left(static_cast<uint32_t>((left_ms + 999) / 1000));
+    }
     out.set_subscriptions(session.subscriptions);
     out.set_queued(session.queued);
     out.set_queued_bytes(session.queued_bytes);

@@ -73,7 +73,8 @@ struct Delivery {
 
 enum class DeliverResult : uint8_t {
     Sent,
-    Settled,       // the client cannot take it, or may not; acknowledge() was called
+    Settled,       // written at QoS 0, or the client cannot or may not take it;
+                   // acknowledge() was called
     OutOfWindow,   // below or beyond the window: not sent, nothing changed
     NotConnected,  // not in state Connected: not sent, nothing changed
 };

@@ -49,11 +49,11 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
         return DeliverResult::Sent;
     }
     ASSERT(delivery.message != nullptr, "a PUBLISH has a message");
-    if (delivery.message->qos == QoS::AtMostOnce) return DeliverResult::OutOfWindow;
     if (delivery.denied) return withhold(delivery, AckKind::Denied);
     mqtt::PublishFields fields = fields_of(*delivery.message);
-    fields.dup = delivery.dup;
-    fields.packet_id = id;
+    const bool answered = fields.qos != QoS::AtMostOnce;
+    fields.dup = delivery.dup && answered;
+    if (answered) fields.packet_id = id;
     fields.subscription_ids = delivery.subscription_ids;
     if (context_.direct) [[unlikely]] {
         host_.on_direct(
@@ -62,6 +62,11 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
         return withhold(delivery, AckKind::TooLarge);  // [MQTT-3.1.2-25]
     }
     if (delivery.dup) ++context_.counters.redeliveries;
+    if (!answered) {  // queued for a sleeping client
+        window_.take(number, Slot::Settled, 0, delivery.packet_id);
+        host_.acknowledge(delivery.number, AckKind::Puback, delivery.shared_ticket);
+        return DeliverResult::Settled;
+    }
     fly(number, slot_of(fields.qos), delivery.shared_ticket, delivery.packet_id);
     return DeliverResult::Sent;
 }

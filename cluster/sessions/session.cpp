@@ -6,6 +6,7 @@
 #include "cluster/topics/destination.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/publisher.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
 
@@ -19,6 +20,7 @@ constexpr unsigned kAttached = 2;
 constexpr unsigned kHasWill = 4;
 constexpr unsigned kWaiting = 8;
 constexpr unsigned kEndOnDetach = 16;
+constexpr unsigned kGateway = 32;
 
 void write_will(RecordWriter& out, const Will& will) {
     out.id(will.body);
@@ -57,13 +59,14 @@ void write_waiting(RecordWriter& out, const WaitingAttach& waiting) {
     out.u64(waiting.token);
     out.u8(static_cast<uint8_t>(waiting.version));
     out.u8(static_cast<uint8_t>((waiting.clean_start ? 1U : 0U) | (waiting.will ? 2U : 0U) |
-                                (waiting.queue_limits ? 4U : 0U)));
+                                (waiting.queue_limits ? 4U : 0U) | (waiting.gateway ? 8U : 0U)));
     out.u32(waiting.expiry_s);
     out.u16(waiting.receive_maximum);
     write_connection(out, waiting.connection);
     out.id(waiting.deadline);
     if (waiting.will) write_will(out, *waiting.will);
     if (waiting.queue_limits) waiting.queue_limits->write(out);
+    if (waiting.gateway) waiting.gateway->write(out);
 }
 
 WaitingAttach read_waiting(RecordReader& in) {
@@ -76,7 +79,7 @@ WaitingAttach read_waiting(RecordReader& in) {
     waiting.token = in.u64();
     waiting.version = read_version(in);
     const uint8_t flags = in.u8();
-    if (flags > 7) in.fail();
+    if (flags > 15) in.fail();
     waiting.clean_start = (flags & 1U) != 0;
     waiting.expiry_s = in.u32();
     waiting.receive_maximum = in.u16();
@@ -85,7 +88,31 @@ WaitingAttach read_waiting(RecordReader& in) {
     waiting.deadline = in.id<ClusterTime>();
     if ((flags & 2U) != 0) waiting.will = read_will(in);
     if ((flags & 4U) != 0) waiting.queue_limits = QueueLimits::read(in);
+    if ((flags & 8U) != 0) waiting.gateway = GatewayRequest::read(in);
     return waiting;
+}
+
+void write_gateway(RecordWriter& out, const GatewayState& gateway) {
+    out.u8(static_cast<uint8_t>((gateway.sleeping ? 1U : 0U) | (gateway.transient ? 2U : 0U) |
+                                (gateway.will ? 4U : 0U) | (gateway.sleep_interrupted ? 8U : 0U)));
+    out.u32(gateway.sleep_s);
+    out.id(gateway.sleep_until);
+    if (gateway.will) write_will(out, *gateway.will);
+}
+
+void read_gateway(RecordReader& in, Session& session) {
+    auto gateway = std::make_unique<GatewayState>();
+    const uint8_t flags = in.u8();
+    gateway->sleeping = (flags & 1U) != 0;
+    gateway->transient = (flags & 2U) != 0;
+    gateway->sleep_interrupted = (flags & 8U) != 0;
+    gateway->sleep_s = in.u32();
+    gateway->sleep_until = in.id<ClusterTime>();
+    if ((flags & 4U) != 0) gateway->will = read_will(in);
+    const bool timed = gateway->sleep_until.value() != 0;
+    const bool asleep = gateway->sleeping && !session.attached();
+    if (flags > 15 || !session.durable || timed != asleep) return in.fail();
+    session.durable->gateway = std::move(gateway);
 }
 
 // Flags of the cursor record's last part, which only Feature::FlowControl brings.
@@ -140,12 +167,32 @@ bool SessionFlow::in_partition(std::string_view topic) const {
            mutated(RuleMutant::PartitionIgnored);
 }
 
+bool GatewayState::add_topic(uint16_t id, std::string_view name) {
+    const std::size_t after = topic_bytes + name.size() + kTopicOverhead;
+    if (after > kTopicBytesMax) return false;
+    topic_bytes = static_cast<uint32_t>(after);
+    topics.emplace(id, name);
+    return true;
+}
+
+void write_topic_name(RecordWriter& out, std::string_view name) {
+    out.u8(kVersion);
+    out.raw(name);
+}
+
+std::optional<std::string_view> read_topic_name(std::string_view value) {
+    RecordReader in(value);
+    if (in.u8() != kVersion || !mqtt::valid_topic_name(in.rest())) return std::nullopt;
+    return in.rest();
+}
+
 void write_session(RecordWriter& out, const Session& session) {
     out.u8(kVersion);
     const unsigned flags = (session.durable ? kDurable : 0U) |
                            (session.attached() ? kAttached : 0U) | (session.will ? kHasWill : 0U) |
                            (session.waiting ? kWaiting : 0U) |
-                           (session.end_on_detach ? kEndOnDetach : 0U);
+                           (session.end_on_detach ? kEndOnDetach : 0U) |
+                           (session.gateway() != nullptr ? kGateway : 0U);
     out.u8(static_cast<uint8_t>(flags));
     out.text(session.client_id);
     out.text(session.identity);
@@ -164,6 +211,7 @@ void write_session(RecordWriter& out, const Session& session) {
     }
     if (session.will) write_will(out, *session.will);
     if (session.waiting) write_waiting(out, *session.waiting);
+    if (const GatewayState* gateway = session.gateway()) write_gateway(out, *gateway);
 }
 
 std::unique_ptr<Session> read_session(SessionId id, std::string_view value) {
@@ -199,7 +247,8 @@ std::unique_ptr<Session> read_session(SessionId id, std::string_view value) {
         session->waiting = std::make_unique<WaitingAttach>(read_waiting(in));
         session->takeover_at = session->waiting->deadline;
     }
-    const bool sane = in.finished() && version == kVersion && flags < 32 && id.value() != 0 &&
+    if ((flags & kGateway) != 0) read_gateway(in, *session);
+    const bool sane = in.finished() && version == kVersion && flags < 64 && id.value() != 0 &&
                       (!session->waiting || session->attached()) &&
                       (session->will_due_at.value() == 0 || session->will) &&
                       (session->attached() || session->durable || session->will);
@@ -210,7 +259,8 @@ void write_subscription(RecordWriter& out, const Subscription& subscription) {
     out.u8(kVersion);
     out.u8(static_cast<uint8_t>(subscription.qos));
     out.u8(static_cast<uint8_t>((subscription.no_local ? 1U : 0U) |
-                                (subscription.retain_as_published ? 2U : 0U)));
+                                (subscription.retain_as_published ? 2U : 0U) |
+                                (subscription.may_sleep ? 4U : 0U)));
     out.u8(static_cast<uint8_t>(subscription.retain_handling));
     out.u32(subscription.id);
     out.u16(subscription.share);
@@ -226,10 +276,11 @@ std::optional<Subscription> read_subscription(std::string_view value) {
     subscription.qos = static_cast<mqtt::QoS>(qos);
     subscription.no_local = (flags & 1U) != 0;
     subscription.retain_as_published = (flags & 2U) != 0;
+    subscription.may_sleep = (flags & 4U) != 0;
     subscription.retain_handling = static_cast<mqtt::RetainHandling>(handling);
     subscription.id = in.u32();
     subscription.share = in.u16();
-    if (!in.finished() || version != kVersion || qos > 2 || flags > 3 || handling > 2) return {};
+    if (!in.finished() || version != kVersion || qos > 2 || flags > 7 || handling > 2) return {};
     return subscription;
 }
 

@@ -27,6 +27,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/mutants.h"
+#include "cluster/sessions/gateway_request.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/queue.h"
 #include "cluster/sessions/queue_limits.h"
@@ -64,7 +66,10 @@ struct WaitingAttach {
     ConnectionRef connection;
     std::optional<Will> will;
     std::optional<QueueLimits> queue_limits;
+    std::optional<GatewayRequest> gateway;
     ClusterTime deadline;
+
+    [[nodiscard]] bool wakes() const { return gateway && gateway->wake; }
 };
 
 struct Attachment {
@@ -75,6 +80,7 @@ struct Attachment {
     bool replaced_will = false;  // as answered
     bool earlier_will = false;   // the session's will is the one that was cancelled: it counts
                                  // only if this client turns out to have been refused
+    uint64_t acknowledged = 0;   // messages. Memory only: apply() decides nothing by it
 };
 
 struct Subscription {
@@ -84,7 +90,14 @@ struct Subscription {
     mqtt::RetainHandling retain_handling = mqtt::RetainHandling::Send;
     uint32_t id = 0;
     uint16_t share = 0;  // of "$share" filters: what queue entries name; never 0 for them
+    // Made for a session that may sleep. Its route has at least QoS 1 from the start, so that
+    // acknowledged publishes are committed for a sleeper, and sleep changes no route.
+    bool may_sleep = false;
     bool operator==(const Subscription&) const = default;
+
+    [[nodiscard]] mqtt::QoS route_qos() const {
+        return may_sleep && qos == mqtt::QoS::AtMostOnce ? mqtt::QoS::AtLeastOnce : qos;
+    }
 };
 
 // Flow control of a durable session (G11). Without Feature::FlowControl it stays as it is made.
@@ -114,6 +127,29 @@ struct SessionFlow {
 template <typename Value>
 using FilterMap = SortedMap<CompactString, Value, std::string_view>;
 
+// What a session has once an MQTT-SN client has attached it.
+struct GatewayState {
+    // Of all topics, each with kTopicOverhead: they have to fit into the answer to an Attach. Both
+    // are part of the stored format.
+    static constexpr std::size_t kTopicBytesMax = std::size_t{256} << 10U;
+    static constexpr std::size_t kTopicOverhead = 16;
+
+    SortedMap<uint16_t, std::string> topics;  // by ID; none is removed or changed
+    // Put in force by each CONNECT. It has a body reference apart from that of Session::will.
+    std::optional<Will> will;
+    ClusterTime sleep_until;   // 0: it is attached, or does not sleep
+    uint32_t sleep_s = 0;      // of its last sleep
+    uint32_t topic_bytes = 0;  // derived
+    uint32_t queued_qos0 = 0;  // derived: open entries of the queue
+    bool sleeping = false;     // also while a wake-up has attached it
+    // The CONNECT of the present connection ended a sleep, which goes on if that was refused.
+    bool sleep_interrupted = false;
+    bool transient = false;  // see GatewayRequest
+
+    // False: there is no room. Requires: the ID is free.
+    [[nodiscard]] bool add_topic(uint16_t id, std::string_view name);
+};
+
 // What only a durable session has.
 struct DurableState {
     explicit DurableState(MessageNumber first = MessageNumber(1)) : queue(first) {}
@@ -122,7 +158,7 @@ struct DurableState {
     uint16_t next_share = 1;
     uint32_t counted_span = 0;  // see SessionTable::queue_slots()
     SessionFlow flow;
-    uint64_t acknowledged = 0;  // on this connection. Memory only: apply() decides nothing by it
+    std::unique_ptr<GatewayState> gateway;
     FilterMap<Subscription> subscriptions;    // by whole filter
     FilterMap<PendingReplay> replays;         // of some of these
     CompactVector<uint16_t> received;         // QoS 2 packet ids until PUBREL, ascending
@@ -149,6 +185,19 @@ struct Session {
     std::unique_ptr<DurableState> durable;
 
     [[nodiscard]] bool attached() const { return attachment.has_value(); }
+    [[nodiscard]] GatewayState* gateway() { return durable ? durable->gateway.get() : nullptr; }
+    [[nodiscard]] const GatewayState* gateway() const {
+        return durable ? durable->gateway.get() : nullptr;
+    }
+    [[nodiscard]] bool sleeping() const { return gateway() != nullptr && gateway()->sleeping; }
+    // Whether a delivery of QoS 0 is queued: in sleep, and behind those that a sleep has left.
+    // Requires: durable.
+    [[nodiscard]] bool queues_qos0() const {
+        const GatewayState* const state = durable->gateway.get();
+        if (state == nullptr) return false;
+        if (attached() && mutated(RuleMutant::SleeperLosesQos0)) return false;
+        return state->sleeping || (attached() && state->queued_qos0 > 0);
+    }
 };
 
 // The records of a session. Reading checks everything and fails on anything unexpected.
@@ -157,6 +206,9 @@ void write_session(RecordWriter& out, const Session& session);
 
 void write_subscription(RecordWriter& out, const Subscription& subscription);
 [[nodiscard]] std::optional<Subscription> read_subscription(std::string_view value);
+
+void write_topic_name(RecordWriter& out, std::string_view name);
+[[nodiscard]] std::optional<std::string_view> read_topic_name(std::string_view value);
 
 void write_cursor(RecordWriter& out, const Session& session);
 [[nodiscard]] bool read_cursor(std::string_view value, Session& session);

@@ -106,6 +106,10 @@ void SessionTable::erase(Session& session, storage::StateBatch& batch) {
             batch.remove(session_key(Family::Replay, id).last_text(filter).view());
         }
     }
+    if (const GatewayState* gateway = session.gateway()) {
+        for (const auto& [id, name] : gateway->topics)
+            batch.remove(session_key(Family::TopicId, session.id).u16(id).view());
+    }
     sharing_.erase(session.id);
     index_.erase(session);
 }
@@ -226,6 +230,12 @@ uint64_t SessionTable::digest() const {
             out.text(filter);
             write_replay(out, replay);
         }
+        if (durable.gateway) {
+            for (const auto& [id, name] : durable.gateway->topics) {
+                out.u16(id);
+                out.text(name);
+            }
+        }
         durable.queue.for_each(MessageNumber(), [&](MessageNumber number, const auto& message) {
             out.id(number);
             out.id(message.body);
@@ -251,6 +261,9 @@ bool SessionTable::load_session(SessionId id, std::string_view value, MessageSto
         !bodies.restore_reference(session.waiting->will->body)) {
         return false;
     }
+    const GatewayState* const gateway = session.gateway();
+    if (gateway != nullptr && gateway->will && !bodies.restore_reference(gateway->will->body))
+        return false;
     if (session.durable) ++durable_;
     if (session.attached()) {
         held_.emplace(session.attachment->connection.incarnation, id);
@@ -278,6 +291,8 @@ bool SessionTable::load_entry(Session& session, uint64_t number, std::string_vie
     // Acknowledged before, its range not yet removed: its body may be gone.
     const bool open = queue.expects(at);
     if (open && record.body.value() != 0 && !bodies.restore_reference(record.body)) return false;
+    if (open && record.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
+        ++session.gateway()->queued_qos0;
     return queue.restore(at, std::move(message));
 }
 
@@ -299,6 +314,12 @@ bool SessionTable::load_replay(Session& session, std::string_view filter, std::s
            durable.replays.emplace(filter, *replay).second;
 }
 
+bool SessionTable::load_topic(Session& session, uint16_t id, std::string_view value) {
+    const auto name = read_topic_name(value);
+    if (session.gateway() == nullptr || id == 0 || !name) return false;
+    return mutated(RuleMutant::TopicIdsNotLoaded) || session.gateway()->add_topic(id, *name);
+}
+
 Status SessionTable::load_record(std::string_view key, std::string_view value, MessageStore& bodies,
                                  SubscriptionIndex& subscriptions) {
     storage::KeyReader in(key);
@@ -318,6 +339,9 @@ Status SessionTable::load_record(std::string_view key, std::string_view value, M
         good = load_subscription(*session, in.rest(), value, subscriptions);
     } else if (family == Family::Replay) {
         good = load_replay(*session, in.rest(), value);
+    } else if (family == Family::TopicId) {
+        const uint16_t topic = in.u16();
+        good = !in.failed() && in.rest().empty() && load_topic(*session, topic, value);
     } else if (family == Family::Entry) {
         const uint64_t number = in.u64();
         good = !in.failed() && in.rest().empty() && number != 0 &&
@@ -330,7 +354,7 @@ Status SessionTable::load_record(std::string_view key, std::string_view value, M
 Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies,
                           SubscriptionIndex& subscriptions, Timers& timers) {
     for (const Family family : {Family::Session, Family::Cursor, Family::Entry, Family::Received,
-                                Family::Subscription, Family::Replay}) {
+                                Family::Subscription, Family::Replay, Family::TopicId}) {
         Status result;
         const Status scanned = store.scan(StateKey(family).view(), family_end(family),
                                           [&](std::string_view key, std::string_view value) {
@@ -348,6 +372,8 @@ Status SessionTable::load(const storage::StateStore& store, MessageStore& bodies
         timers.restore(session->takeover_at, TimerKind::Takeover, id);
         timers.restore(session->purge_at, TimerKind::QueuePurge, id);
         if (!session->durable) continue;
+        if (session->sleeping() && !mutated(RuleMutant::SleepTimerNotLoaded))
+            timers.restore(session->gateway()->sleep_until, TimerKind::Sleep, id);
         SessionQueue& queue = session->durable->queue;
         if (!queue.finish_restore())
             return corrupt_record("session", session_key(Family::Cursor, session->id).view());

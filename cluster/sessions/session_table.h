@@ -118,6 +118,7 @@ class SessionTable {
                                                 SubscriptionIndex& subscriptions);
     [[nodiscard]] static bool load_replay(Session& session, std::string_view filter,
                                           std::string_view value);
+    [[nodiscard]] static bool load_topic(Session& session, uint16_t id, std::string_view value);
 
     UserCounts* users_;
     SessionId next_id_{1};

@@ -40,10 +40,10 @@ void SubscriptionIndex::upsert(FilterEntry& entry, Session& session,
                                const Subscription& subscription) {
     const auto [at, fresh] = entry.subscribers.insert(Hit{&session, subscription});
     if (!fresh) {
-        --entry.per_qos[static_cast<std::size_t>(at->subscription.qos)];
+        --entry.per_qos[static_cast<std::size_t>(at->subscription.route_qos())];
         at->subscription = subscription;
     }
-    ++entry.per_qos[static_cast<std::size_t>(subscription.qos)];
+    ++entry.per_qos[static_cast<std::size_t>(subscription.route_qos())];
 }
 
 mqtt::QoS SubscriptionIndex::best_of(const FilterEntry& entry) {
@@ -81,7 +81,7 @@ OwedRoute SubscriptionIndex::remove(const Session& session, std::string_view fil
     auto& list = entry->subscribers;
     const auto at = list.find(session.id);
     if (at == list.end()) return entry->route;
-    --entry->per_qos[static_cast<std::size_t>(at->subscription.qos)];
+    --entry->per_qos[static_cast<std::size_t>(at->subscription.route_qos())];
     if (!mutated(RuleMutant::UnsubscribeIgnored)) list.erase(at);
     update({std::string(filter), SessionId()}, entry->route, !list.empty(), best_of(*entry), batch);
     return entry->route;

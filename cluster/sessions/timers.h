@@ -19,6 +19,7 @@ enum class TimerKind : uint8_t {
     Takeover = 2,    // a waiting Attach gives up
     QueuePurge = 3,  // of expired messages
     GroupPurge = 4,  // id is the number of a shared group, of the others a session
+    Sleep = 5,       // of an MQTT-SN client runs out
 };
 
 struct Timer {

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -51,13 +52,28 @@ struct HeldSubscription {
 // between nodes.
 inline constexpr std::size_t kHeldBytesMax = std::size_t{256} << 10U;
 
+// What an MQTT-SN client finds in its session.
+struct GatewayResult {
+    struct Topic {
+        uint16_t id = 0;
+        std::string name;
+        bool operator==(const Topic&) const = default;
+    };
+    std::vector<Topic> topics;  // by ID
+    uint32_t sleep_s = 0;       // of a session that was woken
+    std::string will;           // added by the leader: flat; empty: none
+};
+
+// Refuses a wake-up of a session that does not exist or does not sleep.
+inline constexpr mqtt::ReasonCode kNotSleeping = mqtt::ReasonCode::ClientIdentifierNotValid;
+
 struct AttachResult {
     // Success, NotAuthorized (identity), SessionTakenOver (a later Attach replaced this one while
     // it waited), ServerUnavailable (the holder did not let go in time), QuotaExceeded.
     mqtt::ReasonCode code = mqtt::ReasonCode::Success;
     bool session_present = false;
     bool durable = false;
-    bool replaced_will = false;  // one that waited for its delay was cancelled
+    bool replaced_will = false;  // one that waited for its delay was cancelled, or a sleep ended
     // Added by the leader, with Feature::PublishOrder: the outbox holds a will of this client.
     bool will_unfinished = false;
     ConnectionRef connection;
@@ -70,6 +86,7 @@ struct AttachResult {
     // To go on with: all, or the first kHeldBytesMax of them; see ReplayResult::then.
     std::vector<OwedReplay> replays;
     uint64_t dropped = 0;  // messages that limits dropped and that the client has not heard of
+    std::shared_ptr<GatewayResult> gateway{};  // answers Attach::gateway
 };
 
 struct RequestedSubscription {

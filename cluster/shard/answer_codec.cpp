@@ -17,6 +17,7 @@ constexpr uint8_t kWillUnfinished = 2;
 // Writing.
 
 constexpr uint8_t kDroppedFollows = 0x51;  // an optional last part of AttachResult
+constexpr uint8_t kGatewayFollows = 0x52;  // and one behind it
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -27,6 +28,17 @@ void write_position(RecordWriter& out, const PendingReplay& replay) {
     RecordWriter record(bytes);
     write_replay(record, replay);
     out.text(bytes);
+}
+
+void write_gateway_result(RecordWriter& out, const GatewayResult& gateway) {
+    out.u8(kGatewayFollows);
+    out.u32(gateway.sleep_s);
+    out.text(gateway.will);
+    out.u32(static_cast<uint32_t>(gateway.topics.size()));
+    for (const GatewayResult::Topic& topic : gateway.topics) {
+        out.u16(topic.id);
+        out.text(topic.name);
+    }
 }
 
 struct Writer {
@@ -57,6 +69,7 @@ struct Writer {
             out.u8(kDroppedFollows);
             out.u64(r.dropped);
         }
+        if (r.gateway) write_gateway_result(out, *r.gateway);
     }
     void operator()(const SubscribeResult& r) const {
         out.u32(static_cast<uint32_t>(r.filters.size()));
@@ -131,6 +144,18 @@ PendingReplay read_position(RecordReader& in) {
     return {};
 }
 
+std::shared_ptr<GatewayResult> read_gateway_result(RecordReader& in) {
+    if (!in.rest().starts_with(static_cast<char>(kGatewayFollows))) return nullptr;
+    (void)in.u8();
+    auto gateway = std::make_shared<GatewayResult>();
+    gateway->sleep_s = in.u32();
+    gateway->will = in.text();
+    const uint32_t count = read_count(in, 6);
+    for (uint32_t i = 0; i < count && !in.failed(); ++i)
+        gateway->topics.push_back({in.u16(), std::string(in.text())});
+    return gateway;
+}
+
 template <typename Result>
 Result read(RecordReader& in);
 
@@ -169,6 +194,7 @@ AttachResult read(RecordReader& in) {
         r.dropped = in.u64();
         if (r.dropped == 0) in.fail();
     }
+    r.gateway = read_gateway_result(in);
     return r;
 }
 

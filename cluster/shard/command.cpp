@@ -38,6 +38,8 @@ enum class Kind : uint8_t {
     TrimQueue = 23,
     Evict = 24,
     CapQueue = 25,
+    RegisterTopic = 26,
+    SetWill = 27,
 };
 
 template <typename Enum>
@@ -74,7 +76,8 @@ void write(RecordWriter& out, const Attach& body) {
     out.u8(static_cast<uint8_t>(body.protocol_version));
     out.u8(static_cast<uint8_t>((body.clean_start ? 1U : 0U) | (body.will ? 2U : 0U) |
                                 (body.no_new ? 4U : 0U) | (body.adopts ? 8U : 0U) |
-                                (body.given_up ? 16U : 0U) | (body.queue_limits ? 128U : 0U)));
+                                (body.given_up ? 16U : 0U) | (body.gateway ? 32U : 0U) |
+                                (body.queue_limits ? 128U : 0U)));
     out.u32(body.session_expiry_s);
     out.u16(body.receive_maximum);
     write_connection(out, body.connection);
@@ -83,6 +86,7 @@ void write(RecordWriter& out, const Attach& body) {
         out.text(body.will->message);
     }
     if (body.queue_limits) body.queue_limits->write(out);
+    if (body.gateway) body.gateway->write(out);
 }
 
 void write(RecordWriter& out, const Detached& body) {
@@ -92,6 +96,7 @@ void write(RecordWriter& out, const Detached& body) {
     out.u8(body.new_expiry_s ? 1 : 0);
     out.u32(body.new_expiry_s.value_or(0));
     out.id(body.highest_written);
+    if (body.how == DetachHow::Asleep) out.u32(body.sleep_s);
 }
 
 void write(RecordWriter& out, const Subscribe& body) {
@@ -120,12 +125,17 @@ void write(RecordWriter& out, const Unsubscribe& body) {
 
 void write(RecordWriter& out, const Enqueue& body) {
     out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.only ? 2U : 0U) |
-                                (body.promoted ? 4U : 0U)));
+                                (body.promoted ? 4U : 0U) | (body.sleepers.empty() ? 0U : 8U)));
     if (body.source) body.source->write(out);
     if (body.only) {
         out.text(body.only->filter);
         out.u32(static_cast<uint32_t>(body.only->sessions.size()));
         for (const SessionId session : body.only->sessions)
+            out.id(session);
+    }
+    if (!body.sleepers.empty()) {
+        out.u32(static_cast<uint32_t>(body.sleepers.size()));
+        for (const SessionId session : body.sleepers)
             out.id(session);
     }
     out.text(body.message);
@@ -244,6 +254,19 @@ void write(RecordWriter& out, const CapQueue& body) {
     out.u8(static_cast<uint8_t>(body.budget));
 }
 
+void write(RecordWriter& out, const RegisterTopic& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.u16(body.id);
+    out.text(body.name);
+}
+
+void write(RecordWriter& out, const SetWill& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.text(body.message);
+}
+
 void write(RecordWriter& out, const GroupPick& body) {
     out.text(body.group);
     out.id(body.number);
@@ -275,7 +298,7 @@ Attach read_attach(RecordReader& in) {
     body.protocol_version = read_enum<mqtt::ProtocolVersion>(in, 5);
     if (static_cast<uint8_t>(body.protocol_version) < 3) in.fail();
     const uint8_t flags = in.u8();
-    if ((flags & 127U) > 31) in.fail();
+    if ((flags & 64U) != 0) in.fail();
     body.clean_start = (flags & 1U) != 0;
     body.no_new = (flags & 4U) != 0;
     body.adopts = (flags & 8U) != 0;
@@ -291,6 +314,7 @@ Attach read_attach(RecordReader& in) {
         body.will = will;
     }
     if ((flags & 128U) != 0) body.queue_limits = QueueLimits::read(in);
+    if ((flags & 32U) != 0) body.gateway = GatewayRequest::read(in);
     return body;
 }
 
@@ -298,11 +322,12 @@ Detached read_detached(RecordReader& in) {
     Detached body;
     body.session = in.id<SessionId>();
     body.epoch = in.id<Epoch>();
-    body.how = read_enum<DetachHow>(in, static_cast<uint8_t>(DetachHow::Refused));
+    body.how = read_enum<DetachHow>(in, static_cast<uint8_t>(DetachHow::Asleep));
     const bool has_expiry = read_flag(in);
     const uint32_t expiry = in.u32();
     if (has_expiry) body.new_expiry_s = expiry;
     body.highest_written = in.id<MessageNumber>();
+    if (body.how == DetachHow::Asleep) body.sleep_s = in.u32();
     return body;
 }
 
@@ -343,8 +368,8 @@ Unsubscribe read_unsubscribe(RecordReader& in) {
 Enqueue read_enqueue(RecordReader& in) {
     Enqueue body;
     const uint8_t flags = in.u8();
-    if (flags > 4) in.fail();
-    body.promoted = flags == 4;
+    if (flags > 4 && flags != 12) in.fail();
+    body.promoted = (flags & 4U) != 0;
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
     if ((flags & 2U) != 0) {
         Restriction only;
@@ -355,6 +380,15 @@ Enqueue read_enqueue(RecordReader& in) {
             only.sessions.push_back(in.id<SessionId>());
         }
         body.only = std::move(only);
+    }
+    if ((flags & 8U) != 0) {
+        const uint32_t count = read_count(in, 8);
+        if (count == 0) in.fail();
+        body.sleepers.reserve(count);
+        for (uint32_t i = 0; i < count && !in.failed(); ++i) {
+            body.sleepers.push_back(in.id<SessionId>());
+            if (i > 0 && body.sleepers[i] <= body.sleepers[i - 1]) in.fail();
+        }
     }
     body.message = in.text();
     return body;
@@ -562,6 +596,10 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return Evict{in.id<SessionId>(), in.id<Epoch>(), read_budget(in)};
         case Kind::CapQueue:
             return CapQueue{in.id<SessionId>(), in.text(), in.u32(), read_budget(in)};
+        case Kind::RegisterTopic:
+            return RegisterTopic{in.id<SessionId>(), in.id<Epoch>(), in.u16(), in.text()};
+        case Kind::SetWill:
+            return SetWill{in.id<SessionId>(), in.id<Epoch>(), in.text()};
     }
     in.fail();
     return Void{};
@@ -643,11 +681,12 @@ std::optional<DeferrableAck> deferrable_ack(std::string_view in) {
 
 const char* command_name(const CommandBody& body) {
     static constexpr const char* kNames[] = {
-        "attach",        "detached",    "subscribe",  "unsubscribe",   "enqueue",
-        "enqueue-group", "ack",         "outbox-put", "release",       "retain",
-        "outbox-done",   "route",       "made",       "node-down",     "tick",
-        "void",          "end-session", "group-pick", "outbox-return", "replay",
-        "purge-queue",   "set-limits",  "trim-queue", "evict",         "cap-queue"};
+        "attach",         "detached",    "subscribe",  "unsubscribe",   "enqueue",
+        "enqueue-group",  "ack",         "outbox-put", "release",       "retain",
+        "outbox-done",    "route",       "made",       "node-down",     "tick",
+        "void",           "end-session", "group-pick", "outbox-return", "replay",
+        "purge-queue",    "set-limits",  "trim-queue", "evict",         "cap-queue",
+        "register-topic", "set-will"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/sessions/gateway_request.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/shard_limits.h"
 #include "cluster/topics/destination.h"
@@ -87,6 +88,7 @@ struct Attach {
     std::optional<WillRequest> will;
     ConnectionRef connection;
     std::optional<QueueLimits> queue_limits{};  // by a rule, with Feature::FlowControl
+    std::optional<GatewayRequest> gateway{};    // of an MQTT-SN client
 };
 
 enum class DetachHow : uint8_t {
@@ -96,6 +98,7 @@ enum class DetachHow : uint8_t {
     TakenOver = 3,  // let go for another connection
     Kicked = 4,     // closed by an administrator
     Refused = 5,    // before CONNACK: a will that its Attach cancelled stands again
+    Asleep = 6,     // an MQTT-SN client sleeps. Needs Feature::SleepingClients
 };
 
 struct Detached {
@@ -104,6 +107,7 @@ struct Detached {
     DetachHow how = DetachHow::Lost;
     std::optional<uint32_t> new_expiry_s;  // from DISCONNECT
     MessageNumber highest_written;         // 0: nothing was written on this connection
+    uint32_t sleep_s = 0;                  // of Asleep
 };
 
 struct SubscriptionRequest {
@@ -143,6 +147,10 @@ struct Enqueue {
     // Proposed by the leader for a message that it has delivered live: it reaches only the sessions
     // that queue it (QueueLimits::queue_qos0), at QoS 1. Needs Feature::Connectors.
     bool promoted = false;
+    // With `promoted`, ascending: these sessions queue it too, at the QoS of the delivery. The
+    // leader names them, since one may fall asleep or connect before the command is applied.
+    // Needs Feature::SleepingClients.
+    std::vector<SessionId> sleepers{};
 };
 
 struct EnqueueGroup {
@@ -329,10 +337,27 @@ struct CapQueue {
     QueueBudget budget = QueueBudget::Disk;
 };
 
-using CommandBody = std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup,
-                                 Ack, OutboxPut, Release, Retain, OutboxDone, Route, Made, NodeDown,
-                                 Tick, Void, EndSession, GroupPick, OutboxReturn, Replay,
-                                 PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue>;
+// The next two need Feature::SleepingClients, and a session that an MQTT-SN client has attached.
+
+// LimitExceeded: the ID names another topic, or the table has GatewayState::kTopicBytesMax.
+struct RegisterTopic {
+    SessionId session;
+    Epoch epoch;
+    uint16_t id = 0;
+    std::string_view name;
+};
+
+struct SetWill {
+    SessionId session;
+    Epoch epoch;
+    std::string_view message;  // flat; empty: deletes the will
+};
+
+using CommandBody =
+    std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
+                 Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
+                 GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
+                 RegisterTopic, SetWill>;
 
 struct Command {
     CommandHeader header;

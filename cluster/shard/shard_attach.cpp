@@ -15,11 +15,24 @@ namespace quorate::cluster {
 Session* ShardState::Impl::bring_up_to_now(Session* session) {
     if (session == nullptr || session->attached()) return session;
     const auto due = [this](ClusterTime at) { return at.value() != 0 && at <= now_; };
+    if (session->sleeping() && due(session->gateway()->sleep_until)) session = end_sleep(*session);
+    if (session == nullptr) return nullptr;
     if (due(session->will_due_at)) publish_will(*session);
     if (!due(session->expires_at)) return session;
     ++counters_.sessions_expired;
     end_session(*session, SessionEndCause::Expired);
     return nullptr;
+}
+
+Will ShardState::Impl::add_will(const WillRequest& request, const mqtt::MessageView& will) {
+    Will kept;
+    kept.body = bodies_.add(request.message, *batch_);
+    kept.bytes = static_cast<uint32_t>(request.message.size());
+    kept.delay_s = request.delay_s;
+    kept.target = shard_of_topic(will.topic, identity_.layout);
+    kept.expiry_s = will.message_expiry_s;
+    kept.qos = static_cast<uint8_t>(will.qos);
+    return kept;
 }
 
 WaitingAttach ShardState::Impl::request_of(const Attach& body, const mqtt::MessageView* will) {
@@ -35,15 +48,8 @@ WaitingAttach ShardState::Impl::request_of(const Attach& body, const mqtt::Messa
     asked.receive_maximum = body.receive_maximum;
     asked.connection = body.connection;
     asked.queue_limits = body.queue_limits;
-    if (will == nullptr) return asked;
-    Will kept;
-    kept.body = bodies_.add(body.will->message, *batch_);
-    kept.bytes = static_cast<uint32_t>(body.will->message.size());
-    kept.delay_s = body.will->delay_s;
-    kept.target = shard_of_topic(will->topic, identity_.layout);
-    kept.expiry_s = will->message_expiry_s;
-    kept.qos = static_cast<uint8_t>(will->qos);
-    asked.will = kept;
+    asked.gateway = body.gateway;
+    if (will != nullptr) asked.will = add_will(*body.will, *will);
     return asked;
 }
 
@@ -51,7 +57,9 @@ void ShardState::Impl::on(const Attach& body) {
     std::optional<mqtt::MessageView> will;
     if (body.will) will = decode(body.will->message);
     const bool numbered = header_->lane.lane_class != LaneClass::Leader;
-    if (body.client_id.empty() || (body.will && !will) || !numbered) {
+    const bool wakes = body.gateway && body.gateway->wake;
+    if (body.client_id.empty() || (body.will && !will) || !numbered ||
+        (wakes && (body.will || body.clean_start))) {
         answer(AnswerCode::Malformed);
         return;
     }
@@ -66,11 +74,11 @@ void ShardState::Impl::on(const Attach& body) {
     // What nobody in particular made belongs to the first who proves to be somebody, or a broker
     // that gets users would lose it; not while its maker may come back as nobody.
     const bool nobodys = session != nullptr && session->identity.empty();
-    if (nobodys && body.adopts && !body.identity.empty()) {
+    if (nobodys && body.adopts && !wakes && !body.identity.empty()) {
         sessions_.give(*session, body.identity);
     }
     const bool stranger = session != nullptr && session->identity != body.identity;
-    if (stranger || (session == nullptr && body.no_new)) {
+    if (stranger || (session == nullptr && body.no_new && !wakes)) {
         AttachResult refused;
         refused.code = stranger ? mqtt::ReasonCode::NotAuthorized : mqtt::ReasonCode::QuotaExceeded;
         refused.connection = body.connection;
@@ -78,6 +86,7 @@ void ShardState::Impl::on(const Attach& body) {
         return;
     }
     WaitingAttach asked = request_of(body, will ? &*will : nullptr);
+    if (wakes && !may_wake(session)) return wake(session, asked);
     if (session != nullptr && session->attached() && mutated(RuleMutant::AttachAtOnce)) {
         detach(*session, DetachHow::TakenOver, std::nullopt, std::nullopt);
         session = sessions_.find(body.client_id);
@@ -112,14 +121,15 @@ void ShardState::Impl::drop_waiting(Session& session, mqtt::ReasonCode code) {
 
 void ShardState::Impl::complete_attach(Session* session, const std::string& client_id,
                                        const std::string& identity, const WaitingAttach& asked) {
+    if (asked.wakes()) return wake(session, asked);
     if (session != nullptr && asked.clean_start) {
+        if (session->sleeping() && session->will) remove_will(*session);
         end_session(*session, SessionEndCause::CleanStart);
         session = nullptr;
     }
     AttachResult result;
     result.connection = asked.connection;
     result.session_present = session != nullptr;
-    bool earlier_will = false;
     if (session == nullptr && sessions_.size() >= options_.sessions_max) {
         if (asked.will) bodies_.release(asked.will->body);
         result.code = mqtt::ReasonCode::QuotaExceeded;
@@ -130,28 +140,37 @@ void ShardState::Impl::complete_attach(Session* session, const std::string& clie
     if (session == nullptr) {
         session = &sessions_.create(client_id, identity, asked.expiry_s > 0);
         ++counters_.sessions_created;
-    } else if (session->will) {
+    }
+    const bool slept = session->sleeping();
+    const std::optional<Will> will = connect_gateway(*session, asked);
+    const bool earlier_will = session->will && !will;
+    result.replaced_will = session->will || slept;
+    if (session->will) {
         // Resumed within the delay [MQTT-3.1.3-9].
-        ++counters_.wills_cancelled;
-        result.replaced_will = true;
-        earlier_will = !asked.will;
+        if (!slept) ++counters_.wills_cancelled;
         earlier_will ? disarm_will(*session) : remove_will(*session);
     }
     timers_.set(session->expires_at, ClusterTime(), TimerKind::Expiry, session->id.value());
-    ++session->epoch;
     session->version = asked.version;
     session->expiry_s = asked.expiry_s;
-    if (!earlier_will) set_will(*session, asked.will);
-    sessions_.attach(*session, {asked.connection, asked.token, result.session_present,
-                                asked.receive_maximum, result.replaced_will, earlier_will});
-    if (session->durable) {
-        SessionQueue& queue = session->durable->queue;
-        purge_queue(*session, queue.span());
-        attach_queue(*session, asked);
-        if (queue.messages() > 0) actions_->new_messages.push_back(session->id);
-        if (!session->durable->shares.empty()) actions_->presence.push_back(session->id);
+    if (!earlier_will) set_will(*session, will);
+    finish_attach(*session, asked, result, earlier_will);
+}
+
+void ShardState::Impl::finish_attach(Session& session, const WaitingAttach& asked,
+                                     AttachResult& result, bool earlier_will) {
+    ++session.epoch;
+    sessions_.attach(session, {asked.connection, asked.token, result.session_present,
+                               asked.receive_maximum, result.replaced_will, earlier_will});
+    if (session.durable) {
+        SessionQueue& queue = session.durable->queue;
+        purge_queue(session, queue.span());
+        attach_queue(session, asked);
+        if (queue.messages() > 0) actions_->new_messages.push_back(session.id);
+        if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
     }
-    describe(*session, result);
+    describe(session, result);
+    if (asked.gateway) describe_gateway(session, result);
     answer_attach(asked, AnswerCode::Applied, result);
 }
 
@@ -168,7 +187,10 @@ void ShardState::Impl::on(const Detached& body) {
                                                               : counters_.taken_remote);
     }
     const uint64_t ended = actions_->ended.size();
-    detach(*session, body.how, body.new_expiry_s, body.highest_written);
+    DetachHow how = body.how;
+    if (how == DetachHow::Asleep && session->gateway() == nullptr) how = DetachHow::Normal;
+    if (how == DetachHow::Asleep) session->gateway()->sleep_s = body.sleep_s;
+    detach(*session, how, body.new_expiry_s, body.highest_written);
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
 }
 
@@ -177,7 +199,9 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     if (new_expiry_s && session.durable) session.expiry_s = *new_expiry_s;
     const bool cancelled = session.attachment->earlier_will && how != DetachHow::Refused;
     sessions_.detach(session);
-    if (session.durable && how == DetachHow::Normal) session.durable->flow.confirm_report();
+    const bool sleeps = sleeps_after(session, how);
+    if (session.durable && (how == DetachHow::Normal || how == DetachHow::Asleep))
+        session.durable->flow.confirm_report();
     if (session.durable) detach_queue(session, highest_written);
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
     const auto waiting = std::move(session.waiting);
@@ -185,14 +209,18 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     const std::string client_id = session.client_id;
     const std::string identity = session.identity;
     Session* left = &session;
-    const bool stays = !session.end_on_detach && session.durable && session.expiry_s != 0;
+    const bool transient = session.gateway() != nullptr && session.gateway()->transient;
+    const bool lasts = sleeps || (session.durable && session.expiry_s != 0 && !transient);
+    const bool stays = !session.end_on_detach && lasts;
     if (!stays) count_offline(session, true);  // end_session() takes it out again
     if (session.end_on_detach) {
         end_session(session, SessionEndCause::Administrator);
         left = nullptr;
-    } else if (!session.durable || session.expiry_s == 0) {
+    } else if (!lasts) {
         end_session(session, SessionEndCause::Disconnected);
         left = nullptr;
+    } else if (sleeps) {
+        fall_asleep(session);
     } else {
         go_away(session);
     }
@@ -232,6 +260,10 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
     if (session.waiting) drop_waiting(session, mqtt::ReasonCode::ServerUnavailable);
     timers_.set(session.expires_at, ClusterTime(), TimerKind::Expiry, id);
     timers_.set(session.purge_at, ClusterTime(), TimerKind::QueuePurge, id);
+    if (session.gateway() != nullptr) {
+        set_sleep_timer(session, ClusterTime());
+        store_will(session, std::nullopt);
+    }
     if (session.durable) {
         DurableState& durable = *session.durable;
         return_shared(session, 0);
@@ -415,6 +447,9 @@ void ShardState::Impl::run_timer(const Timer& timer) {
             return;
         case TimerKind::QueuePurge:
             purge_queue(session, options_.flow_control ? TrimQueue::kStep : kPurgeStep);
+            return;
+        case TimerKind::Sleep:
+            end_sleep(session);
             return;
         case TimerKind::GroupPurge:
             return;

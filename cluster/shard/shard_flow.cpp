@@ -70,7 +70,6 @@ QueueStatus ShardState::Impl::status_of(const Session& session) const {
     status.messages = durable.queue.messages();
     status.bytes = durable.queue.bytes();
     status.slots = durable.queue.span();
-    status.acknowledged = durable.acknowledged;
     status.shared = durable.queue.shared();
     status.first_unacked = durable.queue.first_unacked();
     status.next = durable.queue.next();
@@ -79,6 +78,7 @@ QueueStatus ShardState::Impl::status_of(const Session& session) const {
     status.capped = durable.flow.cap != 0;
     status.is_long = is_long(session, status.limits);
     if (!session.attachment) return status;
+    status.acknowledged = session.attachment->acknowledged;
     status.connection = session.attachment->connection;
     status.receive_maximum = session.attachment->receive_maximum;
     status.window_end = durable.queue.window_end();
@@ -212,7 +212,7 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
     DurableState& durable = *session.durable;
     SessionFlow& flow = durable.flow;
     if (options_.flow_control) {
-        flow.limits = asked.queue_limits;
+        if (!asked.wakes()) flow.limits = asked.queue_limits;
         // The returning client needs the headroom above its limit, or it would be evicted again.
         trim_evicted(session, UINT64_MAX);
         flow.evicted = false;
@@ -221,7 +221,6 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
         flow.reported = flow.dropped - flow.confirmed;
         durable.queue.count_messages();
     }
-    durable.acknowledged = 0;
     durable.queue.attach(asked.receive_maximum);
     connected_messages_ += durable.queue.messages();
     connected_bytes_ += durable.queue.bytes();

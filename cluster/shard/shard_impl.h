@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -86,9 +87,12 @@ class ShardState::Impl {
         Session* session = nullptr;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         bool retain = false;
+        bool queues_qos0 = false;
         uint16_t share = 0;
         std::size_t first_id = 0;
         std::size_t id_count = 0;
+
+        [[nodiscard]] bool queued() const { return qos != mqtt::QoS::AtMostOnce || queues_qos0; }
     };
     // What the copies of one Enqueue have in common.
     struct Incoming {
@@ -96,6 +100,7 @@ class ShardState::Impl {
         mqtt::MessageView view;
         ClusterTime expires_at;
         bool promoted = false;  // see Enqueue
+        std::span<const SessionId> sleepers{};
     };
 
     // In shard_state.cpp: answering.
@@ -107,6 +112,7 @@ class ShardState::Impl {
     [[nodiscard]] Session* attached_session(SessionId id, Epoch epoch);
     void duplicate(const CommandBody& body);
     void duplicate_attach(const Attach& body);
+    [[nodiscard]] ReplayResult duplicate_replay(const Replay& body) const;
     // The session as its connection has to know it.
     static void describe(const Session& session, AttachResult& result);
     // The first replay behind `filter` that an earlier connection had asked for.
@@ -145,14 +151,20 @@ class ShardState::Impl {
     void on(const TrimQueue& body);
     void on(const Evict& body);
     void on(const CapQueue& body);
+    void on(const RegisterTopic& body);
+    void on(const SetWill& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
+    // Stores its body with one reference.
+    [[nodiscard]] Will add_will(const WillRequest& request, const mqtt::MessageView& will);
     [[nodiscard]] WaitingAttach request_of(const Attach& body, const mqtt::MessageView* will);
     void wait_for_holder(Session& session, WaitingAttach asked);
     void drop_waiting(Session& session, mqtt::ReasonCode code);
     void complete_attach(Session* session, const std::string& client_id,
                          const std::string& identity, const WaitingAttach& asked);
+    void finish_attach(Session& session, const WaitingAttach& asked, AttachResult& result,
+                       bool earlier_will);
     void detach(Session& session, DetachHow how, std::optional<uint32_t> new_expiry_s,
                 std::optional<MessageNumber> highest_written);
     void go_away(Session& session);
@@ -164,6 +176,24 @@ class ShardState::Impl {
     [[nodiscard]] uint32_t node_down_topics(Incarnation incarnation, uint32_t budget);
     [[nodiscard]] uint32_t node_down_groups(Incarnation incarnation, uint32_t budget);
     void run_timer(const Timer& timer);
+
+    // In shard_gateway.cpp.
+    [[nodiscard]] static bool may_wake(const Session* session);
+    void wake(Session* session, const WaitingAttach& asked);
+    // Applies a CONNECT to the gateway state, if any. Returns the will to be put in force, with a
+    // body reference.
+    [[nodiscard]] std::optional<Will> connect_gateway(Session& session, const WaitingAttach& asked);
+    void store_will(Session& session, const std::optional<Will>& will);
+    static void describe_gateway(const Session& session, AttachResult& result);
+    // Sets and returns whether the session sleeps when its connection ends in this way.
+    [[nodiscard]] static bool sleeps_after(Session& session, DetachHow how);
+    void set_sleep_timer(Session& session, ClusterTime at);
+    void fall_asleep(Session& session);
+    // The sleep has run out. Null: so has the session.
+    Session* end_sleep(Session& session);
+    // As attached_session(), for one with a gateway state.
+    [[nodiscard]] Session* gateway_session(SessionId id, Epoch epoch);
+    void duplicate_register(const RegisterTopic& body);
 
     // In shard_subscribe.cpp.
     [[nodiscard]] RequestedSubscription subscribe(Session& session,

@@ -50,7 +50,8 @@ void ShardState::Impl::on(const Enqueue& body) {
     EnqueueResult repeat;
     repeat.repeat = true;
     if (!take_from_outbox(body.source, repeat)) return;
-    const Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted};
+    const Incoming incoming{body.message, *view, expiry_of(view->message_expiry_s), body.promoted,
+                            body.sleepers};
     EnqueueResult result;
     deliveries_.clear();
     ids_.clear();
@@ -105,7 +106,12 @@ void ShardState::Impl::match_session(const Incoming& incoming, std::size_t from,
     }
     delivery.id_count = ids_.size() - delivery.first_id;
     const bool promotes = flow.promotes(delivery.qos);
-    if (incoming.promoted && !promotes && !mutated(RuleMutant::PromotedForAll)) return;
+    const bool named = incoming.promoted && !mutated(RuleMutant::PromotedByState);
+    delivery.queues_qos0 = named
+                               ? std::ranges::binary_search(incoming.sleepers, delivery.session->id)
+                               : delivery.session->queues_qos0();
+    const bool passed_over = incoming.promoted && !promotes && !delivery.queues_qos0;
+    if (passed_over && !mutated(RuleMutant::PromotedForAll)) return;
     delivery.qos = std::min(delivery.qos, incoming.view.qos);
     if (promotes) delivery.qos = std::max(delivery.qos, mqtt::QoS::AtLeastOnce);
     delivery.retain = delivery.retain && incoming.view.retain;
@@ -143,6 +149,7 @@ void ShardState::Impl::restrict_to(const Incoming& incoming, const Restriction& 
         delivery.session = session;
         delivery.qos = std::min(subscription->qos, incoming.view.qos);
         delivery.retain = subscription->retain_as_published && incoming.view.retain;
+        delivery.queues_qos0 = session->queues_qos0();
         delivery.share = subscription->share;
         delivery.first_id = ids_.size();
         if (subscription->id != 0) ids_.push_back(subscription->id);
@@ -155,7 +162,7 @@ void ShardState::Impl::deliver(const Incoming& incoming, EnqueueResult& result) 
     std::size_t queued = 0;
     bool shared = false;
     for (const Delivery& delivery : deliveries_) {
-        const bool kept = delivery.qos != mqtt::QoS::AtMostOnce;
+        const bool kept = delivery.queued();
         queued += kept ? 1 : 0;
         shared = shared || delivery.share != 0;
         if (!kept) live_copy(incoming, delivery, result);
@@ -164,7 +171,7 @@ void ShardState::Impl::deliver(const Incoming& incoming, EnqueueResult& result) 
     // A copy that may have to go back to its group needs a body of its own: apply reads nothing.
     const BodyId body = queued > 1 || shared ? bodies_.add(incoming.flat, *batch_) : BodyId();
     for (const Delivery& delivery : deliveries_) {
-        if (delivery.qos != mqtt::QoS::AtMostOnce) push(incoming, delivery, body, result);
+        if (delivery.queued()) push(incoming, delivery, body, result);
     }
     if (body.value() != 0) bodies_.release(body);
 }
@@ -230,6 +237,8 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     batch_->put_new(StateKey(Family::Entry).u64(session.id.value()).u64(number.value()).view(),
                     record);
     ++queued_messages_;
+    if (delivery.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
+        ++session.gateway()->queued_qos0;
     ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;
     if (body.value() == 0) inline_bytes_ += bytes;
@@ -252,6 +261,8 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {
     QueuedMessage entry = session.durable->queue.settle(number);
     --queued_messages_;
+    if (entry.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
+        --session.gateway()->queued_qos0;
     ages_.remove(entry.queued_at_s);
     queued_bytes_ -= entry.bytes;
     if (entry.body.value() == 0) inline_bytes_ -= entry.bytes;
@@ -324,7 +335,7 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
     settle(session, item.number);
     if (item.kind == AckKind::Puback || item.kind == AckKind::Pubcomp)
         session.durable->flow.confirm_report();
-    ++session.durable->acknowledged;
+    ++session.attachment->acknowledged;
     ++actions_->acknowledged;
     return true;
 }
@@ -383,7 +394,8 @@ void ShardState::Impl::return_shared(Session& session, uint16_t share) {
     durable.queue.for_each(MessageNumber(), [&](MessageNumber number, const QueuedMessage& entry) {
         const bool wanted = entry.share != 0 && (share == 0 || entry.share == share);
         const bool begun = entry.qos == mqtt::QoS::ExactlyOnce && number <= sent;
-        if (wanted && !begun) back.emplace_back(number, entry.share);
+        if (wanted && !begun && entry.qos != mqtt::QoS::AtMostOnce)
+            back.emplace_back(number, entry.share);
         return true;
     });
     for (const auto& [number, from] : back) {

@@ -70,6 +70,8 @@ SessionView view_of(const Session& session, const State& state) {
         session.will != nullptr && !(session.attachment && session.attachment->earlier_will);
     view.must_let_go = session.waiting != nullptr || session.end_on_detach;
     if (session.expires_at.value() != 0) view.expires_at = session.expires_at;
+    if (session.sleeping() && !session.attached())
+        view.sleep_until = session.gateway()->sleep_until;
     if (session.attachment) {
         view.connection = session.attachment->connection;
         view.receive_maximum = session.attachment->receive_maximum;
@@ -272,6 +274,8 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
         match.away = !session->attached();
         match.promotes =
             flow.promotes(match.qos) && !(match.away && mutated(RuleMutant::PromotedOnlyAttached));
+        match.sleeper = session->queues_qos0();
+        match.promotes = match.promotes || match.sleeper;
         if (match.away && !match.promotes && !impl_->options_.queue_qos0) continue;
         match.session = session->id;
         match.epoch = session->epoch;

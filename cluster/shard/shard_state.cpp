@@ -138,6 +138,11 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
     if (const auto* subscribe = std::get_if<Subscribe>(&body)) {
         return duplicate_subscribe(*subscribe);
     }
+    if (const auto* topic = std::get_if<RegisterTopic>(&body)) return duplicate_register(*topic);
+    if (const auto* will = std::get_if<SetWill>(&body)) {
+        if (gateway_session(will->session, will->epoch) != nullptr) answer(AnswerCode::Duplicate);
+        return;
+    }
     // A refusal in the place of what was applied meanwhile: what that was, and so what it is
     // answered, only the command itself can say, when it is sent again.
     if (const auto* empty = std::get_if<Void>(&body); empty != nullptr && empty->refused) return;
@@ -179,16 +184,7 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
         again.repeat = true;
         result = again;
     } else if (const auto* replay = std::get_if<Replay>(&body)) {
-        ReplayResult again;
-        const Session* session = sessions_.find(replay->session);
-        if (session != nullptr && session->durable) {
-            const auto left = session->durable->replays.find(replay->filter);
-            const bool same =
-                left != session->durable->replays.end() && left->second.id == replay->id;
-            if (same) again.left = left->second;
-            if (!same) again.then = owed_after(*session, replay->filter);
-        }
-        result = std::move(again);
+        result = duplicate_replay(*replay);
     } else if (std::holds_alternative<Retain>(body)) {
         result = RetainResult{};
     } else if (const auto* route = std::get_if<Route>(&body)) {
@@ -201,6 +197,17 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
         result = again;
     }
     answer(AnswerCode::Duplicate, std::move(result));
+}
+
+ReplayResult ShardState::Impl::duplicate_replay(const Replay& body) const {
+    ReplayResult again;
+    const Session* session = sessions_.find(body.session);
+    if (session == nullptr || !session->durable) return again;
+    const auto left = session->durable->replays.find(body.filter);
+    const bool same = left != session->durable->replays.end() && left->second.id == body.id;
+    if (same) again.left = left->second;
+    if (!same) again.then = owed_after(*session, body.filter);
+    return again;
 }
 
 void ShardState::Impl::duplicate_attach(const Attach& body) {
@@ -223,6 +230,9 @@ void ShardState::Impl::duplicate_attach(const Attach& body) {
         result.session_present = session->attachment->session_present;
         result.replaced_will = session->attachment->replaced_will;
         describe(*session, result);
+        if (body.gateway) describe_gateway(*session, result);
+    } else if (body.gateway && body.gateway->wake && !may_wake(session)) {
+        result.code = kNotSleeping;
     }
     answer(AnswerCode::Duplicate, result);
 }

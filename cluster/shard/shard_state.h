@@ -183,6 +183,7 @@ struct SessionView {
     bool evicted = false;                        // since its last CONNECT
     std::optional<ClusterTime> offline_since;    // none: connected, or not known
     std::optional<uint32_t> oldest_queued_at_s;  // cluster time; none: the queue is empty
+    std::optional<ClusterTime> sleep_until;      // of an MQTT-SN client that is asleep
 };
 
 struct SubscriptionView {
@@ -202,6 +203,7 @@ struct MatchedSession {
     SessionId session;
     bool away = false;      // with either queue_qos0 only; then without a connection
     bool promotes = false;  // it takes the message from an Enqueue::promoted, not live
+    bool sleeper = false;   // the same, as one of Enqueue::sleepers
     Epoch epoch;
     ConnectionRef connection;
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;  // best granted
@@ -307,6 +309,8 @@ class ShardState {
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.
     [[nodiscard]] std::vector<SessionView> sessions(SessionId after, uint32_t max) const;
+    // The flat will that an MQTT-SN client's CONNECT puts in force; empty: none. Reads the store.
+    [[nodiscard]] Result<std::string> stored_will(SessionId session) const;
     // Nothing for a session without a queue.
     [[nodiscard]] std::optional<QueueStatus> queue_status(SessionId session) const;
     // Every queue that has messages, in no order.

@@ -122,6 +122,7 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
         if (mqtt::is_failure(result.code)) return result;
         subscription.share = take_share_number(durable, request.filter);
     } else {
+        subscription.may_sleep = durable.gateway != nullptr;
         const RouteSerial before = subscriptions_.last_serial();
         const OwedRoute& route = subscriptions_.add(session, request.filter, subscription, *batch_);
         result.code = static_cast<mqtt::ReasonCode>(request.qos);
@@ -290,13 +291,14 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         if (flow.promotes(subscription.qos))
             delivery.qos = std::max(delivery.qos, mqtt::QoS::AtLeastOnce);
         delivery.retain = true;
+        delivery.queues_qos0 = session.queues_qos0();
         delivery.id_count = ids_.size();
         // Of an empty queue the first message may have all.
         const bool fits = queue.messages() == 0 ||
                           (replay_room(session) > 0 &&
                            queue.bytes() + flat.size() <= replay_share(session).bytes_max);
         const bool taken = flow.takes(view->topic);
-        if (taken && delivery.qos != mqtt::QoS::AtMostOnce && !fits) return false;
+        if (taken && delivery.queued() && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
         deliveries_.assign(own || !taken ? 0 : 1, delivery);
         EnqueueResult counted;

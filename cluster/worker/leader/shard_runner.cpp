@@ -312,6 +312,11 @@ void ShardRunner::send_answers() {
         if (auto* attach = std::get_if<AttachResult>(&answer.result)) {
             attach->will_unfinished = state_->will_unfinished(attach->session) &&
                                       services_.mode().has(Feature::PublishOrder);
+            if (attach->gateway) {
+                Result<std::string> will = state_->stored_will(attach->session);
+                if (!will.ok()) return damaged(will.error());
+                attach->gateway->will = std::move(*will);
+            }
         }
         const auto waiting = waiting_.find(at);
         if (waiting != waiting_.end()) {
@@ -514,18 +519,13 @@ void ShardRunner::want(const Want& want) {
 void ShardRunner::publish_live(const mqtt::MessageView& message) {
     schedule_work();
     if (!leading()) return;
-    SharedBytes flat;              // made for the first session that is away
-    std::optional<bool> promoted;  // one command serves all sessions that queue it
+    SharedBytes flat;                 // made for the first session that is away
+    std::vector<SessionId> promoted;  // one command serves all sessions that queue it
+    std::vector<SessionId> sleepers;  // of those
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
     state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
-        if (match.promotes) {
-            if (!promoted) promoted = promote(message);
-            if (*promoted) return;
-            ++counted_.offline_qos0;
-            const LimitAction drop{
-                LimitAction::Kind::Dropped, QueueLimit::Promotion, match.session, {}, 1};
-            return supervisor_.note(*state_, drop, group_->time());
-        }
+        if (match.sleeper) sleepers.push_back(match.session);
+        if (match.promotes) return promoted.push_back(match.session);
         if (match.away || kept_qos0_.holds(match.session)) {
             if (flat.empty()) {
                 std::string bytes;
@@ -548,18 +548,29 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
         delivery.subscription_ids = match.subscription_ids;
         services_.outbound().at(match.connection).deliveries.add(delivery);
     });
+    if (!promoted.empty()) promote(message, promoted, std::move(sleepers));
 }
 
-bool ShardRunner::promote(const mqtt::MessageView& message) {
-    const auto token = promotions_.take(mqtt::encoded_message_size(message));
-    if (!token) return false;
+void ShardRunner::promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
+                          std::vector<SessionId> sleepers) {
+    const auto token =
+        promotions_.take(mqtt::encoded_message_size(message) + sleepers.size() * sizeof(SessionId));
+    if (!token) {
+        counted_.offline_qos0 += sessions.size();
+        for (const SessionId session : sessions) {
+            const LimitAction drop{
+                LimitAction::Kind::Dropped, QueueLimit::Promotion, session, {}, 1};
+            supervisor_.note(*state_, drop, group_->time());
+        }
+        return;
+    }
     std::string flat;
     mqtt::encode_message(flat, message);
     Enqueue command;
     command.message = flat;
     command.promoted = true;
+    command.sleepers = std::move(sleepers);
     propose_own(command, *token);
-    return true;
 }
 
 void ShardRunner::publish_group(const GroupPublish& publish) {

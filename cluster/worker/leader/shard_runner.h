@@ -145,7 +145,8 @@ class ShardRunner final : public GroupRunnerBase {
                    std::span<const uint32_t> subscription_ids, std::optional<uint32_t> expiry_s);
     void send_kept(const Want& want);
     // Proposes a live message for the sessions that queue QoS 0. False: it is dropped.
-    [[nodiscard]] bool promote(const mqtt::MessageView& message);
+    void promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
+                 std::vector<SessionId> sleepers);
     void send_answers();
     // Whether the target is an incarnation that is down.
     [[nodiscard]] bool has_ended(const OutboxTarget& target) const;

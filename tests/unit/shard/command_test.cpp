@@ -67,7 +67,9 @@ std::vector<CommandBody> examples() {
             SetLimits{{1, 2, QueuePolicy::Reject, true, 3, 4, 5, true}},
             TrimQueue{SessionId(1), Epoch(2), MessageNumber(3), QueueBudget::Index},
             Evict{SessionId(1), Epoch(2), QueueBudget::Index},
-            CapQueue{SessionId(1), "", 7, QueueBudget::Index}};
+            CapQueue{SessionId(1), "", 7, QueueBudget::Index},
+            RegisterTopic{SessionId(1), Epoch(2), 3, "t"},
+            SetWill{SessionId(1), Epoch(2), "message"}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

@@ -1,0 +1,32 @@
+// What an Attach of an MQTT-SN client asks for beyond MQTT. Needs Feature::SleepingClients.
+//
+// Pure. Thread: any; a value. Errors: a reader fails on bytes that are no request. Spec: R-11.
+#pragma once
+
+#include <cstdint>
+
+#include "proto/base/bytes.h"
+
+namespace quorate::cluster {
+
+struct GatewayRequest {
+    // Attaches only a session that sleeps, and changes none of its settings. Excludes the others.
+    bool wake = false;
+    // The session ends when it is detached for any cause but sleep, and when its sleep runs out.
+    bool transient = false;
+    // An Attach without a will deletes the stored will, which otherwise is in force again.
+    bool deletes_will = false;
+
+    void write(RecordWriter& out) const {
+        out.u8(static_cast<uint8_t>((wake ? 4U : 0U) | (transient ? 1U : 0U) |
+                                    (deletes_will ? 2U : 0U)));
+    }
+
+    [[nodiscard]] static GatewayRequest read(RecordReader& in) {
+        const uint8_t flags = in.u8();
+        if (flags > 4) in.fail();
+        return {flags == 4, (flags & 1U) != 0, (flags & 2U) != 0};
+    }
+};
+
+}  // namespace quorate::cluster
