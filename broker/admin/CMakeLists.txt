@@ -9,7 +9,9 @@ quorate_library(quorate_admin
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
             connector_views.cpp services/connector_service.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
+            tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
+            tree/tree_asker.cpp tree/values.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_runtime quorate_link quorate_auth quorate_base
     PRIVATE_DEPS fmt::fmt prometheus-cpp::core quorate_beast nlohmann_json::nlohmann_json
-                 quorate_pem quorate_wire OpenSSL::Crypto)
+                 quorate_pem quorate_mqtt quorate_sparkplug_payload quorate_wire OpenSSL::Crypto)

@@ -38,7 +38,6 @@ using cluster::NodeSummary;
 constexpr std::chrono::seconds kStopWithin{1};
 constexpr unsigned kTlsFilesEvery_s = 1;
 constexpr std::size_t kNoteBytesMax = 512;
-constexpr int kTailsMax = 4;  // traces that this node passes on at a time
 
 const char* to_string(NodeOrder::Verb verb) {
     switch (verb) {
@@ -461,7 +460,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     std::atomic<int> tails_{0};
     const Log log_;
     const AdminGate gate_;
-    const std::unique_ptr<grpc::Service> shard_service_ = make_shard_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> shard_service_ =
+        make_shard_service(target_, gate_, tails_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
     const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
     const std::unique_ptr<grpc::Service> connector_service_ =

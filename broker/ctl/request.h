@@ -125,14 +125,16 @@ struct Request {
     std::chrono::milliseconds timeout{10'000};  // of one question, or of all that waits
     std::string name;  // of a node, or its id; of a user, a context, a list
     std::string note;
-    std::string node;         // that alone is asked, or that is to lead
-    std::string file;         // to read or write; "-": standard input or output
-    std::string config_file;  // of a server
-    std::string version;      // of this program
-    uint32_t seconds = 0;     // of a ban, a token, a trace or a measurement; 0: not said
-    std::string value;        // that is given to it: a role, a level, a Topic Filter, JSON
-    uint64_t number = 0;      // of a message in its queue
-    uint32_t lines = 50;      // of a log
+    std::string node;          // that alone is asked, or that is to lead
+    std::string file;          // to read or write; "-": standard input or output
+    std::string config_file;   // of a server
+    std::string version;       // of this program
+    uint32_t seconds = 0;      // of a ban, a token, a trace or a measurement; 0: not said
+    std::string value;         // that is given to it: a role, a level, a Topic Filter, JSON
+    uint64_t number = 0;       // of a message in its queue
+    uint32_t lines = 50;       // of a log
+    uint32_t depth = 1;        // levels of topics; 0: all
+    bool no_payloads = false;  // of those
     MqttRequest mqtt;
     std::vector<std::string> words;  // of a question; names of files
     ClientQuery clients;

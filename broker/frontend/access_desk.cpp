@@ -121,6 +121,7 @@ PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
 // closing it would only have it come back and try the same again.
 PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
                                   mqtt::ReasonCode reason) {
+    ++refusals_;
     if (client.channel().version() != mqtt::ProtocolVersion::V5) {
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
     }

@@ -66,6 +66,8 @@ class AccessDesk {
     [[nodiscard]] PublishVerdict deny(Client& client, const InboundPublish& publish);
     [[nodiscard]] PublishVerdict refuse(Client& client, const InboundPublish& publish,
                                         mqtt::ReasonCode reason);
+    // How many it has refused so, which the verdict for a version 3 client does not show.
+    [[nodiscard]] uint64_t refusals() const { return refusals_; }
     // Of a PUBLISH that is refused.
     void free_identifier(Client& client, const InboundPublish& publish);
 
@@ -90,6 +92,7 @@ class AccessDesk {
     std::atomic<uint64_t> rules_version_{0};
     std::size_t look_at_ = 0;  // the slot that look_again() goes on with
     bool looks_again_ = false;
+    uint64_t refusals_ = 0;
 };
 
 }  // namespace quorate::broker

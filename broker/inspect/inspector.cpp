@@ -12,6 +12,7 @@
 #include "broker/inspect/node_report.h"
 #include "broker/inspect/rules_trial.h"
 #include "broker/inspect/shard_reader.h"
+#include "broker/inspect/tree_reader.h"
 #include "cluster/runtime/node_look.h"
 
 namespace quorate::broker {
@@ -70,6 +71,12 @@ void fill(const cluster::TopicLook& look, v1::TopicPart& out) {
         added.set_members(each.members);
         added.set_queued(each.queued);
     }
+}
+
+Result<std::string> tail_part(TraceHub& hub, const v1::TopicTailQuestion& question) {
+    v1::TopicTailPart part;
+    if (Status taken = hub.take(question, part); !taken.ok()) return taken.error();
+    return part.SerializeAsString();
 }
 
 }  // namespace
@@ -131,6 +138,12 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kConnectorStatus:
             return connector_status(parts_.connectors, node_of(parts_.cluster.incarnation()),
                                     question.connector_status().name());
+        case v1::NodeQuestion::kTopicLevel:
+            return topic_level(parts_.cluster, question.topic_level());
+        case v1::NodeQuestion::kRetainedValues:
+            return retained_values(parts_.cluster, question.retained_values());
+        case v1::NodeQuestion::kTopicTail:
+            return tail_part(parts_.status.traces, question.topic_tail());
         case v1::NodeQuestion::kConnectorTest:  // see dispatch()
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;

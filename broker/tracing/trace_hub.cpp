@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "broker/tracing/patterns.h"
+#include "broker/tracing/topic_tail.h"
 #include "broker/tracing/trace_context.h"
 #include "proto/base/environment.h"
 #include "proto/mqtt/topic.h"
@@ -51,6 +52,12 @@ struct TraceHub::Trace {
     std::size_t bytes = 0;    // of `part`
 };
 
+struct TraceHub::Tail {
+    uint64_t id = 0;
+    TopicTail messages;
+    Clock::time_point until;
+};
+
 TraceHub::TraceHub() = default;
 TraceHub::~TraceHub() = default;
 
@@ -61,7 +68,8 @@ void TraceHub::end_idle() {
     });
     const bool any =
         std::ranges::any_of(traces_, [now](const auto& trace) { return now <= trace->until; });
-    on_.store(any, std::memory_order_relaxed);
+    std::erase_if(tails_, [now](const auto& tail) { return tail->until < now; });
+    on_.store(any || !tails_.empty(), std::memory_order_relaxed);
 }
 
 void TraceHub::note(const TraceEvent& event) {
@@ -121,6 +129,31 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
     traces_.push_back(
         std::make_unique<Trace>(Trace{question.id(), question.only(), {}, name, until}));
     on_.store(true, std::memory_order_relaxed);
+    return {};
+}
+
+void TraceHub::note_message(const mqtt::MessageView& message) {
+    const std::lock_guard lock(mutex_);
+    for (const auto& tail : tails_)
+        tail->messages.add(message);
+}
+
+Status TraceHub::take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out) {
+    const std::lock_guard lock(mutex_);
+    end_idle();
+    auto found =
+        std::ranges::find_if(tails_, [&](const auto& each) { return each->id == question.id(); });
+    if (found == tails_.end()) {
+        if (question.end()) return {};
+        if (tails_.size() >= kTracesMax)
+            return Error{ErrorCode::LimitExceeded, "too many concurrent watches of topics"};
+        found = tails_.insert(
+            found, std::make_unique<Tail>(Tail{question.id(), TopicTail(question.prefix()), {}}));
+    }
+    (*found)->until = Clock::now() + kIdleMax;
+    (*found)->messages.take(out);
+    if (question.end()) tails_.erase(found);
+    end_idle();
     return {};
 }
 

@@ -25,9 +25,15 @@
 #include "proto/mqtt/types.h"
 
 namespace quorate::v1 {
+class TopicTailPart;
+class TopicTailQuestion;
 class TracePart;
 class TraceQuestion;
 }  // namespace quorate::v1
+
+namespace quorate::mqtt {
+struct MessageView;
+}
 
 namespace quorate::broker {
 
@@ -62,8 +68,13 @@ class TraceHub {
     // What has come since the last call; the first one begins the trace.
     [[nodiscard]] Status take(const v1::TraceQuestion& question, v1::TracePart& out);
 
+    // The same for tails of accepted messages with their payloads, see TopicTail.
+    void note_message(const mqtt::MessageView& message);
+    [[nodiscard]] Status take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out);
+
   private:
     struct Trace;
+    struct Tail;
 
     // Requires: mutex_ is held.
     void end_idle();
@@ -71,6 +82,7 @@ class TraceHub {
     std::atomic<bool> on_{false};
     std::mutex mutex_;
     std::vector<std::unique_ptr<Trace>> traces_;  // guarded by mutex_
+    std::vector<std::unique_ptr<Tail>> tails_;    // guarded by mutex_
 };
 
 }  // namespace quorate::broker

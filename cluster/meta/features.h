@@ -28,6 +28,7 @@ enum class Feature : uint32_t {
     Connectors = 7,         // their records, origins of messages, partitions and QoS 0 in queues
     SleepingClients = 8,    // MQTT-SN: topic IDs, sleep and will updates of sessions
     BirthCertificates = 8,  // Sparkplug: retained messages that name their writer, and alias names
+    TopicTree = 8,          // questions about levels of topics and their live values, on links
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;

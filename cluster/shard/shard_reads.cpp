@@ -437,6 +437,11 @@ Result<std::optional<std::string>> ShardState::retained_scan(
         [&visit](const mqtt::MessageView& message) { return visit({message}); });
 }
 
+std::pair<std::string_view, uint32_t> ShardState::retained_from(std::string_view from,
+                                                                ClusterTime leader_now) const {
+    return impl_->retained_.first_from(from, leader_now);
+}
+
 bool ShardState::group_had(std::string_view group, const OutboxSource& source) const {
     return impl_->repeats_.taken(source, RepeatFilters::place_of(group));
 }

@@ -349,6 +349,10 @@ class ShardState {
     Result<std::optional<std::string>> retained_scan(
         std::string_view filter, std::string_view cursor, uint32_t steps, ClusterTime leader_now,
         const std::function<bool(const RetainedView&)>& visit) const;
+    // The first retained topic that is not before `from` (empty: none) and its stored size, without
+    // a read of the store. It may be an expired one, when many in a row wait to be purged.
+    [[nodiscard]] std::pair<std::string_view, uint32_t> retained_from(std::string_view from,
+                                                                      ClusterTime leader_now) const;
 
     // Shared groups.
     struct GroupView {

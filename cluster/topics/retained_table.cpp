@@ -167,6 +167,17 @@ Result<std::optional<std::string>> RetainedTable::scan(std::string_view filter,
     return std::optional<std::string>{};
 }
 
+std::pair<std::string_view, uint32_t> RetainedTable::first_from(std::string_view from,
+                                                                ClusterTime now) const {
+    constexpr int kSkippedMax = 64;
+    auto at = topics_.lower_bound(from);
+    for (int skipped = 0; at != topics_.end(); ++at, ++skipped) {
+        if (!expired(at->second.expires_at, now) || skipped == kSkippedMax)
+            return {at->first, at->second.bytes};
+    }
+    return {};
+}
+
 uint64_t RetainedTable::digest() const {
     uint64_t hash = hash64("retained");
     for (const auto& [topic, retained] : topics_) {

@@ -67,6 +67,9 @@ class RetainedTable {
                                             uint32_t steps, ClusterTime now,
                                             const storage::StateStore& store,
                                             const Visit& visit) const;
+    // See ShardState::retained_from.
+    [[nodiscard]] std::pair<std::string_view, uint32_t> first_from(std::string_view from,
+                                                                   ClusterTime now) const;
 
     [[nodiscard]] uint64_t size() const { return topics_.size(); }
     [[nodiscard]] uint64_t bytes() const { return bytes_; }

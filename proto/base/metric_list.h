@@ -165,7 +165,7 @@
     EACH(VALUE, RoleShow) EACH(VALUE, SessionDeleteAway) EACH(VALUE, SharedQueueList) \
     EACH(VALUE, ConnectorList) EACH(VALUE, ConnectorShow) EACH(VALUE, ConnectorPut) \
     EACH(VALUE, ConnectorTest) EACH(VALUE, ConnectorPause) EACH(VALUE, ConnectorResume) \
-    EACH(VALUE, ConnectorRemove)
+    EACH(VALUE, ConnectorRemove) EACH(VALUE, TopicTree) EACH(VALUE, TopicWatch)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")

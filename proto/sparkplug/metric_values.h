@@ -19,6 +19,7 @@ struct MetricValue {
     std::optional<uint64_t> alias;
     std::string_view datatype;  // static; empty: unknown
     std::string value;          // JSON, as in to_json(); empty: the metric has none
+    std::string properties;     // the same
     uint64_t timestamp = 0;     // the metric's, or else the payload's
     bool historical = false;
 };

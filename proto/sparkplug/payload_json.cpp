@@ -184,6 +184,8 @@ class PayloadWriter {
         out_.close('}');
     }
 
+    void write_properties(const Metric& metric) { write(metric.properties()); }
+
     void write_value(const Metric& metric, const ResolvedMetric& resolved) {
         if (metric.is_null()) return out_.null();
         if (metric.has_dataset_value()) return write(metric.dataset_value());
@@ -401,12 +403,15 @@ Result<MetricValues> metric_values(std::string_view payload, const BirthMetrics*
         const ResolvedMetric resolved = resolve(metric, nullptr, birth);
         if (has_value(metric)) PayloadWriter(json, birth).write_value(metric, resolved);
         auto value = json.take();
-        if (!value.ok()) return value.error();
+        if (metric.has_properties()) PayloadWriter(json, birth).write_properties(metric);
+        auto properties = json.take();
+        if (!properties.ok()) return properties.error();  // also if the value was too large
         MetricValue& added = out.first.emplace_back();
         added.name = as_utf8(resolved.name);
         if (metric.has_alias()) added.alias = metric.alias();
         added.datatype = data_type(resolved.datatype).name;
         added.value = std::move(*value);
+        added.properties = std::move(*properties);
         added.timestamp = metric.has_timestamp() ? metric.timestamp() : message.timestamp();
         added.historical = metric.is_historical();
     }

@@ -12,7 +12,10 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/tree/topic_tree.h"
+#include "broker/admin/tree/topic_watch.h"
 #include "proto/base/hash.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
 namespace {
@@ -130,7 +133,8 @@ struct List {
 
 class ShardService final : public v1::Shards::Service {
   public:
-    ShardService(const AdminTarget& target, const AdminGate& gate) : target_(target), gate_(gate) {}
+    ShardService(const AdminTarget& target, const AdminGate& gate, std::atomic<int>& tails)
+        : target_(target), gate_(gate), tails_(tails) {}
 
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
                              grpc::ServerWriter<v1::SessionListReply>* writer) override {
@@ -242,6 +246,51 @@ class ShardService final : public v1::Shards::Service {
             {"retained delete", topic_shard(request->name()), &Question::mutable_remove_retained});
     }
 
+    grpc::Status TopicTree(grpc::ServerContext* context, const v1::TopicTreeRequest* request,
+                           v1::TopicTreeReply* reply) override {
+        const auto list = [&]() -> grpc::Status {
+            if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
+            // A cursor is ":" and a name, since the name may be empty.
+            std::optional<std::string> after;
+            if (request->after().starts_with(':')) after = from_hex(request->after().substr(1));
+            if (!after && !request->after().empty()) {
+                return {grpc::StatusCode::INVALID_ARGUMENT,
+                        "invalid --after: expected the `next` value of an earlier reply"};
+            }
+            if (const auto last = list_topic_level(target_, *request, after, *reply))
+                reply->set_next(":" + in_hex(*last));
+            return grpc::Status::OK;
+        };
+        if (request->payloads())
+            return gate_.perform(*context, AdminRole::Admin, "topic tree", request->prefix(), list);
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        return list();
+    }
+    grpc::Status TopicWatch(grpc::ServerContext* context, const v1::TopicWatchRequest* request,
+                            grpc::ServerWriter<v1::TopicWatchReply>* writer) override {
+        const auto watch = [&]() -> grpc::Status {
+            if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
+            if (tails_.fetch_add(1) >= kTailsMax) {
+                --tails_;
+                return {
+                    grpc::StatusCode::RESOURCE_EXHAUSTED,
+                    "too many traces and watches are running through this node; use another node"};
+            }
+            grpc::Status status;
+            const Status ended = watch_topics(target_, *request, [&](const auto& reply) {
+                // Its token may be revoked, or expire.
+                status = gate_.may_look(*context, AdminRole::Admin);
+                if (status.ok() && (context->IsCancelled() || !writer->Write(reply)))
+                    status = cancelled();
+                return status.ok();
+            });
+            --tails_;
+            return ended.ok() ? status : status_of(ended.error());
+        };
+        return gate_.perform(*context, AdminRole::Admin, "topic tree --watch", request->prefix(),
+                             watch);
+    }
+
   private:
     struct Removal {
         const char* verb;
@@ -283,6 +332,11 @@ class ShardService final : public v1::Shards::Service {
                 fmt::format("the cluster is at feature level {}, which does not support {}; "
                             "upgrade all nodes and check cluster.feature_level",
                             summary->feature_level, what)};
+    }
+    [[nodiscard]] grpc::Status can_browse(const std::string& prefix) const {
+        if (!prefix.empty() && !mqtt::valid_topic_name(prefix))
+            return {grpc::StatusCode::INVALID_ARGUMENT, "expected a prefix without wildcards"};
+        return all_know(cluster::Feature::TopicTree, "the topic tree");
     }
     [[nodiscard]] grpc::Status spare_connector(const std::string& client_id,
                                                grpc::StatusCode code) const {
@@ -406,13 +460,14 @@ class ShardService final : public v1::Shards::Service {
 
     const AdminTarget& target_;
     const AdminGate& gate_;
+    std::atomic<int>& tails_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target,
-                                                  const AdminGate& gate) {
-    return std::make_unique<ShardService>(target, gate);
+std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target, const AdminGate& gate,
+                                                  std::atomic<int>& tails) {
+    return std::make_unique<ShardService>(target, gate, tails);
 }
 
 }  // namespace quorate::broker

@@ -6,6 +6,7 @@
 // are missing.
 #pragma once
 
+#include <atomic>
 #include <memory>
 
 #include "broker/admin/admin_gate.h"
@@ -17,8 +18,12 @@ class Service;
 
 namespace quorate::broker {
 
-// Both outlive it.
+// Traces and watches of topics that this node passes on at a time; each holds a thread.
+inline constexpr int kTailsMax = 4;
+
+// All three outlive it. `tails` counts against kTailsMax.
 [[nodiscard]] std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target,
-                                                                const AdminGate& gate);
+                                                                const AdminGate& gate,
+                                                                std::atomic<int>& tails);
 
 }  // namespace quorate::broker

@@ -131,6 +131,7 @@ void add_topic_commands(CommandTable& table) {
         "--prefix plant/",
         Flag{"--prefix", &to.name, "TEXT", "Only topics and filters with this prefix"},
         table.watch);
+    add_topic_tree_command(table);
     table.add("topic explain", explain_topic,
               "Show a topic's shard, retained message, routes and subscribers.",
               "plant/7/command\nplant/7/command user=alice", table.topic,

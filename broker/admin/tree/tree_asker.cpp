@@ -1,0 +1,157 @@
+#include "broker/admin/tree/tree_asker.h"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::chrono::milliseconds kAskAgainAfter{50};
+constexpr std::size_t kQuestionBytesMax = 256U << 10U;
+constexpr const char* kShardWithoutLeader =
+    "the shard has no confirmed leader; it may have lost its quorum";
+
+}  // namespace
+
+TreeAsker::TreeAsker(const AdminTarget& target, std::chrono::milliseconds patience)
+    : target_(target),
+      nodes_(target.nodes),
+      deadline_(std::chrono::steady_clock::now() + patience) {}
+
+uint32_t TreeAsker::shard_of_name(const std::string& topic) const {
+    return cluster::shard_of_topic(topic, target_.layout).value();
+}
+
+std::map<uint32_t, NodeId> TreeAsker::leaders_of(const std::set<uint32_t>& shards) const {
+    std::map<uint32_t, NodeId> out;
+    const auto summary = target_.summary();
+    if (!summary.ok()) return out;
+    for (const uint32_t shard : shards) {
+        const auto found = std::ranges::find(summary->groups, cluster::group_of(ShardId(shard)),
+                                             &cluster::GroupSummary::group);
+        if (found != summary->groups.end() && found->leader != NodeId()) out[shard] = found->leader;
+    }
+    return out;
+}
+
+void TreeAsker::ask(std::set<uint32_t> shards,
+                    const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
+                    const std::function<void(v1::TreePart&)>& take) {
+    std::erase_if(shards, [this](uint32_t shard) { return missing_.contains(shard); });
+    while (!shards.empty()) {
+        std::map<uint32_t, NodeId> leaders = leaders_of(shards);
+        std::set<NodeId> asked;
+        for (const auto& [shard, node] : leaders)
+            asked.insert(node);
+        std::map<NodeId, std::string> failed;
+        for (const NodeAnswer& answer : nodes_.ask({asked.begin(), asked.end()}, make(shards))) {
+            v1::TreePart part;
+            if (!answer.bytes.ok()) {
+                failed[answer.node] = answer.bytes.error().message;
+            } else if (part.ParseFromString(*answer.bytes)) {
+                for (const uint32_t shard : part.shards())
+                    shards.erase(shard);
+                take(part);
+            }
+        }
+        if (std::chrono::steady_clock::now() >= deadline_) {
+            for (const uint32_t shard : shards) {
+                const NodeId leader = leaders[shard];
+                missing_[shard] = failed.contains(leader)
+                                      ? fmt::format("node {}: {}", leader.value(), failed[leader])
+                                      : kShardWithoutLeader;
+            }
+            return;
+        }
+        if (!shards.empty()) std::this_thread::sleep_for(kAskAgainAfter);
+    }
+}
+
+LevelPage TreeAsker::level(const std::string& prefix, const std::optional<std::string>& after,
+                           uint32_t limit) {
+    std::set<uint32_t> all;
+    for (uint32_t shard = 0; shard < target_.layout.shards; ++shard)
+        all.insert(shard);
+    const auto make = [&](const std::set<uint32_t>& shards) {
+        v1::NodeQuestion question;
+        v1::TopicLevelQuestion& asked = *question.mutable_topic_level();
+        asked.mutable_shards()->Add(shards.begin(), shards.end());
+        asked.set_prefix(prefix);
+        asked.set_resumes(after.has_value());
+        asked.set_after(after.value_or(""));
+        asked.set_limit(limit);
+        return question;
+    };
+    LevelPage page(limit);
+    ask(std::move(all), make, [&page](const v1::TreePart& part) {
+        for (const v1::TreePart::Level& each : part.levels())
+            page.add(each.name(),
+                     {each.has_children(), each.retained_bytes(), each.certificate_bytes()});
+        if (part.more() && !part.levels().empty()) page.end_at(part.levels().rbegin()->name());
+    });
+    return page;
+}
+
+// An answer has room for some whole payloads only, so the others are asked for again.
+void TreeAsker::read(std::set<std::string> topics, bool payloads, const Take& take) {
+    while (!topics.empty()) {
+        std::map<std::string, uint32_t> batch;  // with their shards
+        std::set<uint32_t> all;
+        for (std::size_t bytes = 0; !topics.empty() && bytes < kQuestionBytesMax;) {
+            std::string topic = std::move(topics.extract(topics.begin()).value());
+            bytes += topic.size() + 256;  // which also bounds the previews in an answer
+            const uint32_t shard = shard_of_name(topic);
+            all.insert(shard);
+            batch.emplace(std::move(topic), shard);
+        }
+        const auto make = [&](const std::set<uint32_t>& shards) {
+            v1::NodeQuestion question;
+            question.mutable_retained_values()->set_payloads(payloads);
+            for (const auto& [topic, shard] : batch) {
+                if (!shards.contains(shard)) continue;
+                auto& added = *question.mutable_retained_values()->add_topics();
+                added.set_shard(shard);
+                added.set_name(topic);
+                added.set_whole(sparkplug_topic(topic).has_value());
+            }
+            return question;
+        };
+        ask(std::move(all), make, [&](v1::TreePart& part) {
+            for (v1::TopicMessage& message : *part.mutable_messages())
+                take(message);
+            topics.insert(part.unread().begin(), part.unread().end());
+        });
+    }
+}
+
+void TreeAsker::load_births(const std::set<std::string>& topics, Births& births) {
+    std::set<std::string> absent;
+    for (const std::string& topic : topics)
+        absent.insert(certificate_topic(topic));
+    const auto birth_of = [](const std::string& certificate) {
+        return certificate.substr(sparkplug::kCertificatePrefix.size());
+    };
+    read(absent, true, [&](const v1::TopicMessage& message) {
+        if (absent.erase(message.topic()) > 0) births.put(birth_of(message.topic()), &message);
+    });
+    for (const std::string& certificate : absent) {
+        if (!missing_.contains(shard_of_name(certificate)))
+            births.put(birth_of(certificate), nullptr);
+    }
+}
+
+void TreeAsker::add_missing(const std::function<v1::MissingPart*()>& add) const {
+    for (const auto& [shard, why] : missing_) {
+        v1::MissingPart& part = *add();
+        part.set_part(fmt::format("shard-{}", shard));
+        part.set_why(why);
+    }
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,55 @@
+// Asks the leaders of many shards about their retained topics, with one question to each node.
+//
+// Thread: one of gRPC's, which waits. Owner: one request. Errors: a shard that does not answer is
+// not asked again, and is named by add_missing().
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "broker/admin/admin_server.h"
+#include "broker/admin/tree/level.h"
+#include "broker/admin/tree/values.h"
+
+namespace quorate::v1 {
+class MissingPart;
+class TreePart;
+}  // namespace quorate::v1
+
+namespace quorate::broker {
+
+class TreeAsker {
+  public:
+    using Take = std::function<void(v1::TopicMessage&)>;
+
+    // Shards without a leader are asked again for `patience`, over all calls together.
+    TreeAsker(const AdminTarget& target, std::chrono::milliseconds patience);
+
+    [[nodiscard]] LevelPage level(const std::string& prefix,
+                                  const std::optional<std::string>& after, uint32_t limit);
+    // Calls `take` for those that are retained. With `payloads`, a Sparkplug payload is whole if
+    // it fits into an answer, and any other is a preview.
+    void read(std::set<std::string> topics, bool payloads, const Take& take);
+    // Puts these births into `births`, from their certificates.
+    void load_births(const std::set<std::string>& topics, Births& births);
+    void add_missing(const std::function<v1::MissingPart*()>& add) const;
+
+  private:
+    // `make` gives the question for the shards that have not answered yet.
+    void ask(std::set<uint32_t> shards,
+             const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
+             const std::function<void(v1::TreePart&)>& take);
+    [[nodiscard]] std::map<uint32_t, NodeId> leaders_of(const std::set<uint32_t>& shards) const;
+    [[nodiscard]] uint32_t shard_of_name(const std::string& topic) const;
+
+    const AdminTarget& target_;
+    const NodeAsker nodes_;
+    const std::chrono::steady_clock::time_point deadline_;
+    std::map<uint32_t, std::string> missing_;  // why, by shard
+};
+
+}  // namespace quorate::broker
