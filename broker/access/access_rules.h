@@ -23,6 +23,7 @@
 #include "broker/access/topic_pattern.h"
 #include "broker/auth/principal.h"
 #include "broker/net/address.h"
+#include "broker/net/address_range.h"
 #include "proto/mqtt/types.h"
 
 namespace quorate::broker {
@@ -40,17 +41,6 @@ inline constexpr AccessKinds kShared = 0x0A80;  // of these, to share
 [[nodiscard]] constexpr AccessKinds subscribe_kind(mqtt::QoS qos, bool shared) {
     return static_cast<AccessKinds>(publish_kind(qos, shared) << 6U);
 }
-
-// Addresses with the same first bits: "10.0.0.0/8", "2001:db8::/32", "192.0.2.1".
-struct AddressRange {
-    PeerAddress first;
-    uint32_t bits = 0;
-
-    // Nothing when it is not an address, or has bits set beyond the prefix. IPv4-mapped addresses
-    // are IPv4.
-    [[nodiscard]] static std::optional<AddressRange> parse(std::string_view text);
-    [[nodiscard]] bool holds(const PeerAddress& address) const;
-};
 
 // Every condition that is set has to hold; of a list, one of its values.
 struct AccessRule {

@@ -18,7 +18,7 @@ struct Scheme {
 };
 
 // The first of each transport is the one that is written.
-constexpr std::array<Scheme, 12> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
+constexpr std::array<Scheme, 15> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
                                               {"tls", Transport::Tls, "8883"},
                                               {"ws", Transport::WebSocket, "80"},
                                               {"wss", Transport::SecureWebSocket, "443"},
@@ -27,6 +27,9 @@ constexpr std::array<Scheme, 12> kSchemes = {{{"tcp", Transport::Tcp, "1883"},
                                               {"https", Transport::Https, "443"},
                                               {"grpc", Transport::Grpc, "50051"},
                                               {"grpcs", Transport::SecureGrpc, "50051"},
+                                              {"mqttsn", Transport::MqttSn, "1884"},
+                                              {"mqttsns", Transport::SecureMqttSn, "8884"},
+                                              {"quic", Transport::Quic, "14567"},
                                               {"mqtt", Transport::Tcp, "1883"},
                                               {"mqtts", Transport::Tls, "8883"},
                                               {"ssl", Transport::Tls, "8883"}}};
@@ -93,7 +96,8 @@ Result<ListenerUrl> parse_listener_url(std::string_view text) {
     const Error malformed = invalid(
         "expected tcp://host:port (or mqtt://), tls://host:port (or mqtts://), "
         "ws://host:port/path, wss://host:port/path or unix:///path; for the publish API "
-        "http://, https://, grpc:// or grpcs:// and host:port");
+        "http://, https://, grpc:// or grpcs:// and host:port; over UDP mqttsn://, mqttsns:// or "
+        "quic:// and host:port");
     const size_t mark = text.find("://");
     if (mark == std::string_view::npos) return malformed;
     const auto scheme =

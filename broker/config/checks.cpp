@@ -10,6 +10,7 @@
 
 #include "broker/config/address.h"
 #include "broker/config/option_list.h"
+#include "broker/config/udp_checks.h"
 
 namespace quorate::broker {
 namespace {
@@ -30,6 +31,7 @@ void check_dual_stack(const Config& config, const ListenerConfig& listener,
     if (listener.url.host != kDualStackHost || listener.url.port == 0) return;
     for (const ListenerConfig& other : config.listeners) {
         if (other.url.port != listener.url.port || other.url.host == kDualStackHost) continue;
+        if (other.url.udp() != listener.url.udp()) continue;
         problems.push_back({option, "expected a different port, because the host * overlaps with " +
                                         other.url.text()});
     }
@@ -53,8 +55,9 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
         problems.push_back({option, "expected tls.cert and tls.key for " + listener.url.text()});
     }
     if (!listener.url.secure() && tls != TlsFiles{}) {
-        const std::string secure =
-            url.http() || url.grpc() ? "https:// or grpcs://" : "tls:// or wss://";
+        const std::string secure = url.mqttsn()               ? "mqttsns://"
+                                   : url.http() || url.grpc() ? "https:// or grpcs://"
+                                                              : "tls:// or wss://";
         problems.push_back(
             {option, "expected " + secure + ", because tls is set, got " + url.text()});
     }
@@ -82,6 +85,10 @@ void check_listener(const ListenerConfig& listener, const std::string& option,
         problems.push_back(
             {option, "expected unix://, because socket_mode is set, got " + url.text()});
     }
+    if (url.transport == Transport::Unix && !listener.allow_from.empty()) {
+        problems.push_back({option + ".allow_from",
+                            "does not apply to a Unix socket; use socket_mode to restrict it"});
+    }
     if (tls.verify_client == VerifyClient::None && !tls.crl.empty()) {
         problems.push_back({option, "expected tls.verify_client, because tls.crl is set"});
     }
@@ -91,17 +98,18 @@ void check_listeners(const Config& config, std::vector<ConfigProblem>& problems)
     if (config.listeners.empty()) {
         problems.push_back({"listeners", "expected at least one listener"});
     }
-    std::set<std::string> seen;
+    std::set<std::pair<std::string, bool>> seen;  // UDP has its own ports
     for (size_t i = 0; i < config.listeners.size(); ++i) {
         const ListenerConfig& listener = config.listeners[i];
         const std::string option = "listeners[" + std::to_string(i) + "]";
         check_listener(listener, option, problems);
         check_dual_stack(config, listener, option, problems);
+        check_udp_listener(config, listener, option, problems);
         const ListenerUrl& url = listener.url;
         const bool chosen_by_system = url.transport != Transport::Unix && url.port == 0;
         const std::string place =
             url.transport == Transport::Unix ? url.path : url.host + ":" + std::to_string(url.port);
-        if (!chosen_by_system && !seen.insert(place).second) {
+        if (!chosen_by_system && !seen.emplace(place, url.udp()).second) {
             problems.push_back({option, place + " is already used by another listener"});
         }
     }

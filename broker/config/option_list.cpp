@@ -27,6 +27,7 @@ constexpr std::array<std::string_view, 5> kMethodNames = {"certificate", "jwt", 
 constexpr std::array<std::string_view, 6> kCertificateNames = {"none", "common_name", "dns",
                                                                "uri",  "email",       "subject"};
 constexpr std::array<std::string_view, 2> kTlsVersionNames = {"1.2", "1.3"};
+constexpr std::array<std::string_view, 3> kQuicRetryNames = {"under_load", "always", "never"};
 constexpr std::array<std::string_view, 4> kLevelNames = {"error", "warn", "info", "debug"};
 constexpr std::array<std::string_view, 2> kFormatNames = {"text", "json"};
 
@@ -85,7 +86,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "per usable CPU, or one per two CPUs in a cluster."),
     OPTION(listeners, 0, 64, Restart,
            "Endpoints that accept MQTT clients or serve the publish API; their keys are in the "
-           "table of listener keys. SIGHUP applies `tls`, `auth` and `max_connections`."),
+           "table of listener keys. SIGHUP applies `tls`, `auth`, `allow_from` and "
+           "`max_connections`."),
 
     OPTION(cluster.listen, 0, 0, Restart,
            "IP address and port for links between nodes. The node runs in a cluster if this or "
@@ -309,6 +311,14 @@ constexpr auto kRows = std::to_array<OptionRow>({
     CHOICE(shared.handover, kHandoverNames, Restart,
            "When a member's unacknowledged QoS 1 messages are redelivered to another member: when "
            "its session ends, or as soon as it disconnects."),
+
+    OPTION(sparkplug.aware, 0, 0, Restart,
+           "Act as a Sparkplug 3.0 aware broker: retain the latest NBIRTH and DBIRTH of each edge "
+           "node and device below `$sparkplug/certificates/`, where clients cannot publish "
+           "(docs/sparkplug.md). Set it alike on all nodes."),
+    OPTION(sparkplug.replace_death_time, 0, 0, Restart,
+           "Replace the timestamp of an NDEATH will with the time at which the broker publishes "
+           "it."),
 
     CHOICE(auth.allow_anonymous, kAnonymousNames, Live,
            "Allow clients to connect without credentials. `auto`: false if an authentication "
@@ -565,6 +575,14 @@ OptionRef certificate_name_ref(CertificateNameOption& value) {
 
 OptionRef tls_version_ref(TlsVersionOption& value) {
     return choice(value, kTlsVersionNames);
+}
+
+OptionRef quic_retry_ref(QuicRetry& value) {
+    return choice(value, kQuicRetryNames);
+}
+
+std::string_view quic_retry_name(QuicRetry value) {
+    return kQuicRetryNames[static_cast<std::size_t>(value)];
 }
 
 std::string_view auth_method_name(AuthMethodOption method) {

@@ -59,6 +59,8 @@ struct OptionRow {
 [[nodiscard]] OptionRef anonymous_ref(AllowAnonymous& value);
 [[nodiscard]] OptionRef certificate_name_ref(CertificateNameOption& value);
 [[nodiscard]] OptionRef tls_version_ref(TlsVersionOption& value);
+[[nodiscard]] OptionRef quic_retry_ref(QuicRetry& value);
+[[nodiscard]] std::string_view quic_retry_name(QuicRetry value);
 
 [[nodiscard]] std::string_view auth_method_name(AuthMethodOption method);
 // Their names, with commas between: for messages and the reference.

@@ -24,8 +24,39 @@ std::string item_text(AuthMethodOption method) {
     return std::string(auth_method_name(method));
 }
 
+std::string escaped_text(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        if (c == '"' || c == '\\') out += '\\';
+        out += c;
+    }
+    return item_text(out);
+}
+
+std::string mqttsn_text(const MqttSnConfig& config) {
+    std::vector<std::string> topics;
+    topics.reserve(config.predefined.size());
+    for (const PredefinedTopic& topic : config.predefined)
+        topics.push_back(fmt::format("{}: {}", topic.id, escaped_text(topic.name)));
+    const std::string& user = config.qos_minus_one_user;
+    return fmt::format(
+        "{{predefined: {{{}}}, qos_minus_one: {}, retry: {}, retries: {}, max_sleep: {}, "
+        "session_expiry: {}, max_topics: {}, max_datagram: {}}}",
+        fmt::join(topics, ", "), user.empty() ? "false" : "{user: " + escaped_text(user) + "}",
+        duration_text(config.retry), config.retries, duration_text(config.max_sleep),
+        duration_text(config.session_expiry), config.max_topics, size_text(config.max_datagram));
+}
+
 std::string item_text(const ListenerConfig& listener) {
-    return fmt::format("{{url: \"{}\"}}", listener.url.text());
+    std::string out = fmt::format("{{url: \"{}\"", listener.url.text());
+    if (!listener.allow_from.empty())
+        out += fmt::format(", allow_from: [\"{}\"]", fmt::join(listener.allow_from, "\", \""));
+    if (listener.url.mqttsn()) out += ", mqttsn: " + mqttsn_text(listener.mqttsn);
+    if (listener.url.transport == Transport::Quic) {
+        out += fmt::format(", quic: {{retry: {}, migration: {}}}",
+                           quic_retry_name(listener.quic.retry), listener.quic.migration);
+    }
+    return out + "}";
 }
 
 bool may_be_never(const OptionRow& row) {
@@ -97,7 +128,7 @@ struct ListenerKey {
     std::string_view text;
 };
 
-constexpr std::array<ListenerKey, 24> kListenerKeys = {{
+constexpr std::array<ListenerKey, 35> kListenerKeys = {{
     {"`url`", "text", "required",
      "`tcp://host:port`, `tls://host:port`, `ws://host:port/path`, `wss://host:port/path` or "
      "`unix:///path`; `mqtt://` is `tcp://`, and `mqtts://` and `ssl://` are `tls://`. The default "
@@ -105,9 +136,12 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
      "host is an IP address (IPv6 in brackets) or localhost. `[::]` is IPv6 "
      "only; `*` is all IPv4 and IPv6 addresses. Port 0 selects a free port. The default WebSocket "
      "path is `/mqtt`; `/*` accepts every path. `http://`, `https://`, `grpc://` and "
-     "`grpcs://` serve the publish API; their default ports are 80, 443, 50051 and 50051."},
+     "`grpcs://` serve the publish API; their default ports are 80, 443, 50051 and 50051. Over "
+     "UDP, `mqttsn://` is MQTT-SN, `mqttsns://` MQTT-SN over DTLS and `quic://` MQTT over QUIC; "
+     "their default ports are 1884, 8884 and 14567."},
     {"`tls.cert`, `tls.key`", "file name", "",
-     "Certificate chain and private key (PEM). Required for `tls`, `wss`, `https` and `grpcs`."},
+     "Certificate chain and private key (PEM). Required for `tls`, `wss`, `https`, `grpcs`, "
+     "`mqttsns` and `quic`."},
     {"`tls.key_password_file`", "file name", "",
      "File whose first line is the password of the key. Required if the key is encrypted."},
     {"`tls.ocsp`", "file name", "",
@@ -150,7 +184,7 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
     {"`socket_mode`", "octal", "`0700`", "Permissions of the socket file of a `unix` listener."},
     {"`proxy_protocol`", "true or false", "false",
      "Require a PROXY protocol header (version 1 or 2) on every connection. An IPv4-mapped "
-     "address (`::ffff:192.0.2.1`) in it counts as IPv4."},
+     "address (`::ffff:192.0.2.1`) in it counts as IPv4. Not for UDP listeners."},
     {"`max_connections`", "count", "100000",
      "Maximum connections on this listener. Further ones are closed."},
     {"`origins`", "list of strings", "the same host",
@@ -158,6 +192,30 @@ constexpr std::array<ListenerKey, 24> kListenerKeys = {{
      "Other origins get HTTP 403; clients that send no origin are accepted, as are libraries "
      "such as Paho, which send the broker's own address and no `User-Agent`. Required behind a "
      "proxy. On `http` and `https` the default allows no origin."},
+    {"`allow_from`", "list of addresses", "all",
+     "Client addresses or networks to serve, such as `192.0.2.0/24`; at most 1024. Others are "
+     "reset, or their datagrams dropped. With `proxy_protocol` it applies to the address in the "
+     "header. Required for `mqttsn://` beyond loopback."},
+    {"`mqttsn.predefined`", "mapping", "",
+     "Predefined topics: IDs from 1 to 65534 and their names, such as `{1: sensors/raw}`."},
+    {"`mqttsn.qos_minus_one`", "mapping", "false",
+     "`{user: NAME}` accepts QoS -1 messages and publishes them at QoS 0 as that user."},
+    {"`mqttsn.retry`", "duration", "`10s`",
+     "Time before an unacknowledged message is sent again; 10ms to 1h."},
+    {"`mqttsn.retries`", "count", "4",
+     "Retransmissions after which a client counts as lost; 0 to 100."},
+    {"`mqttsn.max_sleep`", "duration", "`18h`",
+     "Longest sleep of a client; 1s to 65535s, the most that the protocol can express."},
+    {"`mqttsn.session_expiry`", "duration or `never`", "`7d`",
+     "How long the session of an offline client without CleanSession is kept; at least 1s."},
+    {"`mqttsn.max_topics`", "count", "256", "Maximum registered topics per session; 1 to 65534."},
+    {"`mqttsn.max_datagram`", "size", "`1200B`",
+     "Maximum size of an MQTT-SN message in either direction, without DTLS overhead; 64B to "
+     "65000B. Larger ones are dropped and counted."},
+    {"`quic.retry`", "`under_load`, `always`, `never`", "`under_load`",
+     "When a new client has to prove its address with a Retry packet, which costs a round trip."},
+    {"`quic.migration`", "true or false", "true",
+     "Allow a client to move its connection to another address."},
 }};
 
 std::string listener_keys_text() {

@@ -21,6 +21,7 @@ void merge_listener(const ListenerConfig& fresh, const ReloadChange& change, Lis
     changed.tls = fresh.tls;
     changed.auth = fresh.auth;
     changed.max_connections = fresh.max_connections;
+    changed.allow_from = fresh.allow_from;
     if (changed != fresh) {
         out.refused.push_back(change);
         return;

@@ -18,6 +18,7 @@
 #include "broker/config/scalar.h"
 #include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
+#include "broker/net/address_range.h"
 #include "proto/base/edit_distance.h"
 #include "proto/base/text_file.h"
 
@@ -27,6 +28,7 @@ namespace {
 constexpr size_t kProblemsMax = 20;
 constexpr size_t kShownBytesMax = 64;
 constexpr size_t kFileBytesMax = 1U << 20U;
+constexpr uint64_t kTopicIdMax = 0xFFFE;  // MQTT-SN reserves 0 and 0xFFFF
 constexpr std::string_view kConnectorsKey = "connectors";
 
 // Client-proof for a terminal: short, and without control characters.
@@ -321,7 +323,11 @@ class Reader {
     // The value of one key, by the rules of an option of that type; a count is from 1 to `max`.
     void set_key(const YAML::Node& node, const std::string& here, const OptionRef& ref,
                  uint64_t max = 0) {
-        assign_single({here, nullptr, 1, max, Change::Restart, ""}, ref, node);
+        set_key(node, here, ref, 1, max);
+    }
+    void set_key(const YAML::Node& node, const std::string& here, const OptionRef& ref,
+                 uint64_t min, uint64_t max) {
+        assign_single({here, nullptr, min, max, Change::Restart, ""}, ref, node);
     }
 
     ListenerConfig read_listener(const YAML::Node& node, const std::string& option) {
@@ -331,27 +337,33 @@ class Reader {
             return out;
         }
         bool has_url = false;
-        each_key(
-            node, option,
-            {"url", "tls", "auth", "proxy_protocol", "max_connections", "origins", "socket_mode"},
-            [&](const std::string& key, const YAML::Node& value, const std::string& here) {
-                if (key == "url") {
-                    has_url = true;
-                    read_url(value, here, out.url);
-                } else if (key == "tls") {
-                    read_tls(value, here, out.tls);
-                } else if (key == "auth") {
-                    read_auth(value, here, out.auth);
-                } else if (key == "proxy_protocol") {
-                    set_key(value, here, &out.proxy_protocol);
-                } else if (key == "socket_mode") {
-                    read_mode(value, here, out.socket_mode);
-                } else if (key == "origins") {
-                    read_origins(value, here, out.origins);
-                } else {
-                    set_key(value, here, &out.max_connections, 10'000'000);
-                }
-            });
+        each_key(node, option,
+                 {"url", "tls", "auth", "proxy_protocol", "max_connections", "origins",
+                  "socket_mode", "allow_from", "mqttsn", "quic"},
+                 [&](const std::string& key, const YAML::Node& value, const std::string& here) {
+                     if (key == "url") {
+                         has_url = true;
+                         read_url(value, here, out.url);
+                     } else if (key == "tls") {
+                         read_tls(value, here, out.tls);
+                     } else if (key == "auth") {
+                         read_auth(value, here, out.auth);
+                     } else if (key == "proxy_protocol") {
+                         set_key(value, here, &out.proxy_protocol);
+                     } else if (key == "socket_mode") {
+                         read_mode(value, here, out.socket_mode);
+                     } else if (key == "origins") {
+                         read_origins(value, here, out.origins);
+                     } else if (key == "allow_from") {
+                         read_ranges(value, here, out.allow_from);
+                     } else if (key == "mqttsn") {
+                         read_mqttsn(value, here, out.mqttsn);
+                     } else if (key == "quic") {
+                         read_quic(value, here, out.quic);
+                     } else {
+                         set_key(value, here, &out.max_connections, 10'000'000);
+                     }
+                 });
         if (!has_url && node.IsMap()) wrong(node, option, "expected the key url");
         return out;
     }
@@ -393,6 +405,108 @@ class Reader {
                 wrong_value(item, here, "an origin such as https://example.org");
             }
         }
+    }
+
+    // An empty list is refused, because it could mean everybody or nobody.
+    void read_ranges(const YAML::Node& node, const std::string& here,
+                     std::vector<std::string>& out) {
+        constexpr size_t kRangesMax = 1024;
+        const auto items = list_items(node, kRangesMax);
+        if (!items || items->empty()) {
+            return wrong(node, here,
+                         fmt::format("expected a list of 1 to {} addresses or networks, such as "
+                                     "[192.0.2.0/24]; leave it out to allow all",
+                                     kRangesMax));
+        }
+        for (const YAML::Node& item : *items) {
+            if (item.IsScalar() && item.Scalar().find('\0') == std::string::npos &&
+                AddressRange::parse(item.Scalar())) {
+                out.push_back(item.Scalar());
+            } else {
+                wrong_value(item, here,
+                            "an IP address or a network without host bits, such as 192.0.2.0/24 "
+                            "or \"2001:db8::/32\"");
+            }
+        }
+    }
+
+    void read_mqttsn(const YAML::Node& node, const std::string& option, MqttSnConfig& out) {
+        constexpr uint64_t kSecondMs = 1000;
+        each_key(node, option,
+                 {"predefined", "qos_minus_one", "retry", "retries", "max_sleep", "session_expiry",
+                  "max_topics", "max_datagram"},
+                 [&](const std::string& key, const YAML::Node& value, const std::string& here) {
+                     if (key == "predefined") {
+                         read_predefined(value, here, out.predefined);
+                     } else if (key == "qos_minus_one") {
+                         read_qos_minus_one(value, here, out.qos_minus_one_user);
+                     } else if (key == "retry") {
+                         set_key(value, here, &out.retry, 10, 3600 * kSecondMs);
+                     } else if (key == "retries") {
+                         set_key(value, here, &out.retries, 0, 100);
+                     } else if (key == "max_sleep") {
+                         set_key(value, here, &out.max_sleep, kSecondMs, UINT16_MAX * kSecondMs);
+                     } else if (key == "session_expiry") {
+                         set_key(value, here, &out.session_expiry, kSecondMs,
+                                 static_cast<uint64_t>(kNever.count()));
+                     } else if (key == "max_topics") {
+                         set_key(value, here, &out.max_topics, kTopicIdMax);
+                     } else {
+                         set_key(value, here, &out.max_datagram, 64, 65'000);
+                     }
+                 });
+    }
+
+    // The syntax of the names is MQTT's: see check_surroundings.
+    void read_predefined(const YAML::Node& node, const std::string& option,
+                         std::vector<PredefinedTopic>& out) {
+        if (!node.IsMap()) {
+            return wrong_value(node, option,
+                               "a mapping from topic IDs to names, such as {1: sensors/raw}");
+        }
+        std::set<uint64_t> ids;
+        std::set<std::string> names;
+        for (const auto& item : node) {
+            const uint64_t id = parse_integer(item.first.Scalar()).value_or(0);
+            const std::string here = fmt::format("{}.{}", option, id);
+            if (id == 0 || id > kTopicIdMax) {
+                wrong_value(item.first, option,
+                            fmt::format("a topic ID from 1 to {}", kTopicIdMax));
+            } else if (!ids.insert(id).second) {
+                wrong(item.first, here, "set twice");
+            } else if (!item.second.IsScalar() || item.second.Scalar().empty()) {
+                wrong(item.first, here,
+                      "expected a topic name, got " + yaml_value_text(item.second));
+            } else if (!names.insert(item.second.Scalar()).second) {
+                wrong(item.first, here, yaml_value_text(item.second) + " already has another ID");
+            } else {
+                places_[here] = place_of(item.first);
+                out.push_back({static_cast<uint16_t>(id), item.second.Scalar()});
+            }
+        }
+        std::ranges::sort(out, {}, &PredefinedTopic::id);
+    }
+
+    void read_qos_minus_one(const YAML::Node& node, const std::string& option, std::string& user) {
+        if (node.IsScalar() && !parse_boolean(node.Scalar()).value_or(true)) return;
+        if (node.IsMap()) {
+            each_key(node, option, {"user"},
+                     [&](const std::string&, const YAML::Node& value, const std::string& here) {
+                         set_key(value, here, &user);
+                     });
+        }
+        if (!user.empty()) return;
+        wrong(node, option,
+              "expected false, or the user that publishes these messages, as in {user: sensors}");
+    }
+
+    void read_quic(const YAML::Node& node, const std::string& option, QuicConfig& out) {
+        each_key(node, option, {"retry", "migration"},
+                 [&](const std::string& key, const YAML::Node& value, const std::string& here) {
+                     set_key(
+                         value, here,
+                         key == "retry" ? quic_retry_ref(out.retry) : OptionRef(&out.migration));
+                 });
     }
 
     void read_tls(const YAML::Node& node, const std::string& option, TlsFiles& out) {

@@ -20,6 +20,12 @@ TransportLabel transport_label(TransportKind kind) {
             return TransportLabel::SecureWebSocket;
         case TransportKind::Unix:
             return TransportLabel::Unix;
+        case TransportKind::MqttSn:
+            return TransportLabel::MqttSn;
+        case TransportKind::MqttSnDtls:
+            return TransportLabel::SecureMqttSn;
+        case TransportKind::Quic:
+            return TransportLabel::Quic;
     }
     return TransportLabel::Tcp;
 }
@@ -274,6 +280,8 @@ void report_listener_counts(MetricsShard& metrics, const ListenerCounts& now,
     metrics.add<Metric::Throttled>(LimitLabel::ConnectRate, now.paused_rate - reported.paused_rate);
     metrics.add<Metric::Throttled>(LimitLabel::Connections,
                                    now.refused_full - reported.refused_full);
+    metrics.add<Metric::Throttled>(LimitLabel::AllowFrom,
+                                   now.refused_address - reported.refused_address);
     metrics.add<Metric::Throttled>(LimitLabel::Descriptors,
                                    now.paused_descriptors - reported.paused_descriptors);
     metrics.add<Metric::Throttled>(LimitLabel::TlsHandshakes,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/frontend/loop_context.h"
+#include "broker/net/listener.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -201,6 +202,13 @@ bool log_limit_end(LoopContext& loop, Client& client, std::string_view detail) {
         log_limit_on(loop, client,
                      {"http_header_too_long", "connection refused: HTTP header too long"},
                      "limits.http_header");
+        return true;
+    }
+    if (detail == kProxiedAddressRefused) {
+        loop.metrics.add<Metric::Throttled>(LimitLabel::AllowFrom);
+        log_limit_on(
+            loop, client, kAddressNotAllowed,
+            "listeners[" + std::to_string(client.transport()->listener()) + "].allow_from");
         return true;
     }
     if (detail.find("frame above the packet limit") == std::string_view::npos) return false;

@@ -121,7 +121,7 @@ void fill(const ListenerGroup& listener, v1::Listener& out) {
     out.set_connections(counts.connections);
     out.set_max_connections(listener.connections_max());
     out.set_accepted(counts.accepted);
-    out.set_refused(counts.refused_full + counts.refused_rate);
+    out.set_refused(counts.refused_full + counts.refused_rate + counts.refused_address);
     out.set_enabled(listener.enabled());
 }
 

@@ -1,3 +1,4 @@
+quorate_library(quorate_address_range SOURCES address_range.cpp DEPS quorate_base)
 add_subdirectory(stages)
 quorate_library(quorate_net
     SOURCES connect_limiter.cpp connection.cpp connection_output.cpp connection_set.cpp event_loop.cpp

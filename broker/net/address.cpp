@@ -38,13 +38,25 @@ std::string_view to_string(TransportKind kind) {
             return "grpc";
         case TransportKind::GrpcTls:
             return "grpcs";
+        case TransportKind::MqttSn:
+            return "mqttsn";
+        case TransportKind::MqttSnDtls:
+            return "mqttsns";
+        case TransportKind::Quic:
+            return "quic";
     }
     return "?";
 }
 
 bool uses_tls(TransportKind kind) {
     return kind == TransportKind::Tls || kind == TransportKind::WebSocketTls ||
-           kind == TransportKind::Https || kind == TransportKind::GrpcTls;
+           kind == TransportKind::Https || kind == TransportKind::GrpcTls ||
+           kind == TransportKind::MqttSnDtls || kind == TransportKind::Quic;
+}
+
+bool uses_udp(TransportKind kind) {
+    return kind == TransportKind::MqttSn || kind == TransportKind::MqttSnDtls ||
+           kind == TransportKind::Quic;
 }
 
 bool uses_websocket(TransportKind kind) {

@@ -35,7 +35,7 @@ class ReadBuffer {
 
 // What the sockets of one loop did: plain numbers that only rise, for the metrics.
 struct NetCounters {
-    static constexpr std::size_t kKinds = 9;  // of TransportKind
+    static constexpr std::size_t kKinds = 9;  // of TransportKind, without those of UDP
     std::array<uint64_t, kKinds> bytes_in{};
     std::array<uint64_t, kKinds> bytes_out{};
     uint64_t reads = 0;

@@ -453,6 +453,10 @@ ConnectionSet& EventLoop::connections() {
     return *impl_->connections;
 }
 
+void EventLoop::note_input(InputLinger::Socket& peer) {
+    impl_->polled_by.load(std::memory_order_relaxed)->linger.on_ready(peer, impl_->now);
+}
+
 LoopTimes EventLoop::take_times() {
     LoopTimes times = impl_->times;
     impl_->times.longest_turn = std::chrono::nanoseconds{0};

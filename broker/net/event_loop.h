@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "broker/net/input_linger.h"
 #include "proto/base/cadence.h"
 #include "proto/base/environment.h"
 #include "proto/base/ids.h"
@@ -109,6 +110,9 @@ class EventLoop {
     [[nodiscard]] const EventLoopOptions& options() const;
     // Connections of this loop; for Listener and Connection.
     [[nodiscard]] ConnectionSet& connections();
+
+    // For a socket that many peers share: one of them has sent something. See InputLinger.
+    void note_input(InputLinger::Socket& peer);
 
     // Resets `longest_turn`.
     [[nodiscard]] LoopTimes take_times();

@@ -31,8 +31,6 @@ namespace {
 constexpr int kAcceptsPerTurn = 64;
 constexpr std::chrono::milliseconds kRetryInterval{100};
 constexpr std::chrono::milliseconds kWaitingInterval{5};
-// An address with fewer connections that are not established may use the reserved quarter.
-constexpr uint64_t kNewcomersShare = 32;
 
 bool in_last_quarter(uint64_t used, uint64_t capacity) {
     return used >= capacity - capacity / 4;
@@ -88,15 +86,23 @@ void set_option(int fd, int level, int name, int value) {
     setsockopt(fd, level, name, &value, sizeof(value));
 }
 
+// A refused flood shall not leave TIME_WAIT behind.
+void reset_on_close(const UniqueFd& fd) {
+    const linger reset{1, 0};
+    setsockopt(fd.get(), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+}
+
 // A bound socket, or errno in `error`.
-UniqueFd bind_socket(const SocketAddress& address, bool share, int& error) {
+UniqueFd bind_socket(const SocketAddress& address, bool udp, bool share, int& error) {
     int family = address.get()->sa_family;
-    UniqueFd fd(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    UniqueFd fd(
+        ::socket(family, (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd) {
         error = errno;
         return {};
     }
-    set_option(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
+    // With UDP it would let any other process bind the same port.
+    if (!udp) set_option(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
     if (share) set_option(fd.get(), SOL_SOCKET, SO_REUSEPORT, 1);
     if (family == AF_INET6)
         set_option(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, address.dual_stack ? 0 : 1);
@@ -151,17 +157,23 @@ Status ListenerGroup::bind_inet(std::size_t loops) {
     if (!resolved) return resolved.error();
     SocketAddress address = std::move(resolved).value();
     int error = 0;
+    const bool udp = uses_udp(options_.address.kind);
+    const auto learn_port = [&](const UniqueFd& fd) {
+        if (options_.address.port != 0) return;
+        getsockname(fd.get(), address.get(), &address.size);
+        options_.address.port = PeerAddress::from(*address.get()).port;
+    };
     // With SO_REUSEPORT a second broker of this user would share the port without a word: a socket
-    // without it finds out.
-    if (options_.address.port != 0 && !bind_socket(address, false, error))
-        return failed(options_.address, "", error);
+    // without it finds out. With UDP even port 0 can select a port that is shared.
+    if (options_.address.port != 0 || udp) {
+        const UniqueFd probe = bind_socket(address, udp, false, error);
+        if (!probe) return failed(options_.address, "", error);
+        learn_port(probe);
+    }
     for (std::size_t i = 0; i < loops; ++i) {
-        UniqueFd fd = bind_socket(address, true, error);
+        UniqueFd fd = bind_socket(address, udp, true, error);
         if (!fd) return failed(options_.address, "", error);
-        if (options_.address.port == 0) {
-            getsockname(fd.get(), address.get(), &address.size);
-            options_.address.port = PeerAddress::from(*address.get()).port;
-        }
+        learn_port(fd);
         sockets_.push_back(std::move(fd));
     }
     return {};
@@ -206,7 +218,23 @@ ListenerCounts ListenerGroup::counts() const {
     counts.paused_rate = read(counts_.paused_rate);
     counts.paused_descriptors = read(counts_.paused_descriptors);
     counts.paused_handshakes = read(counts_.paused_handshakes);
+    counts.refused_address = read(counts_.refused_address);
     return counts;
+}
+
+UniqueFd ListenerGroup::take_socket(std::size_t loop) {
+    return loop < sockets_.size() ? std::move(sockets_[loop]) : UniqueFd();
+}
+
+void ListenerGroup::set_allow_from(std::span<const std::string> ranges) {
+    auto list = ranges.empty() ? nullptr : std::make_shared<const AllowList>(ranges);
+    const std::lock_guard lock(allow_from_mutex_);
+    allow_from_ = std::move(list);
+}
+
+std::shared_ptr<const AllowList> ListenerGroup::allow_from() const {
+    const std::lock_guard lock(allow_from_mutex_);
+    return allow_from_;
 }
 
 Listener::Listener(EventLoop& loop, ListenerGroup& group, std::size_t loop_number,
@@ -215,12 +243,11 @@ Listener::Listener(EventLoop& loop, ListenerGroup& group, std::size_t loop_numbe
       group_(group),
       handler_(handler),
       router_(router),
+      socket_(group.take_socket(loop_number)),
       limiter_(group.options().connect_limits, system_seed()),
       retry_(loop, [this] { try_again(); }),
       next_look_(loop, [this] { let_waiting_in(); }),
-      highest_descriptor_(highest_usable_descriptor(group.options().reserved_descriptors)) {
-    if (loop_number < group.sockets_.size()) socket_ = std::move(group.sockets_[loop_number]);
-}
+      highest_descriptor_(highest_usable_descriptor(group.options().reserved_descriptors)) {}
 
 Listener::~Listener() {
     stop();
@@ -297,7 +324,18 @@ void Listener::on_events(unsigned events) {
     update_watch();
 }
 
+bool Listener::allows(const PeerAddress& peer) {
+    const ListenerOptions& options = group_.options();
+    if (options.proxy_protocol) return true;  // the header decides
+    const auto allowed = group_.allow_from();
+    if (!allowed || allowed->holds(peer)) return true;
+    group_.counts_.refused_address.fetch_add(1, std::memory_order_relaxed);
+    report(kAddressNotAllowed, peer, fmt::format("listeners[{}].allow_from", options.index));
+    return false;
+}
+
 void Listener::take_in(AcceptedSocket accepted) {
+    if (!allows(accepted.peer)) return reset_on_close(accepted.socket);
     const ListenerOptions& options = group_.options();
     ListenerGroup::Atomics& counts = group_.counts_;
     bool is_inet = options.address.kind != TransportKind::Unix;
@@ -312,9 +350,7 @@ void Listener::take_in(AcceptedSocket accepted) {
         report({"address_connect_rate_exceeded",
                 "connection refused: connection rate per address exceeded"},
                accepted.peer, "limits.connect_rate_per_address");
-        linger reset{1, 0};  // a refused flood shall not leave TIME_WAIT behind
-        setsockopt(accepted.socket.get(), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-        return;
+        return reset_on_close(accepted.socket);
     }
     accepted.count = OpenCount(counts.connections);
     if (!group_.enabled() || counts.connections.load(std::memory_order_relaxed) >
@@ -388,6 +424,8 @@ void Listener::adopt(AcceptedSocket accepted) {
     origin.too_fast = accepted.too_fast;
     TransportStack::Options stack;
     stack.proxy_protocol = options.proxy_protocol;
+    if (stack.proxy_protocol) stack.allow_from = group_.allow_from();
+    stack.peer = origin.peer;
     if (uses_tls(origin.kind)) stack.tls = options.tls->get();
     if (uses_websocket(origin.kind)) stack.websocket = &group_.options_.websocket;
     if (stack.proxy_protocol || stack.tls || stack.websocket != nullptr) {
@@ -409,7 +447,8 @@ Listener::Pause Listener::obstacle() const {
 // turns.
 Listener::Pause Listener::obstacle_for(uint64_t network) const {
     const ListenerOptions& options = group_.options();
-    if (group_.newcomers(network).load(std::memory_order_relaxed) < kNewcomersShare) {
+    if (group_.newcomers(network).load(std::memory_order_relaxed) <
+        ListenerGroup::kNewcomersShare) {
         return Pause::None;
     }
     // Open handshakes share the processor and their connect timeout runs; waiting costs neither.

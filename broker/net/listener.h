@@ -8,10 +8,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
 #include "broker/net/address.h"
+#include "broker/net/address_range.h"
 #include "broker/net/connect_limiter.h"
 #include "broker/net/connection.h"
 #include "broker/net/event_loop.h"
@@ -22,6 +24,9 @@
 #include "proto/base/result.h"
 
 namespace quorate::broker {
+
+inline constexpr LogMessage kAddressNotAllowed{"address_not_allowed",
+                                               "client refused: its address is not in allow_from"};
 
 struct ListenerOptions {
     uint16_t index = 0;  // of the listener in the configuration; see Connection::listener()
@@ -53,6 +58,7 @@ struct ListenerCounts {
     uint64_t paused_rate = 0;   // per loop: times accepting waited for tokens
     uint64_t paused_descriptors = 0;
     uint64_t paused_handshakes = 0;
+    uint64_t refused_address = 0;  // allow_from, of TCP without the PROXY protocol
 };
 
 // A listener's sockets, bound but not yet accepting, and its counts.
@@ -83,14 +89,22 @@ class ListenerGroup {
     // Thread: any. One that is not enabled is as if it were full.
     void set_enabled(bool enabled) { enabled_.store(enabled); }
     [[nodiscard]] bool enabled() const { return enabled_.load(); }
+    // Thread: any. Empty: all addresses. Requires: valid ranges. A TCP listener applies them to new
+    // connections; a UDP listener to every datagram, from its loop's next reconfiguration on.
+    void set_allow_from(std::span<const std::string> ranges);
+    // Null: all addresses.
+    [[nodiscard]] std::shared_ptr<const AllowList> allow_from() const;
     // The real port, when 0 was asked for; options().address has it too.
     [[nodiscard]] uint16_t port() const { return options_.address.port; }
     // The URL with the real port.
     [[nodiscard]] std::string text() const { return options_.address.text(); }
     [[nodiscard]] ListenerCounts counts() const;
+    // Hands a loop's socket over, once; none if that loop has none.
+    [[nodiscard]] UniqueFd take_socket(std::size_t loop);
 
   private:
     friend class Listener;
+    friend class UdpLimits;
     [[nodiscard]] Status bind_unix();
     [[nodiscard]] Status bind_inet(std::size_t loops);
 
@@ -102,9 +116,12 @@ class ListenerGroup {
         std::atomic<uint64_t> paused_rate{0};
         std::atomic<uint64_t> paused_descriptors{0};
         std::atomic<uint64_t> paused_handshakes{0};
+        std::atomic<uint64_t> refused_address{0};
     };
 
     static constexpr std::size_t kNetworks = 4'096;
+    // An address with fewer connections that are not established may use the reserved quarter.
+    static constexpr uint64_t kNewcomersShare = 32;
 
     // Connections of an address that are not established yet. Addresses share a fixed table.
     [[nodiscard]] std::atomic<uint64_t>& newcomers(uint64_t network) {
@@ -119,6 +136,8 @@ class ListenerGroup {
     std::atomic<uint32_t> connections_max_;
     std::atomic<bool> enabled_{true};
     Atomics counts_;
+    mutable std::mutex allow_from_mutex_;
+    std::shared_ptr<const AllowList> allow_from_;
 };
 
 // A socket that was accepted and is not yet a connection: may be posted to another loop.
@@ -192,6 +211,7 @@ class Listener final : public PollHandle::Target {
     // Why none of this address may, although others might.
     [[nodiscard]] Pause obstacle_for(uint64_t network) const;
     [[nodiscard]] bool descriptors_left() const;
+    [[nodiscard]] bool allows(const PeerAddress& peer);
     void take_in(AcceptedSocket accepted);
     void let_in(AcceptedSocket accepted);
     void let_waiting_in();

@@ -4,7 +4,8 @@ quorate_library(quorate_server
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
             sys_publisher.cpp watchdog.cpp
     DEPS quorate_inspect
-    PRIVATE_DEPS quorate_import quorate_publish fmt::fmt quorate_wire OpenSSL::SSL)
+    PRIVATE_DEPS quorate_import quorate_publish quorate_udp quorate_mqttsn quorate_quic
+                 fmt::fmt quorate_wire OpenSSL::SSL)
 
 # The revision is that of the last configuration, which a commit renews.
 find_package(Git QUIET)

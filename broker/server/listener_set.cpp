@@ -43,8 +43,11 @@ Status ListenerSet::open(LoopGroup& loops, const CarriedState* carried) {
         if (!opened.ok()) return opened.error();
         ListenerGroup& group = *groups_.emplace_back(std::move(opened).value());
         if (carried != nullptr) group.set_enabled(carried->listeners[index].enabled);
+        group.set_allow_from(listener.allow_from);
         const bool spread = listener.url.transport == Transport::Unix;
-        if (Status status = loops.listen(group, spread); !status.ok()) return status;
+        Status status =
+            listener.url.udp() ? loops.listen_udp(group, listener) : loops.listen(group, spread);
+        if (!status.ok()) return status;
     }
     return {};
 }

@@ -4,7 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "broker/mqttsn/gateway.h"
 #include "broker/publish/gateway.h"
+#include "broker/quic/server.h"
+#include "broker/udp/udp_listener.h"
 
 namespace quorate::broker {
 namespace {
@@ -12,6 +15,16 @@ namespace {
 // For a loop to do what it was posted: longer than any turn, shorter than loops may stand still.
 constexpr std::chrono::seconds kRulesLimit{5};
 constexpr std::chrono::milliseconds kRulesPoll{5};
+
+Result<std::vector<std::unique_ptr<UdpHandler>>> make_udp_handlers(std::span<UdpHost* const> hosts,
+                                                                   const ListenerConfig& config) {
+    if (!config.url.mqttsn()) return quic::make_servers(hosts, config.quic);
+    std::vector<std::unique_ptr<UdpHandler>> handlers;
+    handlers.reserve(hosts.size());
+    for (UdpHost* host : hosts)
+        handlers.push_back(mqttsn::make_gateway(*host, config.mqttsn));
+    return handlers;
+}
 
 }  // namespace
 
@@ -62,19 +75,44 @@ Status LoopGroup::listen(ListenerGroup& group, bool spread) {
     return {};
 }
 
+Status LoopGroup::listen_udp(ListenerGroup& group, const ListenerConfig& config) {
+    std::vector<std::unique_ptr<UdpListener>> listeners;
+    std::vector<UdpHost*> hosts;
+    for (auto& made : loops_) {
+        listeners.push_back(std::make_unique<UdpListener>(made->loop, *made->front_end, group,
+                                                          received_datagram_max(config)));
+        hosts.push_back(listeners.back().get());
+    }
+    UdpListener::join(listeners);
+    auto handlers = make_udp_handlers(hosts, config);
+    if (!handlers.ok())
+        return Error{handlers.error().code, group.text() + ": " + handlers.error().message};
+    for (std::size_t i = 0; i < loops_.size(); ++i) {
+        if (Status status = listeners[i]->start(std::move((*handlers)[i])); !status.ok())
+            return status;
+        front_ends_[i]->add_endpoint(std::move(listeners[i]));
+    }
+    return {};
+}
+
 void LoopGroup::start() {
     for (auto& made : loops_) {
-        made->thread = std::thread([&loop = made->loop, number = made->loop.id().value()] {
-            const std::string name = fmt::format("loop-{}", number);
-            ::pthread_setname_np(::pthread_self(), name.c_str());
-            loop.run();
-        });
+        made->thread = std::thread(
+            [&loop = made->loop, &front_end = *made->front_end, number = made->loop.id().value()] {
+                const std::string name = fmt::format("loop-{}", number);
+                ::pthread_setname_np(::pthread_self(), name.c_str());
+                loop.run();
+                front_end.close_endpoints();
+            });
     }
 }
 
 void LoopGroup::stop() {
     for (auto& made : loops_) {
-        if (!made->thread.joinable()) continue;
+        if (!made->thread.joinable()) {
+            made->front_end->close_endpoints();  // the start has failed
+            continue;
+        }
         made->loop.stop();
         made->thread.join();
     }

@@ -21,6 +21,8 @@ class LoopGroup {
     void open(cluster::Cluster& cluster, const FrontEndOptions& options, const AclStore& acl);
     // Has every loop accept from `group`, before start(). `spread`: see AcceptSpread.
     [[nodiscard]] Status listen(ListenerGroup& group, bool spread);
+    // The same for MQTT-SN and QUIC.
+    [[nodiscard]] Status listen_udp(ListenerGroup& group, const ListenerConfig& config);
     void start();
     void stop();
     // Destroys them, once the cluster has stopped.

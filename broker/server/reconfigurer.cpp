@@ -256,8 +256,10 @@ void Reconfigurer::apply_limits() {
     parts_.cluster.set_disk_marks(disk_marks(node_.config));
     node_.logger.set_level(log_options(node_.config.log).level);
     const auto& listeners = parts_.listeners.groups();
-    for (std::size_t i = 0; i < listeners.size(); ++i)
+    for (std::size_t i = 0; i < listeners.size(); ++i) {
         listeners[i]->set_connections_max(node_.config.listeners[i].max_connections);
+        listeners[i]->set_allow_from(node_.config.listeners[i].allow_from);
+    }
     parts_.loops.post([options = loop_options()](FrontEnd& loop) { loop.reconfigure(options); });
     note_will_rights();
 }

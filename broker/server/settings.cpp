@@ -56,6 +56,12 @@ TransportKind transport_kind(Transport transport) {
             return TransportKind::Grpc;
         case Transport::SecureGrpc:
             return TransportKind::GrpcTls;
+        case Transport::MqttSn:
+            return TransportKind::MqttSn;
+        case Transport::SecureMqttSn:
+            return TransportKind::MqttSnDtls;
+        case Transport::Quic:
+            return TransportKind::Quic;
     }
     return TransportKind::Tcp;
 }
@@ -232,6 +238,8 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.client_ids = std::move(client_ids).value();
     options.denied_ends = config.auth.deny_action == DenyAction::Disconnect;
     options.ordered_topics = mqtt.ordered_topics;
+    options.sparkplug_aware = config.sparkplug.aware;
+    options.sparkplug_death_time = config.sparkplug.replace_death_time;
     options.server_reference = config.node.server_reference;
     set_rates(options, config.limits);
     options.retained_bytes_max = config.mqtt.retained_max_bytes.value;

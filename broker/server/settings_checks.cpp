@@ -118,6 +118,29 @@ void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& prob
     }
 }
 
+void check_predefined_topics(const Config& config, std::vector<ConfigProblem>& problems) {
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        for (const PredefinedTopic& topic : config.listeners[i].mqttsn.predefined) {
+            const std::string& name = topic.name;
+            const auto levels = static_cast<uint64_t>(std::ranges::count(name, '/')) + 1;
+            std::string expected;
+            if (!mqtt::valid_utf8(name) || mqtt::has_control_character(name)) {
+                expected = "expected a topic name in UTF-8 without control characters";
+            } else if (name.find_first_of("+#") != std::string::npos) {
+                expected =
+                    fmt::format("expected a topic name without + or #, got \"{:.64}\"", name);
+            } else if (name.size() > config.mqtt.max_topic_bytes.value ||
+                       levels > config.mqtt.max_topic_levels) {
+                expected = "expected a topic within mqtt.max_topic_bytes and mqtt.max_topic_levels";
+            } else {
+                continue;
+            }
+            problems.push_back(
+                {fmt::format("listeners[{}].mqttsn.predefined.{}", i, topic.id), expected});
+        }
+    }
+}
+
 void check_packet_size(const Config& config, std::vector<ConfigProblem>& problems) {
     const uint64_t asked = config.mqtt.max_packet_size.value;
     const uint64_t limit = packet_size_limit(config);
@@ -193,6 +216,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     check_rule_file(read_content_rules(config), "mqtt.content_rules", problems);
     check_rule_file(read_queue_rules(config), "mqtt.queue_rules", problems);
     check_ordered_topics(config, problems);
+    check_predefined_topics(config, problems);
     check_connectors(config.connectors, problems);
     if (const auto rule = ClientIdRule::parse(config.auth.client_ids); !rule.ok()) {
         problems.push_back({"auth.client_ids", rule.error().message});

@@ -43,13 +43,14 @@ int write_error(const fs::path& folder) {
 struct ListenPort {
     std::string option;
     HostPort at;
+    bool udp = false;
 };
 
 std::vector<ListenPort> ports_of(const Config& config) {
     std::vector<ListenPort> ports;
     for (std::size_t i = 0; i < config.listeners.size(); ++i) {
         const ListenerUrl& url = config.listeners[i].url;
-        ports.push_back({fmt::format("listeners[{}]", i), {url.host, url.port}});
+        ports.push_back({fmt::format("listeners[{}]", i), {url.host, url.port}, url.udp()});
     }
     if (config.cluster.clustered())
         ports.push_back({"cluster.listen", config.cluster.listens_at()});
@@ -212,8 +213,8 @@ class StartCheck {
         const std::vector<ListenPort> all = ports_of(config_);
         for (auto each = all.begin(); each != all.end(); ++each) {
             const HostPort& at = each->at;
-            const auto other = std::find_if(all.begin(), each, [&at](const ListenPort& earlier) {
-                return at.port != 0 && at.port == earlier.at.port &&
+            const auto other = std::find_if(all.begin(), each, [&](const ListenPort& earlier) {
+                return at.port != 0 && at.port == earlier.at.port && each->udp == earlier.udp &&
                        (covers_host(at.host, earlier.at.host) ||
                         covers_host(earlier.at.host, at.host));
             });

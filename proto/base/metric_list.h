@@ -77,7 +77,7 @@
     VALUE(PublishBytesUser, "publish_bytes_per_user") \
     VALUE(ConnectRateListener, "connect_rate_per_listener") \
     VALUE(PublishRateListener, "publish_rate_per_listener") \
-    VALUE(PublishBytesListener, "publish_bytes_per_listener") \
+    VALUE(PublishBytesListener, "publish_bytes_per_listener") VALUE(AllowFrom, "allow_from") \
     VALUE(ConnectionsAddress, "max_connections_per_address")
 #define QUORATE_LABEL_SESSION_STATE(VALUE) VALUE(Connected, "connected") VALUE(Offline, "offline")
 #define QUORATE_LABEL_QOS(VALUE) VALUE(Qos0, "0") VALUE(Qos1, "1") VALUE(Qos2, "2")

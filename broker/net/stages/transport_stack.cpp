@@ -17,7 +17,11 @@ constexpr std::size_t kRecordBytes = 16'384;
 }  // namespace
 
 TransportStack::TransportStack(Options options, ChunkPool& pool) : framed_(pool), output_(pool) {
-    if (options.proxy_protocol) proxy_ = std::make_unique<ProxyParser>();
+    if (options.proxy_protocol) {
+        proxy_ = std::make_unique<ProxyStage>();
+        proxy_->allow_from = std::move(options.allow_from);
+        proxy_->peer = options.peer;
+    }
     if (options.tls) tls_ = std::make_unique<TlsStream>(std::move(options.tls));
     if (options.websocket == nullptr) return;
     upgrade_ = std::make_unique<HttpUpgrade>(*options.websocket);
@@ -45,15 +49,17 @@ std::size_t TransportStack::read(std::span<std::byte> into) {
 }
 
 void TransportStack::read_proxy() {
-    wire_ = wire_.subspan(proxy_->feed(wire_));
-    switch (proxy_->state()) {
+    wire_ = wire_.subspan(proxy_->parser.feed(wire_));
+    switch (proxy_->parser.state()) {
         case ProxyParser::State::NeedMore:
             return;
         case ProxyParser::State::Failed:
-            fail(Layer::Proxy, proxy_->error());
+            fail(Layer::Proxy, proxy_->parser.error());
             return;
         case ProxyParser::State::Done:
-            proxied_ = proxy_->source();
+            proxied_ = proxy_->parser.source();
+            if (proxy_->allow_from && !proxy_->allow_from->holds(proxied_.value_or(proxy_->peer)))
+                fail(Layer::Proxy, std::string(kProxiedAddressRefused));
             proxy_.reset();
             return;
     }

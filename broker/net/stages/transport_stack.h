@@ -10,6 +10,7 @@
 #include <string>
 
 #include "broker/net/address.h"
+#include "broker/net/address_range.h"
 #include "broker/net/output_buffer.h"
 #include "broker/net/stages/http_upgrade.h"
 #include "broker/net/stages/proxy_protocol.h"
@@ -39,6 +40,9 @@ class TransportStack {
         bool proxy_protocol = false;
         std::shared_ptr<const TlsContext> tls;    // null: no TLS
         const UpgradeRules* websocket = nullptr;  // null: no WebSocket; outlives the stack
+        // For the source in the PROXY header, or `peer` if the header names none. Null: all.
+        std::shared_ptr<const AllowList> allow_from{};
+        PeerAddress peer{};
     };
     TransportStack(Options options, ChunkPool& pool);
     ~TransportStack();
@@ -82,6 +86,12 @@ class TransportStack {
     }
 
   private:
+    struct ProxyStage {
+        ProxyParser parser;
+        std::shared_ptr<const AllowList> allow_from;
+        PeerAddress peer;
+    };
+
     void read_proxy();
     void read_upgrade();
     [[nodiscard]] bool fetch_lower();
@@ -99,7 +109,7 @@ class TransportStack {
     OutputBuffer framed_;  // WebSocket frames that are to be encrypted
     OutputBuffer output_;
     // A stage is freed when its work is done; the parsers are large, an idle connection is not.
-    std::unique_ptr<ProxyParser> proxy_;
+    std::unique_ptr<ProxyStage> proxy_;
     std::unique_ptr<TlsStream> tls_;
     std::unique_ptr<HttpUpgrade> upgrade_;
     std::unique_ptr<WebSocketStream> websocket_;
