@@ -27,12 +27,13 @@ build_requirements=(
     prometheus-cpp-dev libre2-dev libargon2-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
     libpq-dev librdkafka-dev libmodbus-dev libnghttp2-dev
+    libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev
 )
 test_requirements=(
     catch2 cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
     postgresql influxdb kcat python3-pymodbus python3-serial-asyncio
-    iproute2 nftables python3-yaml
+    iproute2 nftables python3-yaml python3-scapy tshark
     llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-format-@ llvm:clang-tidy-@
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )

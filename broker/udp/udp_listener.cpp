@@ -13,8 +13,6 @@ namespace {
 constexpr std::size_t kQuicDatagramMax = 4'096;
 // A whole handshake record, which a client sends unfragmented if its MTU allows.
 constexpr std::size_t kDtlsHandshakeMax = 16'384 + DtlsServer::kOverheadMax;
-// For so long, input waits for the handshakes in front of it. Then these are refused instead.
-constexpr std::chrono::milliseconds kHandshakeBacklog{100};
 constexpr std::size_t kActivitySlots = 16'384;
 
 }  // namespace
@@ -38,11 +36,7 @@ UdpListener::UdpListener(EventLoop& event_loop, FrontEnd& owner, ListenerGroup& 
       socket_(group.take_socket(event_loop.id().value()),
               {datagram_max, group.options().address.kind == TransportKind::Quic}),
       poll_(event_loop, socket_.descriptor(), *this, /*is_socket=*/false),
-      timer_(event_loop,
-             [this] {
-                 work_follows_ = true;
-                 if (!batch_.empty()) read_socket();
-             }),
+      timer_(event_loop, [this] { work_follows_ = true; }),
       activity_(event_loop.options().linger.count() > 0 ? kActivitySlots : 0),
       siblings_{this},
       inbox_(kForwardedMax, [this] {
@@ -93,32 +87,13 @@ void UdpListener::forward(uint16_t to, const UdpPath& path, ByteView datagram) {
 
 void UdpListener::on_events(unsigned /*events*/) {
     work_follows_ = true;
-    read_socket();
+    for (std::size_t reads = 0; reads < kBatchesPerTurn; ++reads) {
+        const std::span<const ReceivedDatagram> batch = socket_.receive();
+        for (const ReceivedDatagram& datagram : batch)
+            deliver(datagram);
+        if (batch.size() < UdpSocket::kBatch || front_end_.channel_context().enough) break;
+    }
     poll_.watch(PollHandle::kReadable);  // an error has ended the watch
-}
-
-void UdpListener::read_socket() {
-    if (!behind_since_) behind_since_ = loop_.now();
-    bool more = true;
-    for (std::size_t reads = 0; deliver_batch(); ++reads) {
-        if (!more) return behind_since_.reset();
-        if (reads == kBatchesPerTurn || front_end_.channel_context().enough) return;
-        batch_ = socket_.receive();
-        more = batch_.size() == UdpSocket::kBatch;
-    }
-    timer_.wake_by(loop_.now());  // the socket itself may be empty
-}
-
-bool UdpListener::deliver_batch() {
-    for (; !batch_.empty(); batch_ = batch_.subspan(1)) {
-        // A refused handshake costs its client a timeout, so a short burst is served in full.
-        if (handshake_steps_ >= loop_.options().handshakes_per_turn &&
-            loop_.now() - behind_since_.value_or(loop_.now()) < kHandshakeBacklog) {
-            return false;
-        }
-        deliver(batch_.front());
-    }
-    return true;
 }
 
 void UdpListener::deliver(const ReceivedDatagram& datagram) {

@@ -68,9 +68,6 @@ class UdpListener final : public UdpHost, public Endpoint, private PollHandle::T
     };
 
     void on_events(unsigned events) override;
-    void read_socket();
-    // False: the rest of the batch waits for the next turn.
-    [[nodiscard]] bool deliver_batch();
     void deliver(const ReceivedDatagram& datagram);
     void send_output();
 
@@ -84,8 +81,6 @@ class UdpListener final : public UdpHost, public Endpoint, private PollHandle::T
     UdpSocket socket_;
     PollHandle poll_;
     DeadlineTimer timer_;
-    std::span<const ReceivedDatagram> batch_;               // received and not yet delivered
-    std::optional<std::chrono::nanoseconds> behind_since_;  // input has waited ever since
     std::vector<InputLinger::Socket> activity_;  // by a hash of the peer; empty without linger
     std::vector<UdpListener*> siblings_;         // by loop, with this one
     Mailbox<Forwarded> inbox_;
