@@ -111,7 +111,7 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
         if (!client.session.gateway && connects_without_will(loop_, client, will.message))
             return {};
         return {mqtt::ReasonCode::NotAuthorized,
-                "the ACL denies the will topic, or it is under $SYS/"};
+                "the ACL denies the will topic, or it is under $SYS/ or $sparkplug/"};
     }
     mqtt::MessageView message = will.message;
     std::string place;

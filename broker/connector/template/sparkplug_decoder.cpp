@@ -48,6 +48,9 @@ void complete_metric(MetricJson& metric, const MetricJson& payload) {
 Result<std::vector<std::string>> split_metrics(const std::string& json) {
     MetricJson payload = MetricJson::parse(json, nullptr, false);
     if (!payload.is_object()) return undecodable("it has no JSON form");
+    // Its only metric would name the algorithm, and the real ones would be lost in silence.
+    if (payload.contains("uuid") && payload["uuid"] == "SPBV1.0_COMPRESSED")
+        return undecodable("it is compressed");
     std::vector<std::string> documents;
     if (!payload.contains("metrics")) return documents;
     std::size_t bytes = 0;

@@ -1,8 +1,8 @@
 #include "broker/frontend/sparkplug/certificate_writer.h"
 
+#include <chrono>
 #include <utility>
 
-#include "proto/base/environment.h"
 #include "proto/mqtt/publisher.h"
 #include "proto/sparkplug/topic.h"
 
@@ -78,7 +78,8 @@ bool CertificateWriter::send(PublishDesk& publishes, const Write& write) {
     mqtt::MessageView message = write.message.view();
     std::string origin;
     if (loop_.port->has(cluster::Feature::BirthCertificates)) {
-        const auto now = static_cast<uint64_t>(SystemClock().wall().count());
+        const auto now = static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() /
+                                               std::chrono::microseconds(1));
         mqtt::encode_origin(origin, {now, write.client_id, write.user, write.connection});
         message.origin = origin;
     }

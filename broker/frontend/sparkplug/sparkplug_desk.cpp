@@ -2,9 +2,16 @@
 
 #include <chrono>
 
-#include "proto/base/environment.h"
-
 namespace quorate::broker {
+namespace {
+
+// Clock::wall() has only milliseconds, in which two connections can begin.
+std::chrono::microseconds precise_time_of_day() {
+    return std::chrono::duration_cast<std::chrono::microseconds>(
+        std::chrono::system_clock::now().time_since_epoch());
+}
+
+}  // namespace
 
 void SparkplugDesk::reconfigure() {
     active_ = loop_.options.sparkplug_aware || loop_.options.sparkplug_decoded;
@@ -16,7 +23,7 @@ void SparkplugDesk::reconfigure() {
 void SparkplugDesk::connected(const Client& client) {
     if (!loop_.options.sparkplug_aware) return;
     if (client.slot() >= connected_at_.size()) connected_at_.resize(client.slot() + 1);
-    connected_at_[client.slot()] = SystemClock().wall();
+    connected_at_[client.slot()] = precise_time_of_day();
 }
 
 bool SparkplugDesk::before_publish(const Client& client, std::string_view topic) {
@@ -55,7 +62,7 @@ std::string SparkplugDesk::birth_of(const Client& client, const mqtt::MessageVie
 }
 
 mqtt::WriterConnection SparkplugDesk::connection_of(const Client& client) const {
-    std::chrono::microseconds began = SystemClock().wall();
+    std::chrono::microseconds began = precise_time_of_day();
     // These pass on the births of others, so the age of their own connection says nothing.
     const bool relays =
         client.is_internal() || client.is_sessionless() || client.channel().bridge();
