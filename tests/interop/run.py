@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Runs real MQTT clients against the broker: run.py [suite ...], a line per suite, totals last.
 
-Suites: mosquitto, paho_c, paho_python, mqttjs_node, mqttjs_chromium. A suite whose client is not
-installed is skipped with the reason. The clients print PASS and FAIL lines; the rest is noise.
+Suites: mosquitto, paho_c, paho_python, mqttjs_node, mqttjs_chromium, sparkplug. A suite whose
+client is not installed is skipped with the reason. The clients print PASS and FAIL lines; the rest
+is noise.
 """
 
 import argparse
@@ -59,7 +60,8 @@ def paho_python(broker):
 
 def node_modules():
     node = need("node")
-    if not os.path.isdir(os.path.join(JS, "node_modules", "mqtt")):
+    if not all(os.path.isdir(os.path.join(JS, "node_modules", name))
+               for name in ("mqtt", "sparkplug-client")):
         installed = subprocess.run([need("npm"), "ci", "--no-audit", "--no-fund"], cwd=JS,
                                    check=False, stdout=subprocess.DEVNULL,
                                    stderr=subprocess.STDOUT, timeout=DEADLINE)
@@ -81,8 +83,12 @@ def mqttjs_chromium(broker):
              f"ws://127.0.0.1:{broker.ports['ws']}", f"wss://127.0.0.1:{broker.ports['wss']}"]]
 
 
+def sparkplug(_broker):
+    return [["/usr/bin/python3", os.path.join(HERE, "sparkplug_host.py"), node_modules()]]
+
+
 SUITES = {"mosquitto": mosquitto, "paho_c": paho_c, "paho_python": paho_python,
-          "mqttjs_node": mqttjs_node, "mqttjs_chromium": mqttjs_chromium}
+          "mqttjs_node": mqttjs_node, "mqttjs_chromium": mqttjs_chromium, "sparkplug": sparkplug}
 
 
 def run_command(command):
