@@ -42,7 +42,12 @@ bool AccessDesk::free(const Client& client) const {
 }
 
 bool AccessDesk::ask(const Client& client, AccessKinds kinds, std::string_view topic) {
-    const uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
+    uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
+    // The client of MQTT-SN QoS -1 publishes for many addresses, which rules may tell apart.
+    if (client.is_sessionless() && client.transport() != nullptr) [[unlikely]] {
+        const PeerAddress peer = client.transport()->peer();
+        name = hash64(as_text(std::as_bytes(std::span(peer.bytes))), name);
+    }
     return cache_.ask(name, kinds, topic, [&] {
         return rules(client).decide(client.principal(), topic, kinds).allowed;
     });

@@ -43,6 +43,7 @@ struct NodeStatus {
     AuthFailures auth_failures{system_seed()};
     ClientRates takeovers;
     ClientRates connects;
+    ClientRates qos_minus_one;  // publishes, by user
     SharedBudgets budgets;
     QueueMemory queue_memory;
     TraceHub traces;

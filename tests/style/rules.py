@@ -107,6 +107,8 @@ MAY_INCLUDE = {
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
                                  "broker/frontend"),
     "broker/publish": (*BROKER_PARTS, "broker/frontend"),
+    "broker/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/udp",
+                      "broker/publish/caller_rate.h"),
     "broker/udp": (*BROKER_PARTS, "broker/frontend"),
     "broker/import": (*BROKER_PARTS, "broker/security"),
     "broker/inspect": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",

@@ -1,0 +1,8 @@
+# The pure part, which the fuzz targets link.
+quorate_library(quorate_mqttsn_translator
+    SOURCES codec.cpp completed_requests.cpp handshake.cpp inbound.cpp link.cpp outbound.cpp
+            settings.cpp sleeper_table.cpp topic_table.cpp translator.cpp will_updates.cpp
+    DEPS quorate_base quorate_mqtt)
+quorate_library(quorate_mqttsn
+    SOURCES gateway.cpp peer_transport.cpp sessionless_publisher.cpp
+    DEPS quorate_dtls quorate_frontend quorate_mqttsn_translator quorate_publish quorate_udp)
