@@ -78,6 +78,11 @@ AccessRules::AccessRules(std::vector<Listener> listeners, std::shared_ptr<const 
       common_(std::move(common)),
       warnings_(std::move(warnings)) {}
 
+bool AccessRules::names_addresses() const {
+    return std::ranges::any_of(rules_,
+                               [](const AccessRule& rule) { return !rule.addresses.empty(); });
+}
+
 AccessRules AccessRules::joined(std::span<const AccessRules* const> lists) {
     std::vector<AccessRule> rules;
     Subscribing subscribing = Subscribing::Whole;

@@ -119,6 +119,8 @@ class AccessRules {
 
     // Without those of listeners().
     [[nodiscard]] std::size_t size() const { return rules_.size(); }
+    // Whether a verdict may depend on the client's address. Without those of listeners().
+    [[nodiscard]] bool names_addresses() const;
     // Rules that never match or are likely misread, each as "FILE:LINE: cause; remedy".
     [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 

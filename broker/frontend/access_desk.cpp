@@ -195,6 +195,24 @@ void AccessDesk::set_rules(std::shared_ptr<const AccessRules> rules, uint64_t ve
     rules_version_.store(version, std::memory_order_release);
 }
 
+void AccessDesk::on_address_changed(Client& client) {
+    if (!rules(client).names_addresses()) return;
+    cache_.forget();
+    loop_.channels.rights_changed = loop_.now;
+    client.subscriptions.partly = true;  // until all its subscriptions have been reviewed
+    look_again(client);
+}
+
+void AccessDesk::look_again(Client& client) {
+    client.acl.will_denied = false;
+    if (client.has_extras()) {
+        const Client::Extras& extras = client.extras();
+        client.acl.will_denied = !extras.will_topic.empty() &&
+                                 !may_leave_will(client, extras.will_topic, extras.will_kind);
+    }
+    subscriptions_.look_again(client);
+}
+
 // Until it has seen all clients, each message is asked for before it is sent.
 void AccessDesk::look_again() {
     for (std::size_t looked = 0; look_at_ < loop_.clients.size(); ++look_at_) {
@@ -205,13 +223,7 @@ void AccessDesk::look_again() {
         Client* client = loop_.clients[look_at_].get();
         if (client == nullptr || client->lifecycle.closed) continue;
         looked += 1 + subscriptions_.count_of(*client);
-        client->acl.will_denied = false;
-        if (client->has_extras()) {
-            const Client::Extras& extras = client->extras();
-            client->acl.will_denied = !extras.will_topic.empty() &&
-                                      !may_leave_will(*client, extras.will_topic, extras.will_kind);
-        }
-        subscriptions_.look_again(*client);
+        look_again(*client);
     }
     if (subscriptions_.reviewing()) {
         loop_.post([this] { look_again(); });

@@ -45,6 +45,9 @@ class AccessDesk {
 
     // Whether the topic is below $sparkplug/, and that is reserved for the broker.
     [[nodiscard]] bool guards_certificates(std::string_view topic) const;
+    // Rules may name addresses, so its rights are looked at again.
+    void on_address_changed(Client& client);
+
     // Nothing limits this client.
     [[nodiscard]] bool free(const Client& client) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);
@@ -75,6 +78,7 @@ class AccessDesk {
     [[nodiscard]] bool may_leave_will(const Client& client, std::string_view topic,
                                       AccessKinds kind);
     void look_again();
+    void look_again(Client& client);
     // Null: its listener has no ACL.
     [[nodiscard]] const AccessRules* acl_of(const Client& client) const;
     [[nodiscard]] const AccessRules& rules(const Client& client) const;

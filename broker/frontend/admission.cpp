@@ -277,6 +277,17 @@ void Admission::leave_unauthenticated(Client& client) {
     client.rate.unauthenticated_bytes = 0;
 }
 
+bool Admission::on_address_changed(Client& client, const PeerAddress& before) {
+    if (!std::exchange(client.rate.counted_address, false)) return true;
+    loop_.status.budgets.leave(before);
+    const uint32_t most = loop_.options.shared.address_connections_max;
+    if (most == 0) return true;
+    client.rate.counted_address = loop_.status.budgets.enter(client.transport()->peer(), most);
+    if (!client.rate.counted_address)
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectionsAddress);
+    return client.rate.counted_address;
+}
+
 void Admission::on_closed(Client& client) {
     leave_unauthenticated(client);
     if (client.rate.counted_address) loop_.status.budgets.leave(client.transport()->peer());

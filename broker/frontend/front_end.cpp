@@ -257,6 +257,18 @@ void FrontEnd::on_drained(Client& client) {
     after_event(client);
 }
 
+void FrontEnd::on_address_changed(Client& client, const PeerAddress& before) {
+    const bool admitted = admission_.on_address_changed(client, before);
+    if (client.lifecycle.closed) return;
+    if (admitted) {
+        access_.on_address_changed(client);
+    } else {
+        client.channel().disconnect(mqtt::ReasonCode::QuotaExceeded,
+                                    "the client's new address has too many connections");
+    }
+    after_event(client);
+}
+
 void FrontEnd::on_transport_closed(Client& client) {
     admission_.on_closed(client);
     authenticator_.on_closed(client);

@@ -62,6 +62,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] std::size_t on_input(Client& client, ByteView bytes);
     // Answers ClientTransport::await_drain().
     void on_drained(Client& client);
+    // ClientTransport::peer() has another IP address than `before`.
+    void on_address_changed(Client& client, const PeerAddress& before);
     // The transport's last call, exactly once.
     void on_transport_closed(Client& client);
 

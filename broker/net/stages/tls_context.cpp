@@ -195,6 +195,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& o
                      fmt::format("TLS: {}: {}", option_name(faults[0].option), faults[0].expected)};
     }
     auto made = std::make_shared<TlsContext>(Passkey{});
+    made->options_ = options;
     made->bio_method_ = TlsStream::make_bio_method();
     if (made->bio_method_ == nullptr)
         return Error{ErrorCode::InvalidArgument, "TLS: out of memory"};

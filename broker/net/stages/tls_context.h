@@ -99,6 +99,8 @@ class TlsContext {
     TlsContext& operator=(const TlsContext&) = delete;
 
     [[nodiscard]] ssl_ctx_st* get() const { return identities_.front()->context(); }
+    // What it was made from.
+    [[nodiscard]] const TlsOptions& options() const { return options_; }
     [[nodiscard]] bio_method_st* bio_method() const { return bio_method_; }
     [[nodiscard]] const std::vector<std::unique_ptr<TlsIdentity>>& identities() const {
         return identities_;
@@ -120,6 +122,7 @@ class TlsContext {
   private:
     [[nodiscard]] Status add(const TlsIdentityFiles& files, const TlsOptions& options);
 
+    TlsOptions options_;
     std::unique_ptr<TicketKeys> ticket_keys_;
     TicketExpiry ticket_expiry_;
     std::unique_ptr<const PskKeys> psk_keys_;               // null: none
