@@ -106,6 +106,7 @@ MAY_INCLUDE = {
                          "cluster/sessions/queue_limits.h", "proto/pem", "proto/sparkplug"),
     "broker/connector/runtime": (*BROKER_PARTS, "broker/connector", "broker/metrics",
                                  "broker/frontend"),
+    "broker/quic": (*BROKER_PARTS, "broker/frontend", "broker/udp/udp_host.h"),
     "broker/publish": (*BROKER_PARTS, "broker/frontend"),
     "broker/mqttsn": (*BROKER_PARTS, "broker/frontend", "broker/udp",
                       "broker/publish/caller_rate.h"),

@@ -1,0 +1,17 @@
+option(QUORATE_QUIC "Serve MQTT on quic:// listeners (needs ngtcp2 and GnuTLS)" ON)
+if(NOT QUORATE_QUIC)
+    quorate_library(quorate_quic SOURCES unavailable.cpp DEPS quorate_frontend)
+    return()
+endif()
+
+pkg_check_modules(NGTCP2 IMPORTED_TARGET libngtcp2>=0.12.1 libngtcp2_crypto_gnutls gnutls>=3.7.2)
+if(NOT NGTCP2_FOUND)
+    message(FATAL_ERROR "MQTT over QUIC needs ngtcp2 and GnuTLS. Install libngtcp2-dev, "
+                        "libngtcp2-crypto-gnutls-dev and libgnutls28-dev, or configure with "
+                        "-DQUORATE_QUIC=OFF.")
+endif()
+quorate_library(quorate_quic
+    SOURCES connection.cpp connection_ids.cpp connection_set.cpp credentials.cpp handshake.cpp
+            ngtcp2_adapter.cpp send_buffer.cpp server.cpp
+    DEPS quorate_frontend
+    PRIVATE_DEPS PkgConfig::NGTCP2 OpenSSL::SSL OpenSSL::Crypto fmt::fmt)
