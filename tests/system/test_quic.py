@@ -6,7 +6,7 @@ import unittest
 
 from lib.quic_case import EVENTS, OwnBrokerCase, QuicCase, quic
 from lib import mqtt_wire as wire
-from lib.lossy_relay import LossyRelay
+from lib.datagrams import LossyRelay
 from lib.transport import Timeout
 from lib.wait import wait_until, wait_until_still
 
@@ -183,7 +183,7 @@ class BadNetworks(QuicCase):
     def test_qos_2_stays_exactly_once_and_in_order_under_loss_and_reordering(self):
         for seed in (1, 2):
             with self.subTest(seed=seed):
-                relay = LossyRelay(self.broker.ports["quic"], seed)
+                relay = LossyRelay(self.broker.ports["quic"], seed, loss=0.1)
                 self.addCleanup(relay.close)
                 device, topic = self.device(port=relay.port), self.topic(str(seed))
                 device.subscribe(topic, qos=2)
@@ -192,7 +192,7 @@ class BadNetworks(QuicCase):
                     device.publish(topic, payload, qos=2)
                 self.assertEqual([m.payload for m in device.messages(len(sent))], sent)
                 device.silence(0.05)
-                self.assertEqual(len(relay.done), 4, relay.done)
+                self.assertTrue(all(relay.done.values()), relay.done)
 
 
 class FlowControl(QuicCase):
