@@ -55,6 +55,10 @@ class Manual(unittest.TestCase):
         self.follow(commands("docs/security.md"))
         self.assert_no_broker_is_left()
 
+    def test_mqtt_sn(self):
+        self.follow(commands("docs/mqtt-sn.md"))
+        self.assert_no_broker_is_left()
+
     def test_pages_that_use_the_cluster(self):
         self.follow(commands("docs/cluster.md", "Start three nodes"))
         for page in ("quoratectl", "monitoring", "backup"):

@@ -12,7 +12,7 @@ from lib.mqttsn import (ACCEPTED, CONGESTION, NOT_SUPPORTED, Predefined, Short, 
 from lib.mqttsn_cases import (LISTENERS, OPTIONS, PREDEFINED, ProtocolCases, SharedCases, SnCase,
                               prepare, write_file)
 from lib.transport import Timeout
-from lib.wait import wait_until
+from lib.wait import let_pass, wait_until
 
 ACL = """rules:
   - {allow: publish, user: sensors, topic: fixed/raw}
@@ -20,10 +20,10 @@ ACL = """rules:
 """
 MORE_LISTENERS = {
     "strict": {"mqttsn": {"predefined": PREDEFINED, "max_topics": 2, "max_datagram": "100B",
-                          "max_sleep": "1m", "session_expiry": "1s", "retry": "1m"}},
+                          "max_sleep": "1s", "session_expiry": "1s", "retry": "1m"}},
     "hasty": {"mqttsn": {"retry": "50ms", "retries": 2}},
     "guarded": {**LISTENERS["sn"], "auth": {"acl": "sn.acl"}, "allow_from": ["127.0.0.1/32"]},
-    "closed": {"auth": {"allow_anonymous": False, "chain": ["cluster_users"]}},
+    "closed": {"auth": {"allow_anonymous": False}},
     "small": {"max_connections": 1},
 }
 
@@ -134,6 +134,12 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         self.assertEqual(len(device.message().payload), 93)
         dropped()
 
+    def test_a_sleep_above_max_sleep_is_shortened(self):
+        reader = self.mqtt(self.topic("will"))
+        self.device("strict", will=self.will()).sleep(600)
+        self.assertEqual(reader.message().payload, b"gone")
+        self.node().lines_since(0, "mqttsn_sleep_shortened")
+
     def test_an_offline_session_expires(self):
         expired = self.grows("quorate_sessions_expired_total")
         device = self.device("strict", clean=False)
@@ -163,16 +169,15 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
             result = check(entry)
             self.assertEqual(result.returncode, 0, result.stdout)
 
-    def test_an_unknown_peer_is_told_to_disconnect_and_discovery_is_off(self):
+    def test_an_unknown_peer_is_told_to_disconnect_and_searchgw_is_answered(self):
         stranger = self.stranger(link=self.link(source="127.0.0.3"))
         stranger.send(sn.MQTTSNSearchGW())
+        stranger.expect(sn.GWINFO)
         stranger.send(publish_packet(Short("no"), b"x", qos=1, mid=1))
         stranger.expect(sn.DISCONNECT)
         stranger.silence(0.1)
 
     def test_an_unknown_peer_never_gets_more_bytes_than_it_sent(self):
-        sleeper = self.device()
-        sleeper.sleep(600)
         probes = [bytes([2 + size, kind, *[fill] * size])
                   for kind in range(0x1E) for size in (0, 1, 2, 5) for fill in (0, 1)]
         probes += [encode(sn.MQTTSNConnect(client_id="w", will=1, cleansess=1)),
@@ -182,7 +187,7 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         for link, probe in zip(links, probes, strict=True):
             self.addCleanup(link.close)
             link.send(probe)
-        sleeper.silence(0.5)  # longer than the gateway would repeat a message
+        let_pass(0.5)  # longer than the gateway would repeat a message
         answered = 0
         for link, probe in zip(links, probes, strict=True):
             total = 0

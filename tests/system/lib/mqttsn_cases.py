@@ -351,6 +351,13 @@ class ProtocolCases:
         self.assertEqual(device.inbox, [])
         self.assert_no_will(reader)
 
+    def test_a_session_keeps_its_will_for_a_connect_without_one(self):
+        reader, device = self.mqtt(self.topic("will")), self.device(will=self.will(), clean=False)
+        device.disconnect()
+        self.assertEqual(device.connect(device.client_id, clean=False), ACCEPTED)
+        self.ctl("client", "kick", device.client_id)
+        self.assertEqual(reader.message().payload, b"gone")
+
     def test_waking_starts_the_sleep_again(self):
         def attempt():
             device = self.device(will=self.will())
