@@ -130,6 +130,11 @@ class Endings(QuicCase):
         for _, watcher in pairs:
             self.assertEqual(watcher.message().payload, b"gone")
 
+    def test_an_idle_timeout_below_the_keep_alive_does_not_end_a_quiet_connection(self):
+        device = self.device({"keep_alive": 60}, idle_timeout=1.5)
+        device.silence(2.0)
+        self.assertEqual(device.ping().kind, wire.PINGRESP)
+
     def test_quic_pings_do_not_count_for_the_mqtt_keep_alive(self):
         device = self.device({"keep_alive": 1})
 
@@ -251,6 +256,18 @@ class OwnBroker(OwnBrokerCase):
             self.assertEqual(device.stream.await_end().error_code, 0)
         broker.start()
         self.assertTrue(self.durable(client_id=devices[0].client_id).connack.session_present)
+
+    def test_after_a_crash_an_old_connection_gets_a_stateless_reset(self):
+        broker = self.own_broker().start()
+        device = self.device()
+        device.ping()
+        device.stream.vanish()
+        broker.restart_after_kill()
+        sock, old = self.udp(), device.stream.last_sent.ljust(60, b"\0")
+        sock.send(old)
+        reset = sock.recv(65536)
+        self.assertEqual(reset[-16:], device.stream.quic.reset_token)
+        self.assertLess(len(reset), len(old))
 
     def test_without_migration_a_client_that_moves_is_not_followed(self):
         broker = self.own_broker(listener={"quic": {"migration": False}}).start()

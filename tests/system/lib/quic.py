@@ -65,6 +65,10 @@ class Connection(QuicConnection):
     def peer_certificate(self):
         return self.tls._peer_certificate
 
+    @property
+    def reset_token(self):
+        return self._peer_cid.stateless_reset_token
+
     def spare_ids(self):
         return len(self._peer_cid_available)
 
