@@ -5,6 +5,7 @@ set(folders base audit backup mqtt storage link raft lease sessions topics meta 
             steward router net channel access config content queues auth hook tracing admin app inspect ctl bench
             formats connector_definition)
 list(APPEND folders dtls)
+list(APPEND folders sparkplug_payload)
 list(APPEND folders connector_bridge)
 list(APPEND folders connector_modbus)
 list(APPEND folders connector_postgres connector_sink)

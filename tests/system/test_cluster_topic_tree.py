@@ -1,0 +1,54 @@
+#!/usr/bin/python3
+"""`quoratectl topic tree` on three nodes."""
+
+import json
+import unittest
+
+from lib.cluster_case import ClusterCase
+from lib.ctl_case import CONFLICT, OK, PARTIAL
+from lib.nodes import MOVE_DEADLINE
+from lib.topic_tree_cases import OPTIONS, TreeCases
+from lib.wait import wait_until
+
+
+class ThreeNodes(TreeCases, ClusterCase):
+    options = OPTIONS
+
+    def setUp(self):
+        super().setUp()
+        self.nodes.await_balance()
+
+
+class Failing(ClusterCase):
+    options = OPTIONS
+    own = True
+
+    def test_the_tree_is_whole_without_one_node_and_names_the_shards_without_two(self):
+        self.nodes.await_balance()
+        writer, names = self.client(self.nodes[0]), [f"t/{at:02}" for at in range(20)]
+        for name in names:
+            writer.publish(name, "v", qos=1, retain=True)
+        self.nodes[2].kill()
+        wait_until(lambda: self.nodes[0].ctl("topic", "tree", "t", "-o", "name")[:2]
+                   == (OK, "\n".join(names) + "\n"), "the tree is whole", MOVE_DEADLINE)
+        self.nodes[1].kill()
+        code, out, err = self.nodes[0].ctl("topic", "tree", "t", "-o", "json", "--timeout", "30s")
+        self.assertEqual(code, PARTIAL, err)
+        self.assertEqual([each["part"] for each in json.loads(out)["missing"]],
+                         [f"shard-{at}" for at in range(4)])
+        self.assertIn("no answer from shard-", err)
+
+
+class PreviousLevel(ClusterCase):
+    options = {"cluster.shards": 1, "cluster.feature_level": 7}
+    own = True
+
+    def test_it_is_refused_while_a_node_may_be_of_the_previous_release(self):
+        for words in ((), ("--watch", "1s")):
+            code, _, err = self.nodes[0].ctl("topic", "tree", *words)
+            self.assertEqual(code, CONFLICT, err)
+            self.assertIn("feature level 7, which does not support the topic tree", err)
+
+
+if __name__ == "__main__":
+    unittest.main()
