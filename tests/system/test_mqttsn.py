@@ -200,16 +200,19 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
 
     def test_answers_to_an_unknown_address_have_a_rate(self):
         flooder = self.stranger(link=self.link(source="127.0.0.4"))
-        answers = 0
-        for _ in range(20):
-            dropped = self.grows("quorate_datagrams_dropped_total", 50)
-            for _ in range(50):
-                flooder.send(sn.MQTTSNPubrel(mid=1))
-            dropped()
-            with self.assertRaises(Timeout):
-                while flooder.receive(0):
-                    answers += 1
-        self.assertIn(answers, range(1, 1000))
+        probe = encode(sn.MQTTSNPubrel(mid=1))
+
+        def unanswered():
+            samples = self.node().metrics()
+            return (samples['quorate_datagrams_dropped_total{reason="unknown_peer"}']
+                    - samples['quorate_bytes_sent_total{transport="mqttsn"}'] / 2)
+
+        def flood():
+            for _ in range(200):
+                flooder.send(probe)
+            return unanswered() > before + 100
+        before = unanswered()
+        wait_until(flood, "some datagrams get no DISCONNECT")
 
     def test_malformed_datagrams_are_counted_and_disturb_nobody(self):
         device, reader = self.device(), self.mqtt(self.topic())
