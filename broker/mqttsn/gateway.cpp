@@ -31,6 +31,7 @@ uint32_t whole_seconds(Milliseconds time) {
 
 Settings settings_of(const MqttSnConfig& config, const ChannelLimits& limits, bool dtls) {
     constexpr std::size_t kRoomForAnswers = 16;
+    constexpr std::size_t kDtlsMessageBytesMax = 16U << 10U;  // one record
     Settings settings{limits};
     for (const PredefinedTopic& topic : config.predefined)
         settings.predefined.add(topic.id, topic.name);
@@ -39,11 +40,8 @@ Settings settings_of(const MqttSnConfig& config, const ChannelLimits& limits, bo
     settings.sleep_max_s = whole_seconds(config.max_sleep);
     settings.session_expiry_s = whole_seconds(config.session_expiry);
     settings.topics_max = config.max_topics;
-    const std::size_t overhead = dtls ? DtlsServer::kOverheadMax : 0;
-    settings.message_bytes_max =
-        std::clamp<std::size_t>(config.max_datagram.value, overhead + kRoomForAnswers,
-                                kMessageBytesMax) -
-        overhead;
+    settings.message_bytes_max = std::clamp<std::size_t>(
+        config.max_datagram.value, kRoomForAnswers, dtls ? kDtlsMessageBytesMax : kMessageBytesMax);
     return settings;
 }
 
@@ -96,6 +94,9 @@ class Gateway final : public UdpHandler,
     };
 
     void on_message(DtlsSession& session, ByteView message) override {
+        // The socket takes more, for handshakes.
+        if (message.size() > settings_.message_bytes_max)
+            return host_.drop(DatagramDrop::Oversized);
         receive({session.path(), &session}, message);
     }
     void on_closed(DtlsSession& session) override;
