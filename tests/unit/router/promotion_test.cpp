@@ -73,6 +73,29 @@ TEST_CASE("QoS 0 is queued once for each session that asks for it, and stays liv
     CHECK(shard.runner().counted().offline_qos0 == 0);
 }
 
+TEST_CASE("A sleeper queues QoS 0 as it is, and finds its will when it wakes", "[R-11]") {
+    LedShard shard(nullptr, 1, promoting_options());
+    const std::string will = flat("will", "gone");
+    Attach body;
+    body.client_id = "sleeper";
+    body.session_expiry_s = 100;
+    body.connection = Node::connection(100);
+    body.will = WillRequest{will, 0};
+    body.gateway = GatewayRequest{};
+    const AttachResult session = std::get<AttachResult>(shard.answers[shard.ask(body)].result);
+    shard.ask(subscribe_to(session, "t"));
+    publish_qos0(shard, {"live"});
+    shard.ask(Detached{session.session, session.epoch, DetachHow::Asleep, {}, {}, 60});
+    publish_qos0(shard, {"1", "2"});
+    shard.settle();
+    body.will.reset();
+    body.gateway = GatewayRequest{.wake = true};
+    const AttachResult woken = std::get<AttachResult>(shard.answers[shard.ask(body)].result);
+    CHECK(woken.next == MessageNumber(3));
+    REQUIRE(woken.gateway != nullptr);
+    CHECK(woken.gateway->will == will);
+}
+
 TEST_CASE("QoS 0 beyond what may wait for its commit is dropped and counted", "[R-9]") {
     LedShard shard(nullptr, 1, promoting_options(250));
     const AttachResult session = attach_promoting(shard, "c");

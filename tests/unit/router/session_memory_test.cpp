@@ -72,6 +72,56 @@ TEST_CASE("An offline session with one subscription takes less than 1 KiB") {
     CHECK(left_by_visits / kSessions < 32);
 }
 
+// With a subscription, four topic IDs, and a will whose author is known.
+void sleep_as_device(Harness& shard, uint32_t number) {
+    const auto apply = [&shard](const CommandBody& body) {
+        shard.apply(shard.header(), body, false);
+    };
+    const std::string id = "device-" + std::to_string(1'000'000'000 + number);
+    const std::string topic = "devices/" + id + "/commands";
+    const std::string will = flat("devices/" + id + "/state", std::string(128, 'w'));
+    Attach attach;
+    attach.client_id = id;
+    attach.session_expiry_s = 86'400;
+    attach.connection = Node::connection(number);
+    attach.will = WillRequest{will, 0};
+    attach.gateway = GatewayRequest{};
+    apply(attach);
+    const auto session = std::get<AttachResult>(shard.actions.answers.at(0).result);
+    apply(Subscribe{session.session, session.epoch, {{topic, mqtt::QoS::AtLeastOnce}}});
+    const WantedRoute wanted = shard.state().wanted_routes(RouteSerial(), 1).at(0);
+    apply(wanted.route);
+    apply(Made{{{topic, SessionId(), wanted.route.serial}}});
+    for (uint16_t topic_id = 1; topic_id <= 4; ++topic_id) {
+        const std::string name = topic + std::to_string(topic_id);
+        apply(RegisterTopic{session.session, session.epoch, topic_id, name});
+    }
+    apply(Detached{session.session, session.epoch, DetachHow::Asleep, {}, {}, 3600});
+}
+
+TEST_CASE("A sleeping client takes less than 2 KiB") {
+    constexpr uint32_t kSessions = 1600;
+    Node node;
+    for (uint32_t i = 0; i < kSessions; ++i)
+        sleep_as_device(node.shard, i);
+    const int64_t before_restart = heap_bytes();
+    node.shard.restart();
+    const int64_t cached = before_restart - heap_bytes();
+
+    const int64_t before = heap_bytes();
+    ShardState state({ShardId(0), {}}, node.shard.options());
+    REQUIRE(state.load(node.shard.store()).ok());
+    std::array<DirectoryTable, 2> directory;
+    for (const DirectoryOp& op : GroupRunnerBase::all_directory_ops(state.routes())) {
+        for (DirectoryTable& table : directory)
+            table.apply(op);
+    }
+    const int64_t each = (heap_bytes() - before + cached) / kSessions;
+    WARN("bytes per sleeping client: " << each);
+    CHECK(each > 1000);
+    CHECK(each < 2048);
+}
+
 #endif
 
 }  // namespace

@@ -1,0 +1,63 @@
+#include "tests/sim/sleepers/replica_set.h"
+
+#include <utility>
+
+namespace quorate::sim::sleepers {
+
+ReplicaSet::ReplicaSet(Random& random) : random_(random) {
+    for (Replica& replica : replicas_)
+        load(replica);
+}
+
+void ReplicaSet::load(Replica& replica) {
+    cluster::ShardOptions options;
+    options.flow_control = true;
+    options.tail_cache_bytes = 256;
+    options.outbox_window = 10'000;  // wills stay in the outbox, where they are counted
+    replica.state = std::make_unique<cluster::ShardState>(
+        cluster::ShardState::Identity{ShardId(0), {1, 0}}, options);
+    if (!replica.state->load(replica.store).ok()) fault_ = "a replica cannot load its store";
+}
+
+cluster::Actions ReplicaSet::apply_next(Replica& replica) {
+    const Entry& entry = log_[replica.applied++];
+    storage::StateBatch batch;
+    cluster::Actions actions;
+    const Status applied = replica.state->apply(entry.time, entry.command, batch, actions);
+    replica.state->end_entry(batch);
+    if (!applied.ok() || !replica.store.write(batch).ok()) fault_ = "an entry cannot be applied";
+    return actions;
+}
+
+cluster::Actions ReplicaSet::commit(ClusterTime now) {
+    log_.push_back({now, std::move(proposed_.front())});
+    proposed_.pop_front();
+    return apply_next(replicas_[leader_]);
+}
+
+void ReplicaSet::catch_up(Replica& replica) {
+    while (replica.applied < log_.size())
+        apply_next(replica);
+    if (replica.state->digest() != leader().digest()) fault_ = "replicas differ";
+}
+
+void ReplicaSet::let_a_follower_catch_up() {
+    catch_up(replicas_[random_.below(replicas_.size())]);
+}
+
+void ReplicaSet::elect() {
+    const std::size_t next = (leader_ + 1 + random_.below(2)) % replicas_.size();
+    catch_up(replicas_[next]);
+    leader_ = next;
+    proposed_.resize(random_.below(proposed_.size() + 1));
+}
+
+bool ReplicaSet::crash_a_replica() {
+    const std::size_t victim = random_.below(replicas_.size());
+    const bool led = victim == leader_;
+    if (led) elect();
+    load(replicas_[victim]);
+    return led;
+}
+
+}  // namespace quorate::sim::sleepers

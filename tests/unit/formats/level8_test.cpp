@@ -1,0 +1,115 @@
+// What feature level 8 adds to commands, answers and records.
+#include "cluster/shard/answer_codec.h"
+#include "cluster/shard/shard_state.h"
+#include "proto/mqtt/origin.h"
+#include "storage/memory_stores.h"
+#include "tests/unit/catch.h"
+#include "tests/unit/formats/golden.h"
+#include "tests/unit/formats/samples.h"
+
+namespace quorate::cluster::formats {
+namespace {
+
+// Applies commands, and keeps their bytes.
+class Level8Shard {
+  public:
+    Level8Shard() { REQUIRE(state.load(store).ok()); }
+
+    static ShardOptions options() {
+        ShardOptions made;
+        made.flow_control = true;
+        return made;
+    }
+    void add(const std::string& name, const CommandBody& body) {
+        std::string bytes;
+        encode_command(bytes, {sample_lane(LaneClass::Control), CommandNumber(++number_), 7, {}},
+                       body);
+        const auto decoded = decode_command(bytes);
+        REQUIRE(decoded.ok());
+        lines.push_back({name, {}});
+        encode_command(lines.back().bytes, decoded->header, decoded->body);
+        CHECK(lines.back().bytes == bytes);
+        storage::StateBatch batch;
+        actions.clear();
+        REQUIRE(state.apply(ClusterTime(1000), bytes, batch, actions).ok());
+        state.end_entry(batch);
+        REQUIRE(store.write(batch).ok());
+    }
+    void attach(const std::string& name, std::string_view client, const GatewayRequest& gateway) {
+        Attach body;
+        body.client_id = client;
+        body.session_expiry_s = 600;
+        body.receive_maximum = 1;
+        body.connection = sample_connection();
+        body.gateway = gateway;
+        add(name, body);
+    }
+
+    storage::MemoryStateStore store;
+    ShardState state{{ShardId(0), {1, 0}}, options()};
+    GoldenLines lines;
+    Actions actions;
+
+  private:
+    uint64_t number_ = 0;
+};
+
+TEST_CASE("The commands, answers and records of sleeping clients keep their bytes", "[formats]") {
+    Level8Shard shard;
+    const std::string will = flatten(sample_message("will", "gone"));
+    const std::string message = flatten(sample_message("t", "m", mqtt::QoS::AtMostOnce));
+    for (const uint64_t number : {1U, 2U}) {
+        const SessionId id(number);
+        const std::string client = number == 1 ? "asleep" : "woken";
+        shard.attach("Attach." + client, client, {false, number == 1, number == 2});
+        shard.add("RegisterTopic." + client, RegisterTopic{id, Epoch(1), 0x0102, "a/b"});
+        shard.add("SetWill." + client, SetWill{id, Epoch(1), will});
+        shard.add("Subscribe." + client, Subscribe{id, Epoch(1), {{"t", mqtt::QoS::AtMostOnce}}});
+        shard.add("Detached." + client, Detached{id, Epoch(1), DetachHow::Asleep, {}, {}, 90});
+    }
+    shard.add("Enqueue.sleepers", Enqueue{message, {}, {}, true, {SessionId(1), SessionId(2)}});
+    shard.attach("Attach.wake", "woken", {.wake = true});
+    Answer answer = shard.actions.answers.at(0);
+    std::get<AttachResult>(answer.result).gateway->will = will;
+    shard.attach("Attach.waiting", "woken", {.wake = true});
+    check_golden("level8/shard_commands.txt", shard.lines);
+    check_golden("level8/shard_records.txt", dump_records(shard.store));
+
+    std::string bytes;
+    encode_answer(bytes, answer);
+    check_golden("level8/answers.txt", {{"AttachResult.gateway", bytes}});
+    const auto read = decode_answer(golden_bytes("level8/answers.txt", "AttachResult.gateway"));
+    REQUIRE(read.ok());
+    const auto& gateway = std::get<AttachResult>(read->result).gateway;
+    REQUIRE(gateway != nullptr);
+    CHECK(gateway->topics == std::vector<GatewayResult::Topic>{{0x0102, "a/b"}});
+    CHECK(gateway->sleep_s == 90);
+    CHECK(gateway->will == will);
+
+    storage::MemoryStateStore stored;
+    fill_store(stored, read_golden("level8/shard_records.txt"));
+    ShardState loaded({ShardId(0), {1, 0}}, Level8Shard::options());
+    REQUIRE(loaded.load(stored).ok());
+    CHECK(loaded.digest() == shard.state.digest());
+    const SessionView session = loaded.session("asleep").value_or(SessionView{});
+    CHECK(session.sleep_until == ClusterTime(91'000));
+    CHECK(session.queued == 1);
+    CHECK(loaded.stored_will(session.id).value() == will);
+}
+
+TEST_CASE("The origins of Sparkplug messages keep their bytes", "[formats]") {
+    mqtt::Origin certificate{1'700'000'000'000'001, "client", "user"};
+    mqtt::Origin data = certificate;
+    certificate.writer = mqtt::WriterConnection{3, 4, 1'700'000'000'000'000};
+    data.birth = "birth";
+    GoldenLines lines{{"certificate", {}}, {"data", {}}};
+    mqtt::encode_origin(lines[0].bytes, certificate);
+    mqtt::encode_origin(lines[1].bytes, data);
+    check_golden("level8/origins.txt", lines);
+    const GoldenLines stored = read_golden("level8/origins.txt");
+    CHECK(mqtt::decode_origin(stored.at(0).bytes) == certificate);
+    CHECK(mqtt::decode_origin(stored.at(1).bytes) == data);
+}
+
+}  // namespace
+}  // namespace quorate::cluster::formats
