@@ -8,6 +8,7 @@ from lib.broker import BINARY
 from lib.case import quorate_only
 from lib.feature_level import level_of_build, level_of_cluster
 from lib.fixture_connector import ConnectorChecks
+from lib.fixture_edge import EdgeChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
 from lib.wait import wait_until
@@ -24,6 +25,7 @@ class ThreeNodes(fixture_case.FixtureCase):
         cls.addClassCleanup(nodes.stop)
         for node in nodes:
             node.data_dir = str(folder / f"n{node.number}")
+            cls.configure(node)
         cls.nodes = list(nodes.start())
         wait_until(lambda: level_of_cluster(CTL, nodes[0]) == level,
                    f"the cluster has feature level {level}", FORM_DEADLINE)
@@ -57,6 +59,10 @@ class ThreeNodesOfLevel6(ThreeNodes):
 
 class ThreeNodesOfLevel7(ConnectorChecks, ThreeNodes):
     release = "level7"
+
+
+class ThreeNodesOfLevel8(EdgeChecks, ConnectorChecks, ThreeNodes):
+    release = "level8"
 
 
 if __name__ == "__main__":

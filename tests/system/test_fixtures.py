@@ -8,6 +8,7 @@ from lib import fixture_case
 from lib.broker import Broker
 from lib.case import quorate_only
 from lib.fixture_connector import ConnectorChecks
+from lib.fixture_edge import EdgeChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
 
@@ -20,6 +21,7 @@ class OneNode(fixture_case.FixtureCase):
     def setUpClass(cls) -> None:
         node = Broker({**OPTIONS, "node.name": "n1"})
         node.data_dir = str(cls.unpack(f"{cls.release}/one-node.tar.xz") / "n1")
+        cls.configure(node)
         cls.addClassCleanup(node.stop)
         cls.nodes = [node.start()]
 
@@ -42,6 +44,7 @@ class Backup(fixture_case.FixtureCase):
     def setUpClass(cls) -> None:
         backup = str(cls.unpack(f"{cls.release}/backup.tar.xz") / "backup")
         node = Broker(OPTIONS)
+        cls.configure(node)
         cls.addClassCleanup(node.stop)
         ask(CTL, node, "backup", "verify", backup)
         subprocess.run([*node.command(), "--restore", backup], cwd=node.home, timeout=120,
@@ -79,6 +82,14 @@ class OneNodeOfLevel7(ConnectorChecks, OneNode):
 
 class BackupOfLevel7(ConnectorChecks, Backup):
     release = "level7"
+
+
+class OneNodeOfLevel8(EdgeChecks, ConnectorChecks, OneNode):
+    release = "level8"
+
+
+class BackupOfLevel8(EdgeChecks, ConnectorChecks, Backup):
+    release = "level8"
 
 
 if __name__ == "__main__":

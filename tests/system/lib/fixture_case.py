@@ -31,6 +31,10 @@ class FixtureCase(unittest.TestCase):
     packet_ids: dict[str, dict[str, list[int]]]
     maxDiff = None
 
+    @staticmethod
+    def configure(node: Broker) -> None:
+        """Adds the options that the checks of a later release need, before the node starts."""
+
     @classmethod
     def unpack(cls, archive: str) -> Path:
         """Unpacks a file of tests/fixtures into a temporary folder, which it returns."""
