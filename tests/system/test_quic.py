@@ -1,14 +1,20 @@
 """MQTT over QUIC: the stream, how connections end, address changes, loss and flow control."""
 
+import pathlib
 import random
+import re
+import shutil
+import subprocess
+import sys
 import time
 import unittest
 
-from lib.quic_case import EVENTS, OwnBrokerCase, QuicCase, quic
+from lib.quic_case import DROPPED, EVENTS, OwnBrokerCase, QuicCase, quic
 from lib import mqtt_wire as wire
+from lib.broker import ROOT
 from lib.datagrams import LossyRelay
 from lib.transport import Timeout
-from lib.wait import wait_until, wait_until_still
+from lib.wait import DEADLINE, wait_until, wait_until_still
 
 NO_APPLICATION_PROTOCOL, STREAM_LIMIT_ERROR = 0x178, 4
 KEEP_ALIVE_MAX = 65535
@@ -269,12 +275,22 @@ class OwnBroker(OwnBrokerCase):
         self.assertEqual(reset[-16:], device.stream.quic.reset_token)
         self.assertLess(len(reset), len(old))
 
-    def test_without_migration_a_client_that_moves_is_not_followed(self):
+    def test_with_keep_alive_0_only_a_device_that_answers_no_ping_is_disconnected(self):
+        self.own_broker({"limits.tcp_keep_alive": "1s", "mqtt.server_keep_alive": "never"}).start()
+        quiet = self.device({"keep_alive": 0})
+        lost, watcher = self.watched_device({"keep_alive": 0})
+        lost.stream.vanish()
+        self.assertEqual(watcher.message().payload, b"gone")
+        quiet.ping()
+
+    def test_without_migration_only_a_change_of_port_is_followed(self):
         broker = self.own_broker(listener={"quic": {"migration": False}}).start()
         device = self.device()
+        device.stream.move("127.0.0.1")
+        device.ping()
         device.stream.move("127.0.0.2", new_id=True)
         self.assertRaises(Timeout, device.ping, 0.3)
-        self.assertEqual(broker.metric(EVENTS, event="address_change"), 0)
+        wait_until(lambda: broker.metric(DROPPED, reason="not_allowed"), "it is dropped")
 
     def test_metrics_and_the_ready_line_name_quic(self):
         broker = self.own_broker().start()
@@ -300,6 +316,64 @@ class OwnBroker(OwnBrokerCase):
         for client in (silent, halfway):
             self.assertNotEqual(client.stream.await_end().reason_phrase, "Idle timeout")
         self.assertGreaterEqual(time.monotonic() - began, 0.9)
+
+
+class AddressRules(OwnBrokerCase):
+    def start_with(self, options, name=None, text=None):
+        broker = self.own_broker({"auth.allow_anonymous": True, **options})
+        if name:
+            pathlib.Path(broker.home, name).write_text(text, encoding="ascii")
+        broker.start()
+
+    def move(self, device, address):
+        device.stream.move(address)
+        device.send(wire.pingreq())
+        wait_until(lambda: self.broker.metric(EVENTS, event="address_change"), "it has moved")
+
+    def test_acl_rules_apply_to_the_new_address(self):
+        self.start_with({"auth.acl": "acl"}, "acl", "rules: [{allow: all, address: 127.0.0.0/24}]")
+        writer, reader = self.device(), self.device()
+        reader.subscribe(self.topic())
+        self.assertLess(writer.publish("a", b"m", qos=1).code, 0x80)
+        self.move(writer, "127.0.1.1")
+        writer.expect(wire.PINGRESP)
+        self.assertEqual(writer.publish("a", b"m", qos=1).code, 0x87)
+        self.move(reader, "127.0.1.2")
+        self.assert_closed(reader, 0x87)
+
+    def test_a_client_that_moves_counts_at_its_new_address_only(self):
+        self.start_with({"limits.max_connections_per_address": 1})
+        self.move(self.device(source="127.0.0.2"), "127.0.0.3")
+        second = self.device(source="127.0.0.2")
+        self.move(second, "127.0.0.3")
+        self.assert_closed(second, 0x97)
+
+    def test_a_client_cannot_move_to_a_banned_address(self):
+        self.start_with({"auth.ban_file": "bans"}, "bans", "address 127.0.9.0/24\n")
+        device = self.device()
+        device.stream.move("127.0.9.1")
+        device.send(wire.pingreq())
+        wait_until(lambda: self.broker.metric(DROPPED, reason="not_allowed"), "it is dropped")
+        device.silence(0.1)
+        device.stream.move("127.0.0.2")
+        self.assertEqual(device.expect(wire.PINGRESP).kind, wire.PINGRESP)
+
+
+class Manual(OwnBrokerCase):
+    def test_the_example(self):
+        broker = self.own_broker()
+        page = pathlib.Path(ROOT, "docs/quic.md").read_text(encoding="utf-8")
+        settings, program = (
+            re.search(f"```{language}\n(.*?)```", page, re.DOTALL)[1]
+            .replace("14567", str(broker.ports["quic"])) for language in ("yaml", "python"))
+        shutil.copytree(broker.certificates.folder, broker.home, dirs_exist_ok=True)
+        broker.arguments = ["--set", settings.replace("listeners:", "listeners=", 1)]
+        broker.start()
+        done = subprocess.run([sys.executable, "-c", program], cwd=broker.home, text=True,
+                              capture_output=True, timeout=DEADLINE, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "0\n"), done.stderr)
+        self.assertNotIn("tcp://", next(line for line in broker.lines if "quorate ready" in line))
+        self.assertEqual(broker.metric("quorate_disconnects_total", reason="normal"), 1)
 
 
 if __name__ == "__main__":

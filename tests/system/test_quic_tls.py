@@ -10,6 +10,7 @@ import unittest
 from lib.quic_case import OwnBrokerCase, needs_aioquic, quic, try_connect
 import test_auth_methods
 from lib import certs, mqtt_wire as wire
+from lib.broker import StartFailed
 from lib.client import Client
 from lib.file_broker import FileBroker
 from lib.wait import let_pass, wait_until
@@ -153,6 +154,18 @@ class ServerCertificates(TlsCase):
         self.own_broker(ciphersuites="TLS_CHACHA20_POLY1305_SHA256").start()
         self.assertEqual([self.admits(cipher_suites=[suite]) for suite in (0x1301, 0x1303)],
                          [False, True])
+
+
+@needs_aioquic
+class Refusals(unittest.TestCase):
+    def test_options_that_quic_cannot_apply_are_refused_by_name(self):
+        for name, value in (("max_version", "1.2"), ("ciphersuites", "TLS_AES_128_CCM_8_SHA256"),
+                            ("psk_file", "keys")):
+            with self.subTest(name):
+                broker = FileBroker({}, ("quic",), {"tls_options": {name: value}})
+                self.addCleanup(broker.stop)
+                pathlib.Path(broker.home, "keys").write_text("car:0badcafe\n", encoding="ascii")
+                self.assertRaisesRegex(StartFailed, name, broker.start)
 
 
 class EarlyData(TlsCase):
