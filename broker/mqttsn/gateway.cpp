@@ -70,6 +70,7 @@ class Gateway final : public UdpHandler,
   public:
     Gateway(UdpHost& host, const MqttSnConfig& config)
         : host_(host),
+          received_bytes_max_(config.max_datagram.value),
           settings_(settings_of(config, host.front_end().channel_context().limits,
                                 host.tls() != nullptr)) {
         if (!config.qos_minus_one_user.empty())
@@ -97,6 +98,7 @@ class Gateway final : public UdpHandler,
         // The socket takes more, for handshakes.
         if (message.size() > settings_.message_bytes_max)
             return host_.drop(DatagramDrop::Oversized);
+        if (message.size() > received_bytes_max_) return host_.drop(DatagramDrop::Oversized);
         receive({session.path(), &session}, message);
     }
     void on_closed(DtlsSession& session) override;
@@ -113,6 +115,7 @@ class Gateway final : public UdpHandler,
     void remember(const Route& route, Translator& translator);
 
     UdpHost& host_;
+    std::size_t received_bytes_max_;  // the host has to let larger DTLS handshakes pass
     Settings settings_;
     RouteHash hash_{system_seed()};
     std::mt19937 random_{static_cast<uint32_t>(system_seed())};
@@ -233,8 +236,7 @@ void Gateway::run(Peer& peer) {
     if (const auto ending = peer.transport->run()) {
         const Route route = peer.transport->route();
         const std::string deferred = std::move(peer.deferred);
-        // The client waits for the answer to its later request, and would mistake another.
-        close(peer, deferred.empty() ? *ending : Translator::Ending::Replaced);
+        close(peer, *ending);
         if (!deferred.empty()) receive(route, as_bytes(deferred));
         return;
     }
@@ -267,7 +269,6 @@ void Gateway::remember(const Route& route, Translator& translator) {
         route.dtls->close_at(until + settings_.limits.connect_timeout + settings_.retry);
     }
     CompletedRequests& completed = translator.completed();
-    completed.keep_only(RequestKind::Qos2);
     if (translator.disconnected() || !completed.deadline() || parked_until_.size() >= kParkedMax)
         return;
     const uint64_t key = hash64(translator.client_id(), address);

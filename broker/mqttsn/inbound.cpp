@@ -138,7 +138,8 @@ void Inbound::on_pubrel(const Message& message) {
         if (!has_room(true)) return;
         open({.kind = RequestKind::Qos2,
               .message_id = message.message_id,
-              .packet_id = qos2_packet_id(message.message_id)});
+              .packet_id = qos2_packet_id(message.message_id),
+              .fingerprint = done != nullptr ? done->fingerprint : 0});
         request = &open_.back();
     }
     request->awaits = Awaits::Pubcomp;
@@ -272,6 +273,19 @@ void Inbound::reply(const Request& request, Type answer, ReturnCode code) {
                         .topic_id = request.topic_id,
                         .message_id = request.message_id,
                         .code = code});
+}
+
+void Inbound::on_closed() {
+    for (const Request& request : open_) {
+        if (request.awaits != Awaits::Pubrel && request.awaits != Awaits::Pubcomp) continue;
+        completed_.add({.until = context_.now + context_.settings.retry,
+                        .fingerprint = request.fingerprint,
+                        .message_id = request.message_id,
+                        .kind = RequestKind::Qos2,
+                        .answer = Type::Pubrec},
+                       context_.now);
+    }
+    completed_.keep_only(RequestKind::Qos2);
 }
 
 bool Inbound::idle() const {

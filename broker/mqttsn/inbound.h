@@ -38,6 +38,10 @@ class Inbound {
     void on_answer(mqtt::PacketType type, uint16_t packet_id, mqtt::ReasonCode reason);
     void on_topic_stored(uint16_t id, bool stored);
 
+    // Leaves in completed() what the session's next connection needs: the QoS 2 messages that
+    // were accepted.
+    void on_closed();
+
     // The client waits for no answer.
     [[nodiscard]] bool idle() const;
     [[nodiscard]] CompletedRequests& completed() { return completed_; }

@@ -137,7 +137,7 @@ void PeerTransport::close(Translator::Ending ending) {
                            {"cause", failure}});
     }
     if (client_ != nullptr) host_.front_end().on_transport_closed(*std::exchange(client_, nullptr));
-    translator_.on_closed(ending);
+    translator_.on_closed(now(), ending);
     loop.metrics.sub<Metric::Sockets>(label());
 }
 

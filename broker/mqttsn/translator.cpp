@@ -291,7 +291,9 @@ std::optional<LoopTime> Translator::deadline() const {
     return due && expiry ? std::min(due, expiry) : due ? due : expiry;
 }
 
-void Translator::on_closed(Ending ending) {
+void Translator::on_closed(LoopTime now, Ending ending) {
+    context_.now = now;
+    inbound_.on_closed();
     const State last = std::exchange(state_, State::Closed);
     const bool committed = last == State::Leaving && ending == Ending::Orderly && !ended_by_broker_;
     if (committed && sleep_s_ && farewell_ == Type::Disconnect)

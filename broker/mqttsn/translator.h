@@ -59,7 +59,7 @@ class Translator {
     void tick(LoopTime now);
     [[nodiscard]] std::optional<LoopTime> deadline() const;
     // The last event. It sends the answer that the client waits for, or DISCONNECT.
-    void on_closed(Ending ending);
+    void on_closed(LoopTime now, Ending ending);
 
     // The owner erases what the channel has consumed.
     [[nodiscard]] std::string& to_broker() { return context_.to_broker; }
