@@ -8,6 +8,7 @@ list(APPEND folders dtls)
 list(APPEND folders sparkplug_payload)
 list(APPEND folders connector_bridge)
 list(APPEND folders connector_modbus)
+list(APPEND folders mqttsn)
 list(APPEND folders connector_postgres connector_sink)
 list(APPEND folders connector_http connector_kafka)
 # Compiles much of cluster once more, with mistakes, whose tests are not about memory.
