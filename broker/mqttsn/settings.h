@@ -34,7 +34,7 @@ struct Settings {
     uint32_t sleep_max_s = 65'535;
     uint32_t session_expiry_s = 1;
     uint32_t topics_max = 256;
-    std::size_t message_bytes_max = 1'200;  // towards a client
+    std::size_t message_bytes_max = 1'200;
 
     // A channel ends the connection for what fails these checks; MQTT-SN has a return code.
     [[nodiscard]] bool allows_topic(std::string_view name) const;
