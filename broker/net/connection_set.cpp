@@ -50,6 +50,7 @@ bool ConnectionSet::flush() {
         flushing_.swap(dirty_);
         for (Connection* connection : flushing_) {
             connection->dirty_ = false;
+            if (reruns_hooks_ && connection->present_again_) loop_.mail();
             connection->flush();
             if (connection->tells_end()) tell_end(*connection);
         }
