@@ -22,6 +22,13 @@ listeners:
 #  - url: wss://0.0.0.0:443/mqtt
 #    tls: {cert: /etc/quorate/server.crt, key: /etc/quorate/server.key}
 #    origins: ["https://app.example.org"]
+  # MQTT over QUIC.
+#  - url: quic://0.0.0.0:14567
+#    tls: {cert: /etc/quorate/server.crt, key: /etc/quorate/server.key}
+  # MQTT-SN has no credentials: it serves everybody in the listed networks.
+#  - url: mqttsn://0.0.0.0:1884
+#    allow_from: [192.0.2.0/24]
+#    auth: {allow_anonymous: true}
 
 # Users and their rights. To add a user: quorate --hash-password NAME >>/etc/quorate/users
 # Password and ACL files of mosquitto also work.

@@ -22,6 +22,10 @@ listeners:
   https: {enabled: false, port: 8443, maxConnections: 100000, proxyProtocol: false, origins: []}
   grpc: {enabled: false, port: 50051, maxConnections: 100000, proxyProtocol: false}
   grpcs: {enabled: false, port: 50052, maxConnections: 100000, proxyProtocol: false}
+  # Over UDP, on the Service NAME-udp. `mqttsn` needs `allowFrom`; `quic` needs a certificate.
+  mqttsn: {enabled: false, port: 1884, maxConnections: 100000, allowFrom: [], allowAnonymous: false, options: {}}
+  mqttsns: {enabled: false, port: 8884, maxConnections: 100000, allowFrom: [], allowAnonymous: false, pskSecret: "", options: {}}
+  quic: {enabled: false, port: 14567, maxConnections: 100000, allowFrom: [], retry: under_load, migration: true}
 ipv6: false
 grpcProbes: false
 
@@ -48,6 +52,7 @@ auth:
     accessClaim: ""
 
 # Broker options, as in quorate.yaml. See docs/reference/options.md.
+# For a Sparkplug aware broker: {sparkplug: {aware: true}}
 config: {}
 
 # Connector definitions by name. See docs/connectors.md.
@@ -83,6 +88,7 @@ service:
   loadBalancerSourceRanges: []
   preferClose: false
   perPod: false
+  udp: {annotations: {}, affinitySeconds: 86400}
 
 routes: {}
 

@@ -123,6 +123,53 @@ class Ways(chart.ChartCase):
             self.assertEqual(service["trafficDistribution"], "PreferClose")
 
 
+class Udp(chart.ChartCase):
+    def test_udp_listeners_have_a_service_with_affinity_that_keeps_addresses(self):
+        objects = chart.render(values_of("edge"))
+        tcp, udp = (chart.one(objects, "Service", name) for name in ("quorate", "quorate-udp"))
+        ports = {"mqttsn": 1884, "mqttsns": 8884, "quic": 14567}
+        self.assertEqual(udp["spec"]["ports"],
+                         [{"name": name, "port": port, "targetPort": name, "protocol": "UDP"}
+                          for name, port in ports.items()])
+        self.assertEqual([each["name"] for each in tcp["spec"]["ports"]], ["mqtt"])
+        self.assertEqual([(each["spec"].get("sessionAffinity"),
+                           each["spec"]["externalTrafficPolicy"],
+                           each["metadata"]["annotations"]["example.org/pool"])
+                          for each in (tcp, udp)],
+                         [(None, "Cluster", "tcp"), ("ClientIP", "Local", "udp")])
+        self.assertEqual(chart.one(objects, "Service", "-udp-1")["spec"]["selector"][POD_NAME],
+                         "quorate-1")
+        opened = chart.one(objects, "NetworkPolicy")["spec"]["ingress"][0]["ports"]
+        container = pod_of(chart.one(objects, "StatefulSet"))[1]["containers"][0]
+        for name, port in ports.items():
+            self.assertIn({"protocol": "UDP", "port": name}, opened)
+            self.assertIn({"name": name, "containerPort": port, "protocol": "UDP"},
+                          container["ports"])
+
+    def test_their_values_reach_the_server(self):
+        config = chart.server_config(chart.render(values_of("edge")))
+        _, plain, dtls, quic = config["listeners"]
+        self.assertEqual(plain["allow_from"], ["192.0.2.0/24", "2001:db8::/32"])
+        self.assertEqual(plain["mqttsn"]["predefined"], {"1": "sensors/raw"})
+        self.assertEqual((plain["auth"], config["auth"]["allow_anonymous"]),
+                         ({"allow_anonymous": True}, False))
+        self.assertEqual(set(dtls["tls"]), {"cert", "key", "psk_file"})
+        self.assertEqual(quic["quic"], {"retry": "always", "migration": False})
+
+    def test_a_release_without_tcp_listeners_has_no_service_for_them(self):
+        objects = chart.render(values_of("udp-only"))
+        self.assertNotIn(("Service", "quorate"),
+                         [(each["kind"], each["metadata"]["name"]) for each in objects])
+        self.assertNotIn("sessionAffinity", chart.one(objects, "Service", "-udp")["spec"])
+
+    def test_values_of_an_earlier_chart_get_the_defaults(self):
+        objects = nodes_of({"listeners": {"quic": {"enabled": True, "port": None}},
+                            "service": {"udp": None}, "tls": {"secretName": "t"}})[0]
+        service = chart.one(objects, "Service", "-udp")["spec"]
+        self.assertEqual((service["ports"][0]["port"], service["sessionAffinity"]),
+                         (14567, "ClientIP"))
+
+
 class Seeds(chart.ChartCase):
     def seeds(self, values):
         objects = nodes_of(values)[0]

@@ -36,13 +36,14 @@ class ServerConfig(chart.ChartCase):
                 os.makedirs(os.path.join(folder, part))
                 for name, target in links.items():
                     os.symlink(target, os.path.join(folder, part, name))
+            os.makedirs(os.path.join(folder, "psk"))
             file = os.path.join(folder, "quorate.yaml")
             for name in sorted(each[:-5] for each in os.listdir(VALUES)):
                 objects = chart.render(values_of(name))
                 config = yaml.safe_dump(chart.server_config(objects))
                 for place in ("/etc/quorate", "/run/quorate", "/var/lib/quorate"):
                     config = config.replace(place, folder)
-                files = {"quorate.yaml": config, "users": USERS,
+                files = {"quorate.yaml": config, "users": USERS, "psk/keys": "a:" + "5a" * 16,
                          "acl": chart.server_files(objects).get("acl", "")}
                 for each, text in files.items():
                     with open(os.path.join(folder, each), "w", encoding="utf-8") as out:

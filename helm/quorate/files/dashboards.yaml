@@ -244,6 +244,11 @@
           unit: "ops"
           legend: '{{listener}}'
           query: 'sum by (listener) (rate(quorate_listener_accepted_total{SELF}[$__rate_interval]))'
+        - title: Dropped datagrams
+          about: "Datagrams per second that MQTT-SN and QUIC listeners dropped, by reason."
+          unit: "ops"
+          legend: '{{reason}}'
+          query: 'sum by (reason) (rate(quorate_datagrams_dropped_total{SELF}[$__rate_interval])) > 0'
         - title: Session resume latency, p99
           about: "Time from accepting the socket to sending CONNACK."
           unit: "s"

@@ -32,21 +32,62 @@
 {{- sub . (mod (add1 .) 2) -}}
 {{- end -}}
 
+{{/* The values of the enabled listeners by name, each with its `protocol`. With --reuse-values, a
+     release of an earlier chart lacks the defaults of the UDP listeners. */}}
+{{- define "quorate.enabledListeners" -}}
+{{- $udpPorts := dict "mqttsn" 1884 "mqttsns" 8884 "quic" 14567 -}}
+{{- $out := dict -}}
+{{- range $name, $listener := .Values.listeners -}}
+{{- if $listener.enabled -}}
+{{- $defaults := dict "protocol" "TCP" -}}
+{{- with get $udpPorts $name -}}{{- $defaults = dict "protocol" "UDP" "port" . "maxConnections" 100000 -}}{{- end -}}
+{{- $_ := set $out $name (mergeOverwrite $defaults $listener) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $out -}}
+{{- end -}}
+
+{{/* The Secret with the pre-shared keys of MQTT-SN; empty: there is none. */}}
+{{- define "quorate.pskSecret" -}}
+{{- if dig "mqttsns" "enabled" false .Values.listeners -}}{{- dig "mqttsns" "pskSecret" "" .Values.listeners -}}{{- end -}}
+{{- end -}}
+
+{{/* Refuses an MQTT-SN listener that everybody, or nobody, could use. */}}
+{{- define "quorate.checkMqttSn" -}}
+{{- $values := .root.Values -}}
+{{- $plain := eq .name "mqttsn" -}}
+{{- if and $plain (not .listener.allowFrom) -}}
+{{- fail "listeners.mqttsn.allowFrom: required, because MQTT-SN has no credentials; list the networks of your devices, or use listeners.mqttsns" -}}
+{{- end -}}
+{{- $certificates := and (not $plain) (ne $values.tls.clientCertificates "none") (ne (dig "auth" "certificate_name" "none" $values.config) "none") -}}
+{{- if not (or .listener.allowAnonymous $values.auth.allowAnonymous .listener.pskSecret $certificates (dig "options" "qos_minus_one" "" .listener)) -}}
+{{- $others := ternary "" ", or set listeners.mqttsns.pskSecret, or tls.clientCertificates with config.auth.certificate_name" $plain -}}
+{{- fail (printf "listeners.%s.allowAnonymous: no client could connect, because MQTT-SN has no passwords; set it to true%s" .name $others) -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "quorate.listeners" -}}
-{{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" "http" "http" "https" "https" "grpc" "grpc" "grpcs" "grpcs" -}}
+{{- $schemes := dict "mqtt" "tcp" "mqtts" "tls" "ws" "ws" "wss" "wss" "http" "http" "https" "https" "grpc" "grpc" "grpcs" "grpcs" "mqttsn" "mqttsn" "mqttsns" "mqttsns" "quic" "quic" -}}
 {{- $any := ternary "*" "0.0.0.0" .Values.ipv6 -}}
 {{- $out := list -}}
 {{- $taken := list 7400 7401 9641 9642 -}}
-{{- range $name, $listener := .Values.listeners -}}
-{{- if $listener.enabled -}}
+{{- $enabled := include "quorate.enabledListeners" . | fromJson -}}
+{{- range $name, $listener := $enabled -}}
 {{- if has (int $listener.port) $taken -}}
 {{- fail (printf "listeners.%s.port: %d is already used by another listener, or by the link, admin or metrics port" $name (int $listener.port)) -}}
 {{- end -}}
 {{- $taken = append $taken (int $listener.port) -}}
 {{- $url := printf "%s://%s:%d%s" (get $schemes $name) $any (int $listener.port) (default "" $listener.path) -}}
-{{- $each := dict "url" $url "max_connections" (int $listener.maxConnections) "proxy_protocol" $listener.proxyProtocol -}}
+{{- $each := dict "url" $url "max_connections" (int $listener.maxConnections) -}}
+{{- if eq $listener.protocol "TCP" -}}{{- $_ := set $each "proxy_protocol" $listener.proxyProtocol -}}{{- end -}}
+{{- with $listener.allowFrom -}}{{- $_ := set $each "allow_from" . -}}{{- end -}}
+{{- with $listener.options -}}{{- $_ := set $each "mqttsn" . -}}{{- end -}}
+{{- with pick $listener "retry" "migration" -}}{{- $_ := set $each "quic" . -}}{{- end -}}
+{{- if $listener.allowAnonymous -}}{{- $_ := set $each "auth" (dict "allow_anonymous" true) -}}{{- end -}}
+{{- if hasPrefix "mqttsn" $name -}}{{- include "quorate.checkMqttSn" (dict "root" $ "name" $name "listener" $listener) -}}{{- end -}}
 {{- with $listener.origins -}}{{- $_ := set $each "origins" . -}}{{- end -}}
-{{- if has $name (list "mqtts" "wss" "https" "grpcs") -}}
+{{- if $listener.pskSecret -}}{{- $_ := set $each "tls" (dict "psk_file" "/etc/quorate/psk/keys") -}}{{- end -}}
+{{- if and (has $name (list "mqtts" "wss" "https" "grpcs" "mqttsns" "quic")) (or (not $listener.pskSecret) (include "quorate.tlsSecret" $)) -}}
 {{- if not (include "quorate.tlsSecret" $) -}}
 {{- fail (printf "listeners.%s: this listener needs a TLS certificate; set tls.secretName or tls.certManager.issuer" $name) -}}
 {{- end -}}
@@ -55,10 +96,9 @@
 {{- $_ := set $tls "ca" "/etc/quorate/tls/ca.crt" -}}
 {{- $_ := set $tls "verify_client" $.Values.tls.clientCertificates -}}
 {{- end -}}
-{{- $_ := set $each "tls" $tls -}}
+{{- $_ := set $each "tls" (merge $tls (default dict $each.tls)) -}}
 {{- end -}}
 {{- $out = append $out $each -}}
-{{- end -}}
 {{- end -}}
 {{- if not $out -}}{{- fail "listeners: enable at least one listener" -}}{{- end -}}
 {{- toJson $out -}}

@@ -55,10 +55,8 @@ spec:
         - {name: REPLICATION_FACTOR, value: {{ include "quorate.replicationFactor" . | quote }}}
         - {name: STOP_SECONDS, value: {{ sub (sub $grace 15) (include "quorate.seconds" $drain) | toString | quote }}}
       ports:
-        {{- range $listener, $each := .Values.listeners }}
-        {{- if $each.enabled }}
-        - {name: {{ $listener }}, containerPort: {{ $each.port | int }}}
-        {{- end }}
+        {{- range $listener, $each := include "quorate.enabledListeners" . | fromJson }}
+        - {name: {{ $listener }}, containerPort: {{ $each.port | int }}{{ if eq $each.protocol "UDP" }}, protocol: UDP{{ end }}}
         {{- end }}
         - {name: links, containerPort: 7400}
         - {name: admin, containerPort: 7401}
@@ -106,6 +104,9 @@ spec:
         defaultMode: 0440
         sources:
           - configMap: {name: {{ $name | quote }}}
+          {{- with include "quorate.pskSecret" . }}
+          - secret: {name: {{ . | quote }}, items: [{key: psk, path: psk/keys}]}
+          {{- end }}
           {{- $secrets := dict "admin" (include "quorate.adminSecret" .) "tls" (include "quorate.tlsSecret" .) "links" (include "quorate.linksSecret" .) }}
           {{- range $folder, $secret := $secrets }}
           {{- if $secret }}

@@ -15,10 +15,8 @@ spec:
     # MQTT
     - from: {{- concat $client .Values.networkPolicy.clients | toYaml | nindent 8 }}
       ports:
-        {{- range $listener, $each := .Values.listeners }}
-        {{- if $each.enabled }}
-        - {protocol: TCP, port: {{ $listener }}}
-        {{- end }}
+        {{- range $listener, $each := include "quorate.enabledListeners" . | fromJson }}
+        - {protocol: {{ $each.protocol }}, port: {{ $listener }}}
         {{- end }}
     # Links: without certificates, whoever reaches them is a node.
     - from:

@@ -3,15 +3,24 @@
 {{- range until (ternary (int .Values.replicas) 0 .Values.service.perPod) -}}
 {{- $suffixes = append $suffixes (printf "-%d" .) -}}
 {{- end -}}
+{{- /* UDP has its own: affinity is a property of a whole Service, and many load balancers cannot mix protocols. */ -}}
+{{- $ports := dict -}}
+{{- range $name, $listener := include "quorate.enabledListeners" . | fromJson -}}
+{{- $port := dict "name" $name "port" (int $listener.port) "targetPort" $name -}}
+{{- if eq $listener.protocol "UDP" -}}{{- $_ := set $port "protocol" "UDP" -}}{{- end -}}
+{{- $_ := set $ports $listener.protocol (append (default list (get $ports $listener.protocol)) $port) -}}
+{{- end -}}
+{{- range $protocol, $own := $ports }}
+{{- $udp := eq $protocol "UDP" }}
 {{- range $suffix := $suffixes }}
 {{- with $ }}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ print (include "quorate.name" .) $suffix | quote }}
+  name: {{ print (include "quorate.name" .) (ternary "-udp" "" $udp) $suffix | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "quorate.commonLabels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
+  {{- with ternary (dig "udp" "annotations" dict .Values.service) .Values.service.annotations $udp }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
@@ -20,7 +29,13 @@ spec:
   ipFamilyPolicy: PreferDualStack
   {{- end }}
   {{- if ne .Values.service.type "ClusterIP" }}
-  externalTrafficPolicy: {{ default "Cluster" .Values.service.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ default (ternary "Local" "Cluster" $udp) .Values.service.externalTrafficPolicy }}
+  {{- end }}
+  {{- /* Connection tracking forgets a UDP flow after two minutes, and a client may be silent for longer. */}}
+  {{- $affinity := dig "udp" "affinitySeconds" 86400 .Values.service | int }}
+  {{- if and $udp $affinity (not $suffix) }}
+  sessionAffinity: ClientIP
+  sessionAffinityConfig: {clientIP: {timeoutSeconds: {{ $affinity }}}}
   {{- end }}
   {{- if eq .Values.service.type "LoadBalancer" }}
   {{- with .Values.service.loadBalancerClass }}
@@ -37,13 +52,9 @@ spec:
     {{- if $suffix }}
     statefulset.kubernetes.io/pod-name: {{ print (include "quorate.name" .) $suffix | quote }}
     {{- end }}
-  ports:
-    {{- range $name, $listener := .Values.listeners }}
-    {{- if $listener.enabled }}
-    - {name: {{ $name }}, port: {{ $listener.port | int }}, targetPort: {{ $name }}}
-    {{- end }}
-    {{- end }}
+  ports: {{- toYaml $own | nindent 4 }}
 ---
+{{- end }}
 {{- end }}
 {{- end }}
 # Names for single nodes, and what Prometheus looks for. Nodes find each other before they are ready.
