@@ -6,6 +6,7 @@ set(folders base audit backup mqtt storage link raft lease sessions topics meta 
             formats connector_definition)
 list(APPEND folders dtls)
 list(APPEND folders sparkplug_payload)
+list(APPEND folders udp)
 list(APPEND folders connector_bridge)
 list(APPEND folders connector_modbus)
 list(APPEND folders mqttsn)
