@@ -152,7 +152,8 @@ constexpr std::array<ListenerKey, 35> kListenerKeys = {{
      "`key_password_file` and `ocsp`. Other clients get `tls.cert`."},
     {"`tls.psk_file`", "file name", "",
      "Pre-shared keys for devices without certificates, one `identity:KEY` per line, with the key "
-     "in hexadecimal. The identity becomes the user name. If set, `tls.cert` is optional."},
+     "in hexadecimal. The identity becomes the user name. If set, `tls.cert` is optional. Not for "
+     "`quic`."},
     {"`tls.psk_hint`", "text", "",
      "Identity hint sent to TLS 1.2 clients. Requires `tls.psk_file`."},
     {"`tls.min_version`, `tls.max_version`", "`1.2`, `1.3`", "`1.2`, `1.3`",

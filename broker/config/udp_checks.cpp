@@ -7,18 +7,18 @@
 namespace quorate::broker {
 namespace {
 
-void check_tls_version(const ListenerConfig& listener, const std::string& option,
-                       std::vector<ConfigProblem>& problems) {
+void check_udp_tls(const ListenerConfig& listener, const std::string& option,
+                   std::vector<ConfigProblem>& problems) {
     const TlsFiles& tls = listener.tls;
     const auto refuse = [&](bool wrong, const char* key, const char* text) {
         if (wrong) problems.push_back({option + ".tls." + key, text});
     };
     if (listener.url.transport == Transport::Quic) {
-        constexpr const char* kUnused = "does not apply to QUIC, which uses only TLS 1.3";
         refuse(tls.max_version != TlsVersionOption::Tls13, "max_version",
                "expected 1.3, because QUIC needs TLS 1.3");
-        refuse(!tls.ciphers.empty(), "ciphers", kUnused);
-        refuse(!tls.psk_hint.empty(), "psk_hint", kUnused);
+        refuse(!tls.ciphers.empty(), "ciphers",
+               "does not apply to QUIC, which uses only TLS 1.3; use tls.ciphersuites");
+        refuse(!tls.psk_file.empty(), "psk_file", "is not supported with QUIC; use certificates");
     } else if (listener.url.transport == Transport::SecureMqttSn) {
         refuse(tls.min_version != TlsVersionOption::Tls12, "min_version",
                "expected 1.2, because mqttsns:// uses only DTLS 1.2");
@@ -101,7 +101,7 @@ void check_udp_listener(const Config& config, const ListenerConfig& listener,
              "does not apply to " + url.text() +
                  ", which uses UDP; use a load balancer that keeps source addresses"});
     }
-    check_tls_version(listener, option, problems);
+    check_udp_tls(listener, option, problems);
     if (!url.mqttsn()) return;
     check_exposure(config, listener, option, problems);
     check_somebody_connects(config, listener, option, problems);

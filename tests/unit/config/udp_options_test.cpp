@@ -81,6 +81,7 @@ TEST_CASE("a wrong UDP listener is refused with the cause", "[config]") {
         {sn + "mqttsn: {max_datagram: 64KiB}}", "max_datagram: expected a size"},
         {"quic://127.0.0.1", "expected tls.cert and tls.key"},
         {quic + ", max_version: 1.2}}", "QUIC needs TLS 1.3"},
+        {quic + ", psk_file: p}}", "psk_file: is not supported with QUIC"},
         {quic + "}, quic: {retry: sometimes}}", "`under_load`, `always`, `never`"},
         {"{url: mqttsns://127.0.0.1, tls: {psk_file: p, min_version: 1.3}}", "only DTLS 1.2"},
         {quic + "}}, mqttsn://127.0.0.1:14567", "already used by another listener"}};
