@@ -7,6 +7,7 @@ set(folders base audit backup mqtt storage link raft lease sessions topics meta 
 list(APPEND folders dtls)
 list(APPEND folders sparkplug_payload)
 list(APPEND folders udp)
+list(APPEND folders quic)
 list(APPEND folders connector_bridge)
 list(APPEND folders connector_modbus)
 list(APPEND folders mqttsn)
