@@ -70,7 +70,6 @@ class Gateway final : public UdpHandler,
   public:
     Gateway(UdpHost& host, const MqttSnConfig& config)
         : host_(host),
-          received_bytes_max_(config.max_datagram.value),
           settings_(settings_of(config, host.front_end().channel_context().limits,
                                 host.tls() != nullptr)) {
         if (!config.qos_minus_one_user.empty())
@@ -98,7 +97,6 @@ class Gateway final : public UdpHandler,
         // The socket takes more, for handshakes.
         if (message.size() > settings_.message_bytes_max)
             return host_.drop(DatagramDrop::Oversized);
-        if (message.size() > received_bytes_max_) return host_.drop(DatagramDrop::Oversized);
         receive({session.path(), &session}, message);
     }
     void on_closed(DtlsSession& session) override;
@@ -115,7 +113,6 @@ class Gateway final : public UdpHandler,
     void remember(const Route& route, Translator& translator);
 
     UdpHost& host_;
-    std::size_t received_bytes_max_;  // the host has to let larger DTLS handshakes pass
     Settings settings_;
     RouteHash hash_{system_seed()};
     std::mt19937 random_{static_cast<uint32_t>(system_seed())};
