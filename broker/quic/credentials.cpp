@@ -128,10 +128,9 @@ Credentials::Credentials(Passkey, std::shared_ptr<const TlsContext> context)
 }
 
 Credentials::~Credentials() {
-    for (const Identity& identity : identities_) {
-        for (unsigned i = 0; i < identity.chain_size; ++i)
-            gnutls_pcert_deinit(&identity.chain[i]);
-        delete[] identity.chain;
+    for (Identity& identity : identities_) {
+        for (gnutls_pcert_st& certificate : identity.chain)
+            gnutls_pcert_deinit(&certificate);
         gnutls_privkey_deinit(identity.key);
     }
     gnutls_certificate_free_credentials(certificates_);
@@ -179,12 +178,12 @@ Status Credentials::add_identity(const TlsIdentity& source) {
     const auto chain = chain_of(source.context());
     Identity& identity = identities_.emplace_back();
     identity.source = &source;
-    identity.chain = new gnutls_pcert_st[chain.size()]();
     for (const auto& certificate : chain) {
-        const int code = gnutls_pcert_import_x509_raw(&identity.chain[identity.chain_size],
-                                                      certificate->get(), GNUTLS_X509_FMT_DER, 0);
+        gnutls_pcert_st imported{};
+        const int code =
+            gnutls_pcert_import_x509_raw(&imported, certificate->get(), GNUTLS_X509_FMT_DER, 0);
         if (code != 0) return unusable(first ? "cert" : "sni", gnutls_strerror(code));
-        ++identity.chain_size;
+        identity.chain.push_back(imported);
     }
     const Der key(SSL_CTX_get0_privatekey(source.context()));
     int code = gnutls_privkey_init(&identity.key);

@@ -25,8 +25,7 @@ class Credentials {
   public:
     struct Identity {
         const TlsIdentity* source = nullptr;
-        gnutls_pcert_st* chain = nullptr;  // an array; owned by the Credentials, like the key
-        unsigned chain_size = 0;
+        std::vector<gnutls_pcert_st> chain;  // freed by the Credentials, like the key
         gnutls_privkey_st* key = nullptr;
     };
 

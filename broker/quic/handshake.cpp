@@ -105,8 +105,8 @@ struct Handshake::State {
         if (gnutls_server_name_get(session, name.data(), &size, &type, 0) != 0) size = 0;
         const Credentials::Identity& identity =
             state.credentials->identity_for({name.data(), size});
-        *chain = identity.chain;
-        *chain_size = identity.chain_size;
+        *chain = const_cast<gnutls_pcert_st*>(identity.chain.data());
+        *chain_size = static_cast<unsigned>(identity.chain.size());
         *key = identity.key;
         *flags = 0;
         state.status.response = datum_of(identity.source->status_now());
