@@ -155,6 +155,7 @@ class Udp(chart.ChartCase):
                          ({"allow_anonymous": True}, False))
         self.assertEqual(set(dtls["tls"]), {"cert", "key", "psk_file"})
         self.assertEqual(quic["quic"], {"retry": "always", "migration": False})
+        self.assertEqual(config["sparkplug"], {"aware": True, "replace_death_time": True})
 
     def test_a_release_without_tcp_listeners_has_no_service_for_them(self):
         objects = chart.render(values_of("udp-only"))

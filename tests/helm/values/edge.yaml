@@ -12,3 +12,5 @@ service:
   perPod: true
   annotations: {example.org/pool: tcp}
   udp: {annotations: {example.org/pool: udp}}
+config:
+  sparkplug: {aware: true, replace_death_time: true}
