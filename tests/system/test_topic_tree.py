@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """`quoratectl topic tree` on one node."""
 
+import csv
+import io
 import json
 import os
 import secrets
@@ -10,7 +12,7 @@ import unittest
 from lib import mqtt_wire as wire
 from lib.broker import BINARY
 from lib.case import quorate_only
-from lib.ctl_case import DENIED, OK
+from lib.ctl_case import DENIED, OK, USAGE
 from lib.file_broker import FileBroker
 from lib.topic_tree_cases import OPTIONS, TreeCases
 from lib.users import ctl
@@ -30,6 +32,22 @@ class OneNode(TreeCases, unittest.TestCase):
         cls.addClassCleanup(broker.stop)
         write(broker, "acl", "topic readwrite #\ntopic readwrite $own/#\ntopic deny plain/denied\n")
         cls.nodes = [broker.start()]
+
+    def test_previews_are_bounded_and_hostile_text_stays_text(self):
+        self.retain({"text/long": "x" + "é" * 5000, "text/binary": b"\xff\x00",
+                     "text/a\u202eb": "=1+1", "text/lines": "\x1b[2Ja\nb"})
+        value = self.topics("text")["text/long"]["retained"]
+        self.assertEqual((value["bytes"], value["qos"], value["text"]), (10001, 1, "x" + "é" * 127))
+        table = self.printed("text")
+        self.assertEqual(len(table.splitlines()), 5, table)
+        for shown in ("text/a\\u202eb", "\\x1b[2Ja\\nb", "(binary)", "é..."):
+            self.assertIn(shown, table)
+        rows = list(csv.DictReader(io.StringIO(self.printed("text", "-o", "csv"))))
+        self.assertEqual((len(rows), rows[0]["VALUE"], rows[0]["BYTES"]), (4, "'=1+1", "4"))
+
+    def test_bad_arguments_are_usage_errors(self):
+        for words in (("a/#",), ("--after", "zz"), ("--watch", "1s", "--limit", "1")):
+            self.assertEqual(ctl(self.nodes[0], "topic", "tree", *words)[0], USAGE, words)
 
     def test_a_watch_has_other_topics_too_but_not_what_was_refused(self):
         writer = self.writer(version=4)

@@ -12,6 +12,8 @@ namespace {
 
 constexpr std::size_t kWatchReplyBytes = 1U << 20U;
 constexpr std::size_t kLiveMetricOverhead = 64;  // so that tiny metrics are bounded, too
+// What is even earlier than that comes of a clock that was set back.
+constexpr uint64_t kOvertakenMax_us = 10'000'000;
 
 bool is_data(const std::optional<sparkplug::Topic>& topic) {
     return topic && (topic->type == sparkplug::MessageType::NData ||
@@ -78,7 +80,13 @@ void LiveTopics::on_birth(const v1::TopicMessage& message, const sparkplug::Topi
 void LiveTopics::add(const v1::TopicMessage& message) {
     if (message.gap()) return births_.clear();
     const auto topic = sparkplug::parse_topic(message.topic());
-    if (topic && topic->birth()) on_birth(message, *topic);
+    const bool birth = topic && topic->birth();
+    // Nodes do not answer at the same instant, so a birth at one may overtake the last messages of
+    // the old connection at another. Those have the old aliases and outdated values.
+    const uint64_t born =
+        births_.seen_at(birth ? message.topic() : birth_topic_for(message.topic()));
+    if (message.at_us() < born && born - message.at_us() < kOvertakenMax_us) return;
+    if (birth) on_birth(message, *topic);
     if (message.unwatched()) return;
     auto at = topics_.find(message.topic());
     if (at == topics_.end()) {

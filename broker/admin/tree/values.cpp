@@ -88,10 +88,11 @@ void Births::put(const std::string& topic, const v1::TopicMessage* birth) {
             metrics = std::move(*parsed);
     }
     if (const auto old = known_.find(topic); old != known_.end())
-        bytes_ -= topic.size() + old->second.bytes();
+        bytes_ -= topic.size() + old->second.metrics.bytes();
     if (bytes_ > kBytesMax) clear();
     bytes_ += topic.size() + metrics.bytes();
-    known_.insert_or_assign(topic, std::move(metrics));
+    known_.insert_or_assign(topic,
+                            Known{std::move(metrics), birth != nullptr ? birth->at_us() : 0});
 }
 
 void Births::clear() {
@@ -101,7 +102,12 @@ void Births::clear() {
 
 const sparkplug::BirthMetrics* Births::find(std::string_view topic) const {
     const auto found = known_.find(topic);
-    return found == known_.end() ? nullptr : &found->second;
+    return found == known_.end() ? nullptr : &found->second.metrics;
+}
+
+uint64_t Births::seen_at(std::string_view topic) const {
+    const auto found = known_.find(topic);
+    return found == known_.end() ? 0 : found->second.at_us;
 }
 
 void fill_value(const v1::TopicMessage& message, const Births* births, v1::TopicValue& out) {

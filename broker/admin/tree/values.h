@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -41,9 +42,16 @@ class Births {
     [[nodiscard]] bool contains(std::string_view topic) const { return known_.contains(topic); }
     // May be null.
     [[nodiscard]] const sparkplug::BirthMetrics* find(std::string_view topic) const;
+    // When a tail has seen it, in microseconds; otherwise 0.
+    [[nodiscard]] uint64_t seen_at(std::string_view topic) const;
 
   private:
-    std::map<std::string, sparkplug::BirthMetrics, std::less<>> known_;
+    struct Known {
+        sparkplug::BirthMetrics metrics;
+        uint64_t at_us = 0;
+    };
+
+    std::map<std::string, Known, std::less<>> known_;
     std::size_t bytes_ = 0;
 };
 

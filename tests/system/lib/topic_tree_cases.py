@@ -1,11 +1,9 @@
 """`quoratectl topic tree`, for one node and for three."""
 
-import csv
-import io
 import json
 import subprocess
 
-from lib.ctl_case import OK, USAGE
+from lib.ctl_case import OK
 from lib.users import CTL, ctl
 from lib.wait import wait_until
 
@@ -111,22 +109,6 @@ class TreeCases:
         self.assertLessEqual({"", "$own"}, set(self.topics()))
         self.assertEqual(list(self.topics("/")), ["/rooted"])
         self.assertEqual(self.topics("$own")["$own/x"]["retained"]["text"], "2")
-
-    def test_previews_are_bounded_and_hostile_text_stays_text(self):
-        self.retain({"text/long": "x" + "é" * 5000, "text/binary": b"\xff\x00",
-                     "text/a\u202eb": "=1+1", "text/lines": "\x1b[2Ja\nb"})
-        value = self.topics("text")["text/long"]["retained"]
-        self.assertEqual((value["bytes"], value["qos"], value["text"]), (10001, 1, "x" + "é" * 127))
-        table = self.printed("text")
-        self.assertEqual(len(table.splitlines()), 5, table)
-        for shown in ("text/a\\u202eb", "\\x1b[2Ja\\nb", "(binary)", "é..."):
-            self.assertIn(shown, table)
-        rows = list(csv.DictReader(io.StringIO(self.printed("text", "-o", "csv"))))
-        self.assertEqual((len(rows), rows[0]["VALUE"], rows[0]["BYTES"]), (4, "'=1+1", "4"))
-
-    def test_bad_arguments_are_usage_errors(self):
-        for words in (("a/#",), ("--after", "zz"), ("--watch", "1s", "--limit", "1")):
-            self.assertEqual(ctl(self.nodes[0], "topic", "tree", *words)[0], USAGE, words)
 
     def test_certificates_appear_at_their_births_and_resolve_aliases(self):
         writer = self.writer()

@@ -161,6 +161,23 @@ TEST_CASE("live metrics add up until a birth gives their aliases new meanings", 
     CHECK(rig.poll() == data + " =30;");
 }
 
+TEST_CASE("a message that a birth at another node has overtaken is left out", "[tree]") {
+    WatchRig rig("");
+    const auto add = [&rig](const char* topic, const std::string& payload, uint64_t at_us) {
+        v1::TopicMessage message;
+        message.set_topic(topic);
+        message.set_payload(payload);
+        message.set_bytes(payload.size());
+        message.set_at_us(at_us);
+        rig.live.add(message);
+    };
+    add("spBv1.0/g/NBIRTH/e", alias_of("a", 1) + alias_of("b", 2), 20);
+    add("spBv1.0/g/NDATA/e", reading(1, 7), 21);
+    add("spBv1.0/g/NBIRTH/e", alias_of("old", 2), 18);
+    add("spBv1.0/g/NDATA/e", reading(2, 8), 19);
+    CHECK(rig.poll() == "spBv1.0/g/NBIRTH/e a= b=;spBv1.0/g/NDATA/e a=7;");
+}
+
 TEST_CASE("a watch keeps the last message of a bounded number of topics", "[tree]") {
     WatchRig rig("a");
     rig.publish("ab", "outside");
