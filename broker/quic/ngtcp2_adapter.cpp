@@ -227,9 +227,14 @@ Header parse_header(ByteView datagram) {
         return header;
     }
     ngtcp2_pkt_hd initial{};
-    const bool opens = ngtcp2_accept(&initial, raw(datagram), datagram.size()) == 0;
-    header.kind = opens ? Header::Kind::Initial : Header::Kind::Long;
-    const ByteView token = opens ? token_of(initial) : ByteView();
+    if (ngtcp2_accept(&initial, raw(datagram), datagram.size()) != 0) {
+        constexpr uint8_t kTypeBits = 0x30;  // 0 in an Initial
+        header.kind =
+            (raw(datagram)[0] & kTypeBits) == 0 ? Header::Kind::BadInitial : Header::Kind::Long;
+        return header;
+    }
+    header.kind = Header::Kind::Initial;
+    const ByteView token = token_of(initial);
     if (!token.empty() && raw(token)[0] == NGTCP2_CRYPTO_TOKEN_MAGIC_RETRY)
         header.retry_token = token;
     return header;

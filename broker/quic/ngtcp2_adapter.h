@@ -34,6 +34,7 @@ struct Header {
         Malformed,
         OtherVersion,  // large enough to be answered with Version Negotiation
         Initial,       // one that may open a connection
+        BadInitial,    // one that may not, such as a short one
         Long,          // any other packet with a long header
         Short
     };

@@ -86,6 +86,7 @@ void Server::on_datagram(const UdpPath& path, ByteView datagram) {
 }
 
 void Server::on_stranger(const UdpPath& path, const Header& header, ByteView datagram) {
+    if (header.kind == Header::Kind::BadInitial) return host_.drop(DatagramDrop::Malformed);
     if (header.kind != Header::Kind::Initial) {
         host_.drop(DatagramDrop::UnknownPeer);
         if (header.kind == Header::Kind::Short && host_.may_answer_stranger(path.peer)) {
