@@ -90,11 +90,12 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
 
     def test_the_publish_rate_applies(self):
         self.addCleanup(self.node().reload, limits__publish_rate="off")
-        self.node().reload(limits__publish_rate="1/s")
+        self.node().reload(limits__publish_rate="5/s")
         paced = self.grows("quorate_throttled_total", limit="publish_rate")
         device = self.device()
-        for _ in range(2):
-            self.assertEqual(device.publish(Short("pr"), b"x", qos=1), ACCEPTED)
+        for _ in range(6):
+            device.publish(Short("pr"), b"x")
+        self.assertEqual(device.publish(Short("pr"), b"x", qos=1), ACCEPTED)
         paced()
 
     def test_clients_and_bytes_are_counted(self):
@@ -134,9 +135,19 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         self.assertEqual(len(device.message().payload), 93)
         dropped()
 
-    def test_a_sleep_above_max_sleep_is_shortened(self):
+    def test_waking_starts_a_sleep_again_and_max_sleep_shortens_it(self):
         reader = self.mqtt(self.topic("will"))
         self.device("strict", will=self.will()).sleep(600)
+
+        def outlasts_its_sleep():
+            device = self.device()
+            device.sleep(1)
+            for _ in range(5):
+                let_pass(0.45)
+                if device.wake() is None:
+                    return False
+            return True
+        wait_until(outlasts_its_sleep, "a client that wakes twice a second is not lost")
         self.assertEqual(reader.message().payload, b"gone")
         self.node().lines_since(0, "mqttsn_sleep_shortened")
 

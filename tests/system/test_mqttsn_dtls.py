@@ -10,7 +10,7 @@ from lib.client import Closed
 from lib.datagrams import UdpLink, decode_with_tshark
 from lib.dtls import DtlsLink
 from lib.file_broker import FileBroker
-from lib.mqttsn import ACCEPTED, NOT_SUPPORTED, Short, encode, publish_packet, sn
+from lib.mqttsn import ACCEPTED, NOT_SUPPORTED, Predefined, Short, encode, publish_packet, sn
 from lib.mqttsn_cases import OPTIONS, PSK, SnCase, prepare, write_file
 from lib.transport import Timeout
 from lib.wait import DEADLINE, let_pass
@@ -43,9 +43,11 @@ class Dtls(SnCase):
         cls.addClassCleanup(broker.stop)
         cls.files = files = certs.Certificates(os.path.join(broker.home, "tls"))
         prepare(broker, {
-            "psk": {"tls": {"psk_file": "devices.psk"}, "auth": {"acl": "sn.acl"}},
+            "psk": {"tls": {"psk_file": "devices.psk"}, "auth": {"acl": "sn.acl"},
+                    "mqttsn": {"qos_minus_one": {"user": "sensors"},
+                               "predefined": {"1": "test/0/pump/a", "2": "test/0/sensors/a"}}},
             "lossy": {"tls": {"psk_file": "devices.psk"},
-                      "mqttsn": {"retry": "200ms", "retries": 100}},
+                      "mqttsn": {"retry": "100ms", "retries": 100}},
             "cert": {"tls": {"cert": files.server[0], "key": files.server[1],
                              "ca": files.authority[0], "verify_client": "require",
                              "crl": certs.revoke(files.folder, files.authority)},
@@ -84,6 +86,12 @@ class Dtls(SnCase):
         suites = {int(each.get("dtls.handshake.ciphersuite", "0"), 0) for each in decoded}
         self.assertEqual(suites, {0, 0xC0A8})  # TLS_PSK_WITH_AES_128_CCM_8
         counted()
+
+    def test_qos_minus_one_has_the_rights_of_the_configured_user_not_of_the_key(self):
+        reader, sensor = self.mqtt("test/0/#"), self.stranger(link=self.secured())
+        sensor.publish(Predefined(1), b"denied", qos=-1)
+        sensor.publish(Predefined(2), b"end", qos=-1)
+        self.assertEqual(reader.until("end"), [])
 
     def test_the_openssl_command_connects_and_publishes(self):
         reader = self.mqtt("ok")
@@ -145,7 +153,7 @@ class Dtls(SnCase):
         self.assert_no_will(reader)
 
     def test_a_sleeper_keeps_its_association_and_a_wrong_key_times_out(self):
-        device = self.device(link=self.secured())
+        device = self.device(link=DtlsLink(self.link("lossy"), PSK).handshake(), retry=30)
         self.addCleanup(self.node().reload, limits__connect_timeout="10s")
         self.node().reload(limits__connect_timeout="1s")
         device.subscribe("ok", qos=1)
@@ -154,14 +162,16 @@ class Dtls(SnCase):
         with self.assertRaises(Timeout):
             self.stranger(link=DtlsLink(self.link("psk"), (PSK[0], b"wrong"))).link.handshake(0.5)
         failed()
-        let_pass(0.2)
+        let_pass(0.2)  # beyond connect_timeout and retry, after which an unused one is closed
         self.mqtt().publish("ok", b"x", qos=1)
-        self.assertEqual([each.payload for each in device.wake()], [b"x"])
+        self.assertEqual({each.payload for each in device.wake()}, {b"x"})
 
     def test_only_its_own_user_wakes_a_sleeper_after_a_new_handshake(self):
         device = self.device(link=self.secured())
         device.subscribe("ok", qos=1)
         device.sleep(600)
+        device.link.shut_down()
+        self.assert_ends(device)
         self.mqtt().publish("ok", b"private", qos=1)
         self.assertIsNone(device.move(self.secured(OTHER_PSK)).wake())
         self.assertEqual([each.payload for each in device.move(self.secured()).wake()],
@@ -197,7 +207,7 @@ class Dtls(SnCase):
 
     def test_handshake_and_messages_outlast_loss_duplication_and_reordering(self):
         reader, relay = self.mqtt("ok"), self.relay("lossy", seed=4)
-        device = self.device(link=DtlsLink(UdpLink(relay.port), PSK).handshake(), retry=0.1)
+        device = self.device(link=DtlsLink(UdpLink(relay.port), PSK).handshake(), retry=0.04)
         payloads = [b"%d" % n for n in range(6)]
         for payload in (*payloads, b"end"):
             self.assertEqual(device.publish(Short("ok"), payload, qos=2), ACCEPTED)

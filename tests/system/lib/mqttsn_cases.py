@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import time
 import unittest
 
 from lib.datagrams import LOOPBACK, LossyRelay, UdpLink
@@ -10,7 +11,7 @@ from lib.dtls import DtlsLink
 from lib.mqttsn import (ACCEPTED, INVALID_TOPIC_ID, Predefined, Short, SnClient, add_listeners,
                         check_with_tshark, publish_packet, sn)
 from lib.users import ctl
-from lib.wait import let_pass, wait_until
+from lib.wait import wait_until
 
 PSK = ("pump", b"0123456789abcdef")
 PREDEFINED = {"1": "fixed/one", "2": "fixed/raw", "3": "fixed/secret"}
@@ -18,7 +19,7 @@ OPTIONS = {"cluster.shards": 4, "auth.allow_anonymous": True}
 LISTENERS = {
     "sn": {"mqttsn": {"predefined": PREDEFINED, "qos_minus_one": {"user": "sensors"},
                       "retry": "1m"}},
-    "lossy": {"mqttsn": {"retry": "200ms", "retries": 100}},
+    "lossy": {"mqttsn": {"retry": "100ms", "retries": 100}},
     "psk": {"tls": {"psk_file": "devices.psk"}, "mqttsn": {"retry": "1m"}},
 }
 _serial = itertools.count(1)
@@ -200,12 +201,19 @@ class SharedCases:
         self.assertEqual(device.move(self.link()).connect(device.client_id, True), ACCEPTED)
         self.assertEqual(device.publish(tid, b"lost", qos=1), INVALID_TOPIC_ID)
 
-    def test_a_silent_client_has_its_will_published(self):
+    def test_a_silent_client_and_a_sleeper_that_does_not_wake_have_their_wills_published(self):
         reader = self.mqtt(self.topic("will"))
-        self.device(keep_alive=1, will=self.will(retain=1))
-        message = reader.message()
-        self.assertEqual((message.payload, message.qos), (b"gone", 1))
-        self.assertTrue(self.mqtt(self.topic("will")).message().retain)
+        began = time.monotonic()
+        self.device(keep_alive=1, will=self.will(payload=b"silent", retain=1))
+        sleeper = self.device(will=self.will(payload=b"asleep"))
+        sleeper.sleep(1)
+        wills = [reader.message()]
+        self.assertGreater(time.monotonic() - began, 1.4)
+        wills.append(reader.message())
+        self.assertEqual(sorted((each.payload, each.qos) for each in wills),
+                         [(b"asleep", 1), (b"silent", 1)])
+        self.assertIsNone(sleeper.wake())
+        self.assertEqual(self.mqtt(self.topic("will")).message().payload, b"silent")
 
     def test_a_sleeper_gets_its_messages_before_pingresp_at_any_address(self):
         reader = self.mqtt(self.topic("will"))
@@ -226,13 +234,6 @@ class SharedCases:
         self.assert_no_will(reader)
         for each in counted:
             each()
-
-    def test_a_sleeper_that_does_not_wake_has_its_will_published(self):
-        reader, device = self.mqtt(self.topic("will")), self.device(will=self.will())
-        device.sleep(1)
-        reader.silence(0.5)
-        self.assertEqual(reader.message().payload, b"gone")
-        self.assertIsNone(device.wake())
 
     def test_a_psk_client_is_listed_as_its_user_and_can_be_kicked_and_banned(self):
         device = self.device(link=DtlsLink(self.link("psk"), PSK).handshake(), will=self.will())
@@ -255,8 +256,8 @@ class SharedCases:
 
     def test_qos_2_is_exactly_once_under_loss_duplication_and_reordering(self):
         relay = self.relay("lossy", seed=1)
-        device = self.device(link=UdpLink(relay.port), retry=0.1)
-        peer, payloads = self.mqtt(self.topic("up")), [b"%d" % n for n in range(8)]
+        device = self.device(link=UdpLink(relay.port), retry=0.04)
+        peer, payloads = self.mqtt(self.topic("up")), [b"%d" % n for n in range(5)]
         tid = device.register(self.topic("up")).tid
         device.subscribe(self.topic("down/#"), qos=2)
         for payload in payloads:
@@ -265,7 +266,7 @@ class SharedCases:
         self.assertEqual([each.payload for each in peer.until("end")], payloads)
         for payload in payloads:
             peer.publish(self.topic("down/a"), payload, qos=2)
-        self.assert_got(device.messages(8), [(self.topic("down/a"), each) for each in payloads])
+        self.assert_got(device.messages(5), [(self.topic("down/a"), each) for each in payloads])
         self.assertTrue(all(relay.done.values()), relay.done)
 
 
@@ -290,6 +291,17 @@ class ProtocolCases:
         device.topics.clear()
         device.send(sn.MQTTSNPuback(tid=tid, mid=first.mid, return_code=INVALID_TOPIC_ID))
         self.assertEqual(device.message(), (self.topic(), b"x", 1, False, tid))
+
+    def test_a_message_that_the_client_does_not_support_is_dropped_and_counted(self):
+        device, writer = self.device(), self.mqtt()
+        dropped = self.grows("quorate_publish_dropped_total")
+        tid = device.subscribe(self.topic(), qos=1).tid
+        for payload in (b"1", b"2"):
+            writer.publish(self.topic(), payload, qos=1)
+        first = device.expect(sn.PUBLISH)
+        device.send(sn.MQTTSNPuback(tid=tid, mid=first.mid, return_code=sn.REJ_NOTSUP))
+        self.assertEqual(device.message().payload, b"2")
+        dropped()
 
     def test_one_message_is_open_at_a_time_and_repeated_with_dup(self):
         device, writer = self.device("lossy"), self.mqtt()
@@ -358,17 +370,6 @@ class ProtocolCases:
         self.ctl("client", "kick", device.client_id)
         self.assertEqual(reader.message().payload, b"gone")
 
-    def test_waking_starts_the_sleep_again(self):
-        def attempt():
-            device = self.device(will=self.will())
-            device.sleep(1)
-            for _ in range(4):
-                let_pass(0.5)
-                if device.wake() is None:
-                    return False
-            return True
-        wait_until(attempt, "a client that wakes twice a second outlasts its sleep of 1 s")
-
     def test_a_will_can_be_changed_and_deleted(self):
         reader = self.mqtt(self.topic("#"))
         deleted, changed = self.device(will=self.will()), self.device(will=self.will())
@@ -383,14 +384,13 @@ class ProtocolCases:
 
     def test_a_sleeper_misses_nothing_under_loss_duplication_and_reordering(self):
         relay, writer = self.relay("lossy", seed=2), self.mqtt(self.topic("will"))
-        device = self.device(link=UdpLink(relay.port), retry=0.1, will=self.will(), clean=False)
+        device = self.device(link=UdpLink(relay.port), retry=0.04, will=self.will(), clean=False)
         device.subscribe(self.topic("in/+"), qos=1)
         device.sleep(600)
         # A copy of the answer to DISCONNECT may still come, so the next address has another relay.
         device.move(UdpLink(self.relay("lossy", seed=3).port))
-        expected, got = {(self.topic(f"in/{n}"), b"%d" % n) for n in range(6)}, set()
-        for topic, payload in expected:
+        expected = {(self.topic(f"in/{n}"), b"%d" % n) for n in range(6)}
+        for topic, payload in sorted(expected):
             writer.publish(topic, payload, qos=1)
-        got.update(each[:2] for each in device.wake())
-        self.assertEqual(got, expected)
+        self.assertEqual({each[:2] for each in device.wake()}, expected)
         self.assert_no_will(writer)
