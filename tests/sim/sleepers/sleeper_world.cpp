@@ -253,7 +253,7 @@ void SleeperWorld::act(Device& device, bool closing) {
             if (device.wills_published >= device.wills_min) attach(device, true);
             return;
         case Phase::Woken:
-            if (closing) return sleep(device, false);
+            if (closing) return fall_asleep(device, false);
             return random_.chance(1, 10) ? attach(device, true) : act_connected(device);
         case Phase::Active:
             return closing ? receive(device) : act_connected(device);
@@ -268,7 +268,7 @@ void SleeperWorld::act_connected(Device& device) {
     switch (random_.below(10)) {
         case 0:
         case 1:
-            return sleep(device, device.phase == Phase::Active && random_.chance(1, 3));
+            return fall_asleep(device, device.phase == Phase::Active && random_.chance(1, 3));
         case 2:
         case 3:
             return register_topic(device);
@@ -326,7 +326,7 @@ void SleeperWorld::attached(Device& device, bool wake, const cluster::AttachResu
     device.wills = {std::string(will.payload)};
 }
 
-void SleeperWorld::sleep(Device& device, bool for_good) {
+void SleeperWorld::fall_asleep(Device& device, bool for_good) {
     device.leaving = true;
     if (for_good) {
         ++device.wills_max;

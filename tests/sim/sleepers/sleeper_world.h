@@ -90,7 +90,7 @@ class SleeperWorld {
     void act_connected(Device& device);
     void attach(Device& device, bool wake);
     void attached(Device& device, bool wake, const cluster::AttachResult& result);
-    void sleep(Device& device, bool for_good);
+    void fall_asleep(Device& device, bool for_good);
     void register_topic(Device& device);
     void update_will(Device& device);
     void receive(Device& device);

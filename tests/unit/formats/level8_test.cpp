@@ -92,6 +92,7 @@ TEST_CASE("The commands, answers and records of sleeping clients keep their byte
     REQUIRE(loaded.load(stored).ok());
     CHECK(loaded.digest() == shard.state.digest());
     const SessionView session = loaded.session("asleep").value_or(SessionView{});
+    // style-exempt(sleep): a time in the state, not a pause
     CHECK(session.sleep_until == ClusterTime(91'000));
     CHECK(session.queued == 1);
     CHECK(loaded.stored_will(session.id).value() == will);

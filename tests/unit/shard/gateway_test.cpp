@@ -66,7 +66,7 @@ struct GatewayScene {
     void detach(DetachHow how, uint32_t sleep_s = 0) {
         run(Detached{session.session, session.epoch, how, {}, {}, sleep_s});
     }
-    void sleep(uint32_t seconds = 10) { detach(DetachHow::Asleep, seconds); }
+    void fall_asleep(uint32_t seconds = 10) { detach(DetachHow::Asleep, seconds); }
     void pass(uint64_t ms) {
         harness.now = ClusterTime(harness.now.value() + ms);
         harness.apply(Harness::leader_header(), Tick{});
@@ -147,7 +147,8 @@ TEST_CASE("The topics of a session are bounded in bytes", "[R-11]") {
 
 TEST_CASE("When a sleep runs out the will is published once, and expiry begins", "[R-11]") {
     GatewayScene scene;
-    scene.sleep(500);
+    scene.fall_asleep(500);
+    // style-exempt(sleep): a time in the state, not a pause
     CHECK(scene.view().sleep_until == ClusterTime(501'000));
     scene.lose_node();
     scene.harness.restart();
@@ -165,7 +166,7 @@ TEST_CASE("When a sleep runs out the will is published once, and expiry begins",
 
 TEST_CASE("A wake-up after the sleep has run out fails, also before a Tick", "[R-11]") {
     GatewayScene scene(GENERATE(false, true));
-    scene.sleep();
+    scene.fall_asleep();
     scene.harness.now = ClusterTime(11'000);
     CHECK(scene.attach(scene.request(true)) == kNotSleeping);
     CHECK(scene.published() == Texts{"first"});
@@ -173,7 +174,7 @@ TEST_CASE("A wake-up after the sleep has run out fails, also before a Tick", "[R
 
 TEST_CASE("A woken session sleeps again however its connection ends", "[R-11]") {
     GatewayScene scene(true);
-    scene.sleep();
+    scene.fall_asleep();
     for (const DetachHow how : {DetachHow::Lost, DetachHow::WithWill, DetachHow::TakenOver,
                                 DetachHow::Kicked, DetachHow::Refused}) {
         scene.pass(9'000);
@@ -200,6 +201,7 @@ TEST_CASE("A failed wake-up changes nothing", "[R-11]") {
         scene.repeat(body);
         CHECK(scene.code == expected);
         CHECK(scene.view().epoch == before.epoch);
+        // style-exempt(sleep): a time in the state, not a pause
         CHECK(scene.view().sleep_until == before.sleep_until);
         CHECK(scene.view().expires_at == before.expires_at);
         CHECK(scene.harness.state().session_count() == 1);
@@ -208,7 +210,7 @@ TEST_CASE("A failed wake-up changes nothing", "[R-11]") {
     scene.detach(DetachHow::Normal);
     unchanged(scene.request(true), kNotSleeping);
     REQUIRE(scene.connect());
-    scene.sleep();
+    scene.fall_asleep();
     scene.pass(1000);
     Attach other = scene.request(true);
     other.identity = "stranger";
@@ -219,7 +221,7 @@ TEST_CASE("A failed wake-up changes nothing", "[R-11]") {
 
 TEST_CASE("A wake-up takes over a woken connection, unless a CONNECT waits for it", "[R-11]") {
     GatewayScene scene;
-    scene.sleep();
+    scene.fall_asleep();
     REQUIRE(scene.wake());
     const Epoch first = scene.session.epoch;
     scene.run(scene.request(true));
@@ -237,7 +239,7 @@ TEST_CASE("A wake-up takes over a woken connection, unless a CONNECT waits for i
 
 TEST_CASE("A wake-up that waited fails if the woken client has disconnected", "[R-11]") {
     GatewayScene scene;
-    scene.sleep();
+    scene.fall_asleep();
     REQUIRE(scene.wake());
     scene.run(scene.request(true));
     scene.detach(DetachHow::Normal);
@@ -272,7 +274,7 @@ TEST_CASE("The stored will is in force again with each CONNECT, until it is repl
 TEST_CASE("Clean Start deletes everything, and does not publish a sleeper's will", "[R-11]") {
     GatewayScene scene;
     scene.run(scene.topic(1, "a"));
-    scene.sleep();
+    scene.fall_asleep();
     Attach clean = scene.request();
     clean.clean_start = true;
     scene.attach(clean);
@@ -288,7 +290,7 @@ TEST_CASE("A transient session lasts only while it is connected or sleeps", "[R-
     if (GENERATE(false, true)) {
         scene.detach(DetachHow::Lost);
     } else {
-        scene.sleep();
+        scene.fall_asleep();
         CHECK(scene.exists());
         scene.pass(10'000);
     }
@@ -298,7 +300,7 @@ TEST_CASE("A transient session lasts only while it is connected or sleeps", "[R-
 
 TEST_CASE("A sleep goes on if the CONNECT that ended it was refused", "[R-11]") {
     GatewayScene scene;
-    scene.sleep();
+    scene.fall_asleep();
     REQUIRE(scene.connect());
     CHECK(scene.session.replaced_will);
     scene.detach(DetachHow::Refused);
@@ -310,7 +312,7 @@ TEST_CASE("An MQTT client ends the sleep and the will, and leaves the topic IDs"
     GatewayScene scene;
     scene.run(scene.topic(1, "a"));
     scene.subscribe(mqtt::QoS::AtMostOnce);
-    scene.sleep();
+    scene.fall_asleep();
     scene.publish("1", mqtt::QoS::AtLeastOnce);
     Attach plain = scene.request();
     plain.gateway.reset();
@@ -341,7 +343,7 @@ TEST_CASE("An MQTT-SN client resumes an MQTT session and cancels its delayed wil
     scene.detach(DetachHow::Lost);
     REQUIRE(scene.connect());
     CHECK(scene.session.subscriptions.size() == 1);
-    scene.sleep();
+    scene.fall_asleep();
     scene.publish("1", mqtt::QoS::AtMostOnce);
     CHECK(scene.queued() == Texts{"1:0"});
     scene.pass(60'000);
@@ -355,7 +357,7 @@ TEST_CASE("A sleeper queues every QoS within its limits, and sleep changes no ro
     CHECK(route.route.best_qos == mqtt::QoS::AtLeastOnce);
     scene.publish("live", mqtt::QoS::AtLeastOnce);
     CHECK(scene.harness.actions.live.size() == 1);
-    scene.sleep();
+    scene.fall_asleep();
     CHECK(scene.harness.state().wanted_routes(route.route.serial, 9).empty());
     for (const char* payload : {"1", "2", "3", "4", "5", "6"})
         scene.publish(payload, mqtt::QoS::ExactlyOnce);
@@ -368,7 +370,7 @@ TEST_CASE("A sleeper queues every QoS within its limits, and sleep changes no ro
 TEST_CASE("After CONNECT, QoS 0 is live again once none is left in the queue", "[R-11]") {
     GatewayScene scene;
     scene.subscribe(mqtt::QoS::AtLeastOnce);
-    scene.sleep();
+    scene.fall_asleep();
     scene.publish("1", mqtt::QoS::AtMostOnce);
     REQUIRE(scene.connect());
     scene.harness.restart();
@@ -387,7 +389,7 @@ TEST_CASE("After CONNECT, QoS 0 is live again once none is left in the queue", "
 TEST_CASE("A promoted message reaches the sleepers that it names, and no others", "[R-11]") {
     GatewayScene scene;
     scene.subscribe(mqtt::QoS::AtLeastOnce);
-    scene.sleep();
+    scene.fall_asleep();
     const std::string message = flat("t", "m", mqtt::QoS::AtMostOnce);
     scene.run(Enqueue{message, {}, {}, true});
     CHECK(scene.queued().empty());
