@@ -119,6 +119,11 @@ std::vector<ItemKey> listener_keys() {
         {"auth.certificate_name", "`none`", url + "auth: {certificate_name: ", "}"},
         {"tls", "list", url + "tls: ", ""},
         {"auth", "list", url + "auth: ", ""},
+        {"allow_from", "list", url + "allow_from: ", ""},
+        {"mqttsn", "list", url + "mqttsn: ", ""},
+        {"quic", "list", url + "quic: ", ""},
+        {"quic.retry", "`under_load`, `always`, `never`", url + "quic: {retry: ", "}"},
+        {"quic.migration", "true or false", url + "quic: {migration: ", "}"},
         {"tls.sni", "list", url + "tls: {sni: ", "}"},
         {"tls.verify_client", "`none`, `optional`, `require`", url + "tls: {verify_client: ", "}"},
         {"auth.chain", "list", url + "auth: {chain: ", "}"},
@@ -131,6 +136,13 @@ std::vector<ItemKey> listener_keys() {
           "ciphers", "ciphersuites", "groups"}) {
         keys.push_back({"tls." + key, "text", url + "tls: {" + key + ": ", "}"});
     }
+    const std::vector<std::pair<std::string, std::string>> mqttsn = {
+        {"predefined", "list"},    {"qos_minus_one", "`off`"},
+        {"retry", "duration"},     {"retries", "count"},
+        {"max_sleep", "duration"}, {"session_expiry", "duration or `never`"},
+        {"max_topics", "count"},   {"max_datagram", "size"}};
+    for (const auto& [key, type] : mqttsn)
+        keys.push_back({"mqttsn." + key, type, url + "mqttsn: {" + key + ": ", "}"});
     return keys;
 }
 
@@ -168,6 +180,8 @@ TEST_CASE("the table of listener keys above has every key that the loader knows"
         {"", "x: 1"},
         {"tls.", "tls: {x: 1}"},
         {"auth.", "auth: {x: 1}"},
+        {"mqttsn.", "mqttsn: {x: 1}"},
+        {"quic.", "quic: {x: 1}"},
         {"tls.sni[0].", "tls: {sni: [{x: 1}]}"}};
     for (const auto& [prefix, unknown] : mappings) {
         std::string known = error_from({"", {"listeners=[{" + unknown + "}]"}, {}});
