@@ -145,8 +145,8 @@ class TreeCases:
                 writer.publish("spBv1.0/live/NDATA/e", data(alias, value))
             writer.publish("spBv1.0/live/DDATA/e/d", data(2, 4))
             writer.publish("spBv1.0/live/NDATA/unborn", data(9, 5))
-            writer.publish("spBv1.0/lively", "outside")
-            writer.ping()
+            # Its acknowledgement shows that the node has accepted the others.
+            writer.publish("spBv1.0/lively", "outside", qos=1)
             other.publish("spBv1.0/live/DBIRTH/e/d", birth("new", "old"))
             other.publish("spBv1.0/live/DDATA/e/d", data(1, 6))
         found = self.watched("spBv1.0/live", publish)
