@@ -26,7 +26,11 @@ let n = 0;
 const next = () => ({timestamp: Date.now(), metrics: [{name: "n", type: "UInt64", value: ++n}]});
 const each = send => { for (let d = 0; d < devices; d++) send.call(edge, "d" + d, next()); };
 const birth = () => { edge.publishNodeBirth(next()); each(edge.publishDeviceBirth); };
-edge.on("birth", () => { birth(); each(edge.publishDeviceData); console.log("born"); });
+edge.on("birth", () => {
+  birth();
+  each(edge.publishDeviceData);
+  edge.subscribeTopic("spBv1.0/plant/NCMD/edge/#", {qos: 0}, () => console.log("born"));
+});
 edge.on("ncmd", birth);
 edge.on("close", () => {
   edge.bdSeq++;
@@ -123,7 +127,7 @@ def scenario(nodes, host, edge):
 def main():
     nodes = Nodes(3, {"sparkplug.aware": True, "sparkplug.replace_death_time": True})
     try:
-        nodes.start().await_balance()
+        nodes.start()
         host = Host(connected(nodes[2], "spBv1.0/plant/#"))
         command = [sys.argv[1], "--input-type=commonjs", "-e", EDGE_NODE, str(DEVICES), str(ROUNDS),
                    *(str(node.ports["tcp"]) for node in nodes[:2])]

@@ -153,7 +153,8 @@ Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
         const auto summary = cluster_.summary();
         if (!summary.ok()) return summary.error();
         if (allows(summary->feature_level, cluster::Feature::BirthCertificates)) break;
-        return Error{ErrorCode::Unavailable,
+        // A command is refused, but the definitions of a file wait for the upgrade.
+        return Error{source.empty() ? ErrorCode::LimitExceeded : ErrorCode::Unavailable,
                      fmt::format("connector {}: decode needs feature level 8; upgrade every node "
                                  "of the cluster first",
                                  wanted.settings.name)};
