@@ -2,13 +2,15 @@
 
 import json
 import os
+import re
 import signal
+import socket
 import unittest
 
 from lib import mqtt_wire as wire
 from lib.cluster_case import ClusterCase
 from lib.nodes import MOVE_DEADLINE, Nodes
-from lib.wait import wait_until
+from lib.wait import DEADLINE, wait_until
 
 REJOINS = "quorate_node_rejoins_total"
 
@@ -61,7 +63,8 @@ class Rejoin(ClusterCase):
         with open(acl, "w", encoding="ascii") as out:
             out.write("topic readwrite open/#\n")
         self.assertEqual(node.terminate(), 0)
-        node.options = {**node.options, "auth.acl": acl}
+        node.options = {**node.options, "auth.acl": acl,
+                        "listeners": [*node.listeners(), "mqttsn://127.0.0.1:0"]}
         node.launch()
         self.nodes.await_ready()
         self.assertEqual(node.ctl("config", "set", "mqtt.server_keep_alive=7s")[0], 0)
@@ -71,6 +74,11 @@ class Rejoin(ClusterCase):
         self.assertEqual(client.connack.props["server_keep_alive"], 7)
         self.assertLess(client.publish("open/t", "x", 1).code, 0x80)
         self.assertEqual(client.publish("closed/t", "x", 1).code, 0x87)
+        port = int(re.findall(r"mqttsn://127.0.0.1:(\d+)", node.output())[0])
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as device:
+            device.settimeout(DEADLINE)
+            device.sendto(b"\x07\x04\x04\x01\x00\x3ca", ("127.0.0.1", port))  # MQTT-SN's CONNECT
+            self.assertEqual(device.recv(100), b"\x03\x05\x00")
 
 
 class Founding(unittest.TestCase):
