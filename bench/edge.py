@@ -27,7 +27,7 @@ from typing import Any
 
 import edge_network
 from clusters import BIN, Quorate, free_ports, running, total
-from edge_sensors import Sensor, dtls_context, publish_without_session
+from edge_sensors import Sensor, dtls_context, fall_asleep, publish_without_session
 from flow_clients import PAYLOAD_BYTES, PUBLISH, Connection
 from node_usage import resident_bytes
 from process_counters import Sample
@@ -43,8 +43,9 @@ SCHEMES = {"TCP": "tcp", "MQTT-SN": "mqttsn", "TLS": "tls", "QUIC": "quic", "DTL
 # The judged protocol, its reference, and the highest ratio.
 CPU_TARGETS = (("MQTT-SN", "TCP", 1.5), ("QUIC", "TLS", 2.0))
 SLEEPER_KIB_MAX = 2.0
-WARM_UP_SECONDS, IDLE_SECONDS, SILENCE_SECONDS = 0.5, 2.0, 5.0
-SENSORS_AT_ONCE, DEVICES_AT_ONCE, PUBLISHES_PER_VISIT = 64, 20, 10
+WARM_UP_SECONDS, IDLE_SECONDS, SILENCE_SECONDS = 0.5, 1.5, 5.0
+PURGE_SECONDS = 10  # until the broker's allocator has given freed memory back
+SENSORS_AT_ONCE, DEVICES_AT_ONCE, PUBLISHES_PER_VISIT = 100, 20, 10
 INITIAL_RTT = 0.333  # as RFC 9002 says; aioquic's 0.1 would repeat a lost handshake sooner than TCP
 Figures = dict[str, float]
 
@@ -193,18 +194,23 @@ def measure_sleepers(options: argparse.Namespace, protocol: str) -> Figures:
     node.settings["storage.write_buffer"] = "4MiB"
     dtls = dtls_context(node.certificates.authority[0]) if protocol == "DTLS" else None
 
-    def add(number: int) -> None:
-        with contextlib.closing(Sensor(number, node.ports[protocol], dtls)) as sensor:
-            sensor.fall_asleep()
+    def add(numbers: range) -> int:
+        """Returns the resident memory afterwards."""
+        for at in range(0, len(numbers), SENSORS_AT_ONCE):
+            sensors = [Sensor(number, node.ports[protocol], dtls)
+                       for number in numbers[at:at + SENSORS_AT_ONCE]]
+            fall_asleep(sensors)
+            for sensor in sensors:
+                sensor.close()
+        if not dtls:  # beside DTLS sessions the difference is small
+            time.sleep(PURGE_SECONDS)
+        return resident_bytes(node.pids()[0])
 
-    with running(node), ThreadPoolExecutor(SENSORS_AT_ONCE) as pool, \
-            contextlib.closing(Sensor(0, node.ports[protocol], dtls)) as first:
-        first.fall_asleep()
+    with running(node), contextlib.closing(Sensor(0, node.ports[protocol], dtls)) as first:
+        fall_asleep([first])
         # The first fifth also pays for what a broker allocates only once.
-        list(pool.map(add, range(1, count // 5)))
-        before = resident_bytes(node.pids()[0])
-        list(pool.map(add, range(count // 5, count)))
-        grown = resident_bytes(node.pids()[0]) - before
+        before = add(range(1, count // 5))
+        grown = add(range(count // 5, count)) - before
         node.until(lambda: total(node.scrape(0), "quorate_subscriptions") == count,
                    f"{count} subscriptions", SILENCE_SECONDS)
         with node.connect("TCP") as writer:
@@ -270,10 +276,10 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--rate", type=int, default=1000, help="cpu: messages a second in total")
     parser.add_argument("--publishers", type=int, default=10, help="cpu: they take turns")
-    parser.add_argument("--seconds", type=float, default=5, help="cpu: of one measurement")
-    parser.add_argument("--sleepers", type=int, default=30_000, help="memory: over UDP")
-    parser.add_argument("--dtls-sleepers", type=int, default=2000, help="memory: over DTLS")
-    parser.add_argument("--visits", type=int, default=120,
+    parser.add_argument("--seconds", type=float, default=4, help="cpu: of one measurement")
+    parser.add_argument("--sleepers", type=int, default=50_000, help="memory: over UDP")
+    parser.add_argument("--dtls-sleepers", type=int, default=1000, help="memory: over DTLS")
+    parser.add_argument("--visits", type=int, default=100,
                         help=f"latency: connections, each with {PUBLISHES_PER_VISIT} publishes")
     parser.add_argument("--delay", type=float, default=100, help="latency: ms a round trip")
     parser.add_argument("--loss", type=float, default=2, help="latency: %% in each direction")

@@ -4,7 +4,7 @@ import importlib
 import select
 import socket
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 CONNECT, CONNACK, WILLTOPICREQ, WILLTOPIC, WILLMSGREQ, WILLMSG = 4, 5, 6, 7, 8, 9
@@ -41,6 +41,7 @@ class Sensor:
 
     def __init__(self, number: int, port: int, dtls: Any) -> None:
         self.name = f"sensor-{number:07}".encode()
+        self.request = b""
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind((socket.inet_ntoa(struct.pack(">I", 0x7F010000 + number)), 0))
         self.socket.connect(("127.0.0.1", port))
@@ -69,26 +70,38 @@ class Sensor:
                     repeat()
         raise TimeoutError(f"{self.name.decode()} got no answer")
 
-    def ask(self, kind: int, body: bytes, expected: int) -> bytes:
-        request = message(kind, body)
-        self.channel.send(request)
+    def send(self, kind: int, body: bytes) -> None:
+        self.request = message(kind, body)
+        self.channel.send(self.request)
+
+    def expect(self, kind: int) -> bytes:
         while True:
             answer: bytes = self.complete(lambda: self.channel.recv(2048),
-                                          lambda: self.channel.send(request))
+                                          lambda: self.channel.send(self.request))
             if answer[1] in (CONNACK, SUBACK) and answer[-1] != 0:
                 raise ConnectionError(f"{self.name.decode()} was refused: {answer.hex()}")
-            if answer[1] == expected:  # any other answers a repeated request
+            if answer[1] == kind:  # any other answers a repeated request
                 return answer[2:]
 
-    def fall_asleep(self) -> None:
-        """With a will, and a subscription to sensors/NAME/set."""
-        self.ask(CONNECT, struct.pack(">BBH", WILL, 1, 60) + self.name, WILLTOPICREQ)
-        self.ask(WILLTOPIC, bytes([QOS_1]) + b"sensors/" + self.name + b"/state", WILLMSGREQ)
-        self.ask(WILLMSG, b"offline", CONNACK)
-        self.ask(SUBSCRIBE, struct.pack(">BH", QOS_1, 1) + b"sensors/" + self.name + b"/set",
-                 SUBACK)
-        self.ask(DISCONNECT, struct.pack(">H", SLEEP_SECONDS), DISCONNECT)
+    def steps_to_sleep(self) -> list[tuple[int, bytes, int]]:
+        """Each request, and the type of its answer."""
+        topic = b"sensors/" + self.name
+        return [(CONNECT, struct.pack(">BBH", WILL, 1, 60) + self.name, WILLTOPICREQ),
+                (WILLTOPIC, bytes([QOS_1]) + topic + b"/state", WILLMSGREQ),
+                (WILLMSG, b"offline", CONNACK),
+                (SUBSCRIBE, struct.pack(">BH", QOS_1, 1) + topic + b"/set", SUBACK),
+                (DISCONNECT, struct.pack(">H", SLEEP_SECONDS), DISCONNECT)]
 
     def wake(self) -> bytes:
         """The payload of the first message that waits."""
-        return self.ask(PINGREQ, self.name, PUBLISH)[5:]
+        self.send(PINGREQ, self.name)
+        return self.expect(PUBLISH)[5:]
+
+
+def fall_asleep(sensors: Sequence[Sensor]) -> None:
+    """With a will, and a subscription to sensors/NAME/set. In step, so that they share syncs."""
+    for step in zip(*(sensor.steps_to_sleep() for sensor in sensors)):
+        for sensor, (kind, body, _) in zip(sensors, step):
+            sensor.send(kind, body)
+        for sensor, (_, _, answer) in zip(sensors, step):
+            sensor.expect(answer)

@@ -16,7 +16,7 @@ TOOLS = Path(os.environ.get("QUORATE_AIOQUIC_TOOLS")
 def switch_to_aioquic() -> str:
     """Restarts the program under that Python if needed, so call it before anything is started.
     Returns why aioquic is missing, or an empty string."""
-    if importlib.util.find_spec("aioquic"):
+    if (found := importlib.util.find_spec("aioquic")) and found.origin:  # not a bare folder
         return ""
     python = TOOLS / "conda" / "bin" / "python"
     if (TOOLS / "installed").exists() and python.resolve() != Path(sys.executable).resolve():
