@@ -137,7 +137,7 @@ class BadDatagrams(QuicCase):
     def test_truncated_initial_packets(self):
         first = self.initial()
         self.assert_dropped([first[:size] for size in (1, 2, 5, 6, 14, 23, 26, 600, 1199)],
-                            "malformed", "unknown_peer")
+                            "malformed")
 
     def test_an_oversized_datagram(self):
         self.assert_dropped([self.initial().ljust(65_000, b"\0")], "oversized")
