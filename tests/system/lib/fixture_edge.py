@@ -11,7 +11,7 @@ from lib import sparkplug_wire
 from lib.broker import Broker
 from lib.datagrams import UdpLink
 from lib.fixture_state import PARTS, PartWriter, ask, login
-from lib.mqttsn import ACCEPTED, SnClient, add_listeners
+from lib.mqttsn import ACCEPTED, SnClient, add_listeners, sn
 from lib.nodes import CTL
 from lib.wait import wait_until
 
@@ -44,7 +44,7 @@ def write(writer: PartWriter) -> None:
             raise RuntimeError("the MQTT-SN client was refused")
         writer.packet_ids["sleeper"] = [sleeper.subscribe(f"{part}/sleeper/in", qos=2).tid,
                                         sleeper.register(f"{part}/sleeper/out").tid]
-        sleeper.sleep(SLEEP)
+        sleeper.request(sn.MQTTSNDisconnect(duration=SLEEP), sn.DISCONNECT)
     with login(node, part, "edge", durable=False) as edge:
         for count, (topic, payload, qos) in enumerate(queued(part), 1):
             edge.publish(topic, payload, qos)
@@ -74,7 +74,7 @@ class EdgeChecks:
             self.assertEqual(sleeper.connect(name, clean=False), ACCEPTED)
             self.assertEqual(sleeper.publish(outbound, b"awake", qos=1), ACCEPTED)
             self.assertEqual(watcher.next_publish().topic, f"{part}/sleeper/out")
-            sleeper.sleep(1)
+            sleeper.request(sn.MQTTSNDisconnect(duration=1), sn.DISCONNECT)
             self.assertEqual(watcher.next_publish().payload, WILL)
 
     def test_a_certificate_is_retained_until_a_new_birth_replaces_it(self: Any) -> None:
