@@ -28,7 +28,7 @@ class ThreeNodes(SharedCases, SnCase):
         device.subscribe(self.topic(f"{number}/any/#"), qos=2)
         self.mqtt().publish(self.topic(f"{number}/any/known"), b"first", qos=1)
         self.assertEqual(device.message().payload, b"first")
-        device.sleep(600)
+        device.go_to_sleep(600)
         return device
 
     def test_when_their_node_has_died_sleepers_wake_at_another(self):

@@ -41,7 +41,7 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
     def test_a_sleeper_outlasts_a_crash_of_the_broker(self):
         device = self.device(will=self.will(retain=1))
         tid = device.subscribe(self.topic(), qos=1).tid
-        device.sleep(600)
+        device.go_to_sleep(600)
         self.mqtt().publish(self.topic(), b"x", qos=1)
         self.node().restart_after_kill()
         self.assertEqual(device.wake(), [(self.topic(), b"x", 1, False, tid)])
@@ -137,11 +137,11 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
 
     def test_waking_starts_a_sleep_again_and_max_sleep_shortens_it(self):
         reader = self.mqtt(self.topic("will"))
-        self.device("strict", will=self.will()).sleep(600)
+        self.device("strict", will=self.will()).go_to_sleep(600)
 
         def outlasts_its_sleep():
             device = self.device()
-            device.sleep(1)
+            device.go_to_sleep(1)
             for _ in range(5):
                 let_pass(0.45)
                 if device.wake() is None:

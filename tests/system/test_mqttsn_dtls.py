@@ -138,7 +138,7 @@ class Dtls(SnCase):
         reader = self.mqtt(self.topic("will"))
         active = self.device(link=self.secured(OTHER_PSK), will=self.will())
         sleeper, bystander = (self.device(link=self.secured(each)) for each in (OTHER_PSK, PSK))
-        sleeper.sleep(600)
+        sleeper.go_to_sleep(600)
         self.addCleanup(self.node().hang_up)
         self.addCleanup(write_file, self.node(), "devices.psk", KEYS)
         write_file(self.node(), "devices.psk", KEYS.splitlines()[0])
@@ -157,7 +157,7 @@ class Dtls(SnCase):
         self.addCleanup(self.node().reload, limits__connect_timeout="10s")
         self.node().reload(limits__connect_timeout="1s")
         device.subscribe("ok", qos=1)
-        device.sleep(600)
+        device.go_to_sleep(600)
         failed = self.grows("quorate_tls_handshake_failures_total", reason="timeout")
         with self.assertRaises(Timeout):
             self.stranger(link=DtlsLink(self.link("psk"), (PSK[0], b"wrong"))).link.handshake(0.5)
@@ -169,7 +169,7 @@ class Dtls(SnCase):
     def test_only_its_own_user_wakes_a_sleeper_after_a_new_handshake(self):
         device = self.device(link=self.secured())
         device.subscribe("ok", qos=1)
-        device.sleep(600)
+        device.go_to_sleep(600)
         device.link.shut_down()
         self.assert_ends(device)
         self.mqtt().publish("ok", b"private", qos=1)

@@ -267,7 +267,7 @@ class SnClient:
     def disconnect(self):
         self.request(sn.MQTTSNDisconnect(), sn.DISCONNECT)
 
-    def sleep(self, seconds):
+    def go_to_sleep(self, seconds):
         self.request(sn.MQTTSNDisconnect(duration=seconds), sn.DISCONNECT)
 
     def wake(self):

@@ -206,7 +206,7 @@ class SharedCases:
         began = time.monotonic()
         self.device(keep_alive=1, will=self.will(payload=b"silent", retain=1))
         sleeper = self.device(will=self.will(payload=b"asleep"))
-        sleeper.sleep(1)
+        sleeper.go_to_sleep(1)
         wills = [reader.message()]
         self.assertGreater(time.monotonic() - began, 1.4)
         wills.append(reader.message())
@@ -221,7 +221,7 @@ class SharedCases:
         device.subscribe(self.topic("in/#"), qos=2)
         counted = [self.grows("quorate_mqttsn_events_total", event=each)
                    for each in ("sleep", "wake")]
-        device.sleep(600)
+        device.go_to_sleep(600)
         for node, qos in enumerate((1, 2, 1)):
             for payload in (b"1", b"2"):
                 reader.publish(name, payload, qos=qos)
@@ -345,18 +345,18 @@ class ProtocolCases:
         device = self.device()
         device.subscribe(self.topic(), qos=1)
         for _ in range(2):
-            device.sleep(600)
+            device.go_to_sleep(600)
         self.mqtt().publish(self.topic(), b"x", qos=1)
         self.assert_got(device.wake(), [(self.topic(), b"x")])
 
     def test_connect_from_a_sleeper_honours_clean_session(self):
         reader, device = self.mqtt(self.topic("will")), self.device(will=self.will())
         tid = device.subscribe(self.topic(), qos=1).tid
-        device.sleep(600)
+        device.go_to_sleep(600)
         reader.publish(self.topic(), b"kept", qos=1)
         self.assertEqual(device.connect(device.client_id, clean=False), ACCEPTED)
         self.assertEqual(device.message().payload, b"kept")
-        device.sleep(600)
+        device.go_to_sleep(600)
         reader.publish(self.topic(), b"discarded", qos=1)
         self.assertEqual(device.connect(device.client_id, clean=True), ACCEPTED)
         self.assertEqual(device.publish(tid, b"x", qos=1), INVALID_TOPIC_ID)
@@ -386,7 +386,7 @@ class ProtocolCases:
         relay, writer = self.relay("lossy", seed=2), self.mqtt(self.topic("will"))
         device = self.device(link=UdpLink(relay.port), retry=0.04, will=self.will(), clean=False)
         device.subscribe(self.topic("in/+"), qos=1)
-        device.sleep(600)
+        device.go_to_sleep(600)
         # A copy of the answer to DISCONNECT may still come, so the next address has another relay.
         device.move(UdpLink(self.relay("lossy", seed=3).port))
         expected = {(self.topic(f"in/{n}"), b"%d" % n) for n in range(6)}

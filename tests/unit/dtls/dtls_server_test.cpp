@@ -59,6 +59,7 @@ template <typename Step>
 Datagrams await_retransmission(Step step) {
     for (int i = 0; i < 3'000; ++i) {
         if (Datagrams flight = step(); !flight.empty()) return flight;
+        // style-exempt(sleep): the pause of a loop that waits for a condition
         std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     return {};
