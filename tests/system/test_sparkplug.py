@@ -18,16 +18,15 @@ ACL = """rules:
 
 class Aware(AwareRules, SparkplugCase):
     def test_a_flood_of_births_is_forwarded_and_certified_once(self):
-        """20 MiB of births are more than a loop holds of unwritten certificates."""
         host, before = self.host(), self.events("certificate_written")
         edge, births = self.edge(), [sp.birth(n, "x" * 60_000) for n in range(350)]
         for packet_id, birth in enumerate(births, 1):
             edge.send(wire.publish(self.nbirth, birth, qos=1, packet_id=packet_id))
         self.assertEqual([sp.read(each.payload)["bdSeq"] for each in host.messages(len(births))],
                          list(range(len(births))))
-        wait_until(lambda: self.certificate(self.nbirth) == births[-1], "the last is stored")
         wait_until(lambda: self.events("certificate_written") == before + len(births),
                    "each is written once")
+        self.assertEqual(self.certificate(self.nbirth), births[-1])
 
 
 class Guarded(SparkplugCase):
