@@ -274,7 +274,10 @@ void ShardState::match(std::string_view topic, uint64_t publisher,
         match.away = !session->attached();
         match.promotes =
             flow.promotes(match.qos) && !(match.away && mutated(RuleMutant::PromotedOnlyAttached));
-        match.sleeper = session->queues_qos0();
+        // What the leader keeps in memory is sent first, so it would overtake the rest of a sleep.
+        const bool behind_sleep = impl_->options_.queue_qos0 && session->gateway() != nullptr &&
+                                  session->gateway()->queued_qos0 > 0;
+        match.sleeper = session->queues_qos0() || behind_sleep;
         match.promotes = match.promotes || match.sleeper;
         if (match.away && !match.promotes && !impl_->options_.queue_qos0) continue;
         match.session = session->id;

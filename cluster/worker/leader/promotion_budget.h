@@ -8,8 +8,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <span>
 #include <utility>
+
+#include "proto/base/ids.h"
 
 namespace quorate::cluster {
 
@@ -22,9 +26,22 @@ class PromotionBudget {
         const uint64_t cost = message_bytes + kCommandBytes;
         if (messages_ > 0 && bytes_ + cost > bytes_max_) return std::nullopt;
         ++messages_;
+        ++taken_;
         bytes_ += cost;
         return kTokenTag << kTagShift | cost;
     }
+
+    // The sleepers of the message that was taken last.
+    void name(std::span<const SessionId> sleepers) {
+        for (const SessionId session : sleepers)
+            last_named_[session] = taken_;
+    }
+    // Whether an unanswered message names the session. Answers come in the order of proposal.
+    [[nodiscard]] bool names(SessionId session) const {
+        const auto found = last_named_.find(session);
+        return found != last_named_.end() && found->second > taken_ - messages_;
+    }
+    void ended(SessionId session) { last_named_.erase(session); }
 
     [[nodiscard]] static bool owns(uint64_t token) { return token >> kTagShift == kTokenTag; }
 
@@ -32,11 +49,13 @@ class PromotionBudget {
     void release(uint64_t token) {
         messages_ -= std::min<uint64_t>(messages_, 1);
         bytes_ -= std::min(bytes_, token & ((uint64_t{1} << kTagShift) - 1));
+        if (messages_ == 0) last_named_.clear();
     }
 
     // Returns how many messages were still unanswered.
     uint64_t clear() {
         bytes_ = 0;
+        last_named_.clear();
         return std::exchange(messages_, 0);
     }
 
@@ -49,6 +68,8 @@ class PromotionBudget {
     uint64_t bytes_max_;
     uint64_t bytes_ = 0;
     uint64_t messages_ = 0;
+    uint64_t taken_ = 0;
+    std::map<SessionId, uint64_t> last_named_;  // values of taken_; bounded by the sessions
 };
 
 }  // namespace quorate::cluster

@@ -178,6 +178,7 @@ void ShardRunner::applied(LogIndex) {
         for (const SessionEnded& ended : actions_.ended) {
             feed_.ended(ended.session);
             kept_qos0_.ended(ended.session);
+            promotions_.ended(ended.session);
         }
         routes_dirty_ = routes_dirty_ || actions_.routes_wanted;
         if (actions_.outbox_ready) {
@@ -524,8 +525,10 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
     std::vector<SessionId> sleepers;  // of those
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
     state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
-        if (match.sleeper) sleepers.push_back(match.session);
-        if (match.promotes) return promoted.push_back(match.session);
+        // A live message would overtake one that is on its way into the queue.
+        const bool sleeper = match.sleeper || promotions_.names(match.session);
+        if (sleeper) sleepers.push_back(match.session);
+        if (sleeper || match.promotes) return promoted.push_back(match.session);
         if (match.away || kept_qos0_.holds(match.session)) {
             if (flat.empty()) {
                 std::string bytes;
@@ -569,6 +572,7 @@ void ShardRunner::promote(const mqtt::MessageView& message, std::span<const Sess
     Enqueue command;
     command.message = flat;
     command.promoted = true;
+    promotions_.name(sleepers);
     command.sleepers = std::move(sleepers);
     propose_own(command, *token);
 }

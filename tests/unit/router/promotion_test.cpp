@@ -96,6 +96,45 @@ TEST_CASE("A sleeper queues QoS 0 as it is, and finds its will when it wakes", "
     CHECK(woken.gateway->will == will);
 }
 
+AttachResult fall_asleep(LedShard& shard, uint32_t sleep_s) {
+    Attach body;
+    body.client_id = "sleeper";
+    body.session_expiry_s = 100;
+    body.connection = Node::connection(100);
+    body.gateway = GatewayRequest{};
+    const AttachResult session = std::get<AttachResult>(shard.answers[shard.ask(body)].result);
+    shard.ask(subscribe_to(session, "t"));
+    shard.ask(Detached{session.session, session.epoch, DetachHow::Asleep, {}, {}, sleep_s});
+    return session;
+}
+
+TEST_CASE("A session is named until its last promotion is answered", "[R-11]") {
+    PromotionBudget budget(1000);
+    const std::vector<SessionId> sleepers{SessionId(1)};
+    const uint64_t token = budget.take(1).value_or(0);
+    budget.name(sleepers);
+    REQUIRE(budget.take(1).has_value());
+    CHECK(budget.names(SessionId(1)));
+    CHECK_FALSE(budget.names(SessionId(2)));
+    budget.release(token);
+    CHECK_FALSE(budget.names(SessionId(1)));
+}
+
+TEST_CASE("QoS 0 is not kept in memory ahead of the rest of a sleep", "[R-11]") {
+    ShardOptions options = promoting_options();
+    options.queue_qos0 = true;
+    LedShard shard(nullptr, 1, options);
+    const AttachResult session = fall_asleep(shard, 1);
+    publish_qos0(shard, {"1"});
+    shard.settle();
+    shard.pass(std::chrono::seconds(5));
+    shard.ask(Tick{});
+    publish_qos0(shard, {"2"});
+    shard.settle();
+    CHECK(shard.runner().kept_qos0().messages() == 0);
+    CHECK(shard.state().queue_status(session.session).value_or(QueueStatus{}).messages == 2);
+}
+
 TEST_CASE("QoS 0 beyond what may wait for its commit is dropped and counted", "[R-9]") {
     LedShard shard(nullptr, 1, promoting_options(250));
     const AttachResult session = attach_promoting(shard, "c");
