@@ -42,11 +42,15 @@ bool Handshake::on_message(const Message& message) {
     return true;
 }
 
-void Handshake::connect_to_broker() const {
+void Handshake::connect_to_broker(bool wakes) const {
+    // QoS 0 that is queued behind the rest of a sleep leaves at one window for each commit. Others
+    // do without, because QoS 0 is settled when Outbound takes it, and is lost with the connection.
+    constexpr uint16_t kResumedWindow = 32;
     std::string properties;
     mqtt::PropertyWriter writer(properties);
     writer.four_byte(mqtt::PropertyId::SessionExpiryInterval, context_.settings.session_expiry_s);
-    writer.two_byte(mqtt::PropertyId::ReceiveMaximum, 1);
+    writer.two_byte(mqtt::PropertyId::ReceiveMaximum,
+                    wakes || clean() ? uint16_t{1} : kResumedWindow);
     writer.four_byte(mqtt::PropertyId::MaximumPacketSize, kPacketBytesMax);
     mqtt::Connect connect;
     connect.version = kMqtt5;

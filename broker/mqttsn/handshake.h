@@ -22,7 +22,7 @@ class Handshake {
     [[nodiscard]] bool is_same(const Message& connect) const;
     // CONNECT, WILLTOPIC or WILLMSG, also a repeated one. True: the client waits for CONNACK.
     [[nodiscard]] bool on_message(const Message& message);
-    void connect_to_broker() const;
+    void connect_to_broker(bool wakes) const;
 
     [[nodiscard]] const std::string& client_id() const { return client_id_; }
     [[nodiscard]] bool clean() const { return (flags_ & kCleanSession) != 0; }

@@ -83,7 +83,7 @@ void Translator::on_handshake(const Message& message) {
     if (state_ == State::Attaching || !handshake_.on_message(message)) return;
     if (state_ == State::Active) return send_connack();
     state_ = State::Attaching;
-    handshake_.connect_to_broker();
+    handshake_.connect_to_broker(wakes());
 }
 
 // An empty will topic, or a repeated handshake with another will, still has to be stored.

@@ -47,6 +47,17 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         self.assertEqual(device.wake(), [(self.topic(), b"x", 1, False, tid)])
         self.assert_no_will(self.mqtt(self.topic("will")))
 
+    def test_qos_0_keeps_its_order_when_a_sleeper_connects(self):
+        device, writer = self.device(), self.mqtt()
+        device.subscribe(self.topic(), qos=0)
+        device.sleep(600)
+        payloads = [b"%d" % number for number in range(100)]
+        writer.publish(self.topic(), payloads[0], qos=1)
+        self.assertEqual(device.connect(device.client_id, clean=False), ACCEPTED)
+        for payload in payloads[1:]:
+            writer.publish(self.topic(), payload)
+        self.assertEqual([each.payload for each in device.messages(100)], payloads)
+
     def test_a_client_that_never_acknowledges_is_lost(self):
         reader = self.mqtt(self.topic("will"))
         device = self.device("hasty")
