@@ -12,6 +12,7 @@ from lib.postgres import Postgres
 from lib.sink_case import user_properties
 from lib.sparkplug_cases import BacklogRule, SparkplugCase
 from lib.wait import wait_until
+from lib.webhook import Webhook
 
 PAGE = "sparkplug.md"
 
@@ -58,6 +59,18 @@ class Decoding(BacklogRule, SparkplugCase):
         self.assertEqual([each.payload for each in letters], [b"\xff", compressed])
         self.assertIn("cannot decode", user_properties(letters[0])["quorate-error"])
         self.assertEqual([each["payload"]["number"] for each in server.await_records(2)], [1, 2])
+
+    def test_samples_of_one_metric_get_different_times(self):
+        server = Webhook().start()
+        self.addCleanup(server.stop)
+        self.webhook(decode="sparkplug_metrics", http={
+            "url": server.url, "format": "influx", "measurement": "m",
+            "tags": {"metric": "${json:/name}"}, "fields": {"value": "${json:/number}"}})
+        names = ("a b", "a c", "a b", "a b")
+        self.send(self.edge(), self.ndata, sp.payload(*(sp.metric(1, name) for name in names)))
+        lines = wait_until(lambda: server.requests, "a request")[0].body.splitlines()
+        times = [int(line.split()[-1]) for line in lines]
+        self.assertEqual([each - times[0] for each in times], [0, 0, 1000, 2000])
 
     def test_a_backlog_keeps_the_names_of_its_own_birth_through_a_kill(self):
         server = self.fill_backlog()

@@ -147,7 +147,8 @@ std::optional<int64_t> scaled_to_ns(std::string_view text, int64_t unit_ns) {
     return total;
 }
 
-Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t ordinal) {
+Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t ordinal,
+                             uint64_t later_us) {
     if (!point.timestamp.empty()) {
         const Result<Value> value = point.timestamp.evaluate(fields);
         if (!value) return inexpressible("time", value.error().message);
@@ -160,7 +161,7 @@ Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t 
     // the same microsecond, and is the same on every redelivery.
     const Message& message = fields.message();
     const uint64_t number = message.number != 0 ? message.number : ordinal;
-    return static_cast<int64_t>(message.received_us * 1000 + number % 1000);
+    return static_cast<int64_t>((message.received_us + later_us) * 1000 + number % 1000);
 }
 
 }  // namespace
@@ -177,10 +178,11 @@ bool is_influx_name(std::string_view text) {
     return true;
 }
 
-Status InfluxPoint::append(Fields& fields, std::string& out, uint64_t ordinal) const {
+Status InfluxPoint::append(Fields& fields, std::string& out, uint64_t ordinal,
+                           uint64_t later_us) const {
     if (Status status = append_series(*this, fields, out); !status) return status;
     if (Status status = append_field_set(*this, fields, out); !status) return status;
-    const Result<int64_t> nanoseconds = timestamp_of(*this, fields, ordinal);
+    const Result<int64_t> nanoseconds = timestamp_of(*this, fields, ordinal, later_us);
     if (!nanoseconds) return nanoseconds.error();
     fmt::format_to(std::back_inserter(out), " {}\n", *nanoseconds);
     return {};

@@ -32,7 +32,9 @@ struct InfluxPoint {
 
     // With its line end. After a failure `out` may end in a part of the line. `ordinal` stands in
     // for the queue number of a message that has none.
-    [[nodiscard]] Status append(Fields& fields, std::string& out, uint64_t ordinal = 0) const;
+    // `later_us` is added to the receive time.
+    [[nodiscard]] Status append(Fields& fields, std::string& out, uint64_t ordinal = 0,
+                                uint64_t later_us = 0) const;
     [[nodiscard]] bool needs_origin() const;
 };
 

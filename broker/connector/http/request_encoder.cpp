@@ -1,5 +1,6 @@
 #include "broker/connector/http/request_encoder.h"
 
+#include <map>
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
@@ -49,9 +50,30 @@ Status append_body_part(const HttpSinkSettings& settings, Fields& fields, uint64
     return {};
 }
 
+// InfluxDB merges points of one series and time, so each repeat of a series in a message is written
+// a microsecond later. The nanoseconds tell messages apart.
+class SeriesRepeats {
+  public:
+    // How often the series of this line came before.
+    uint64_t count(std::string_view line) {
+        std::size_t end = line.find(' ');
+        while (end != std::string_view::npos && line[end - 1] == '\\')
+            end = line.find(' ', end + 1);
+        return seen_[std::string(line.substr(0, end))]++;
+    }
+
+  private:
+    std::map<std::string, uint64_t> seen_;
+};
+
 // They share a request, so that a message is confirmed or rejected as a whole.
 Status append_further_records(const HttpSinkSettings& settings, const Message& message,
-                              std::string_view stream, uint64_t ordinal, EncodedRequest& request) {
+                              std::string_view stream, uint64_t ordinal, std::size_t first_at,
+                              EncodedRequest& request) {
+    const bool points =
+        settings.format == HttpSinkSettings::Format::Influx && message.records() > 1;
+    SeriesRepeats repeats;
+    if (points) repeats.count(std::string_view(request.body).substr(first_at));
     for (std::size_t record = 1; record < message.records(); ++record) {
         Fields fields(message, stream, record);
         if (!settings.constant_route()) {
@@ -60,7 +82,14 @@ Status append_further_records(const HttpSinkSettings& settings, const Message& m
             if (*route != request.route)
                 return unroutable("the metrics of one message need the same URL and headers");
         }
+        const std::size_t at = request.body.size();
         if (Status part = append_body_part(settings, fields, ordinal, request.body); !part)
+            return part;
+        const uint64_t later_us =
+            points ? repeats.count(std::string_view(request.body).substr(at)) : 0;
+        if (later_us == 0) continue;
+        request.body.resize(at);
+        if (Status part = settings.point.append(fields, request.body, ordinal, later_us); !part)
             return part;
     }
     return {};
@@ -133,7 +162,7 @@ EncodedRequest encode_request(const HttpSinkSettings& settings, std::span<const 
         const uint64_t ordinal = progress.ordinal(i);
         Status appended = append_body_part(settings, fields, ordinal, request.body);
         if (appended)
-            appended = append_further_records(settings, batch[i], stream, ordinal, request);
+            appended = append_further_records(settings, batch[i], stream, ordinal, before, request);
         if (appended) {
             request.members.push_back(i);
         } else {

@@ -16,7 +16,11 @@ constexpr SinkPump::Time kRetryAfterMax = std::chrono::minutes(10);
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
 
 std::size_t live_cost(const Message& message) {
-    return message.number == 0 ? sizeof(Message) + message.bytes() : 0;
+    if (message.number != 0) return 0;
+    // Without the documents, which only the messages of one batch have.
+    const mqtt::Message& content = message.content;
+    return sizeof(Message) + content.topic.size() + content.forward.size() +
+           content.payload.size() + message.birth.size();
 }
 
 }  // namespace
@@ -64,7 +68,7 @@ bool SinkPump::select(Message& message) const {
 }
 
 void SinkPump::take(Time now, Message message) {
-    if (!select(message)) {
+    if (options_.decode == Decode::None && !select(message)) {
         reporter_.count(Counter::Filtered, 1);
         if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
         return;
@@ -104,6 +108,21 @@ SinkPump::Step SinkPump::next_batch(Time now) {
     bool rejected = false;
     while (!queue_.empty() && batch_.size() < batch_limit_) {
         Message& first = queue_.front();
+        // Decoding waits until here, because flow control counts the far smaller original.
+        if (options_.decode != Decode::None && first.documents.empty() &&
+            first.decode_error.empty()) {
+            queue_bytes_ -= first.bytes();
+            live_bytes_ -= live_cost(first);
+            const bool selected = select(first);
+            live_bytes_ += live_cost(first);
+            if (!selected) {
+                reporter_.count(Counter::Filtered, 1);
+                settle(first, Ack::Done);
+                queue_.pop_front();
+                continue;
+            }
+            queue_bytes_ += first.bytes();
+        }
         if (!batch_.empty() && bytes + first.bytes() > options_.batch.bytes) break;
         // A dead letter leaves in its turn, and is committed before anything behind it is written.
         const bool undecodable = !first.decode_error.empty();

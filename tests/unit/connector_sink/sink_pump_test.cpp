@@ -26,8 +26,10 @@ struct PumpScene final : Session, Reporter {
     Time now{0};
     SinkPump pump;
 
-    explicit PumpScene(const BatchSettings& batch = {}, Condition where = {})
-        : pump({std::move(where), "dead", {Time(100), Time(800)}, batch, 1}, *this, *this) {}
+    explicit PumpScene(const BatchSettings& batch = {}, Condition where = {},
+                       Decode decode = Decode::None)
+        : pump({std::move(where), "dead", {Time(100), Time(800)}, batch, 1, decode}, *this, *this) {
+    }
 
     const SessionInfo& info() const override { return session_info; }
     void acknowledge(uint16_t packet_id, Ack kind) override {
@@ -88,6 +90,17 @@ struct PumpScene final : Session, Reporter {
         pump.on_event(now, Published{letters.back().token, reason});
     }
 };
+
+TEST_CASE("Messages are decoded only when their batch is written") {
+    PumpScene scene({}, {}, Decode::SparkplugMetrics);
+    scene.deliver(1, "\x18\x01");  // seq, and no metric
+    scene.deliver(2, "\x12\x05\x0a\x01t\x58\x07");
+    CHECK(scene.counted(Counter::Filtered) == 0);
+    scene.connect();
+    CHECK(scene.write() == Numbers{2});
+    CHECK(scene.counted(Counter::Filtered) == 1);
+    CHECK(scene.done == Numbers{1, 2});
+}
 
 TEST_CASE("nothing is written before the fence of the latest connection") {
     PumpScene scene;
