@@ -50,7 +50,7 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
     def test_qos_0_keeps_its_order_when_a_sleeper_connects(self):
         device, writer = self.device(), self.mqtt()
         device.subscribe(self.topic(), qos=0)
-        device.sleep(600)
+        device.go_to_sleep(600)
         payloads = [b"%d" % number for number in range(100)]
         writer.publish(self.topic(), payloads[0], qos=1)
         self.assertEqual(device.connect(device.client_id, clean=False), ACCEPTED)
