@@ -193,7 +193,7 @@ DtlsAssociations::Dropped DtlsAssociations::on_hello(const UdpPath& path, const 
     if (open != nullptr && open->random == hello.random) return DatagramDrop::Forged;  // a replay
     if (!host_.listening()) return DatagramDrop::Refused;
     if (hello.message_sequence != 1 || !cookies_.accepts(host_.now(), path, hello)) {
-        if (!host_.may_answer_stranger(path.peer)) return DatagramDrop::Overload;
+        // Smaller than any hello. With a rate, forged hellos would deny cookies to real clients.
         host_.send(path,
                    make_hello_verify_request(record, cookies_.make(host_.now(), path, hello)));
         return std::nullopt;

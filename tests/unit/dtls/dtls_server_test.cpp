@@ -94,10 +94,10 @@ TEST_CASE("DTLS: a peer has no state until it returns a cookie", "[dtls]") {
         rig.turn(1, second);
         CHECK(rig.connections == 0);
     }
-    SECTION("answers have a rate") {
+    SECTION("a flood that has used up the answers to strangers denies no cookie") {
         rig.answers_strangers = false;
-        CHECK(rig.turn(2, hello).empty());
-        CHECK(rig.drops[DatagramDrop::Overload] == 1);
+        CHECK(rig.turn(2, hello).size() == 1);
+        CHECK(rig.drops[DatagramDrop::Overload] == 0);
     }
 }
 
