@@ -18,8 +18,8 @@ const CompletedRequests::Entry* CompletedRequests::find(RequestKind kind, uint16
     return nullptr;
 }
 
-void CompletedRequests::keep_only(RequestKind kind) {
-    std::erase_if(entries_, [kind](const Entry& each) { return each.kind != kind; });
+void CompletedRequests::keep_only(Type answer) {
+    std::erase_if(entries_, [answer](const Entry& each) { return each.answer != answer; });
     entries_.shrink_to_fit();
 }
 

@@ -34,7 +34,7 @@ class CompletedRequests {
     void add(const Entry& entry, LoopTime now);
     // The newest with this ID, or null.
     [[nodiscard]] const Entry* find(RequestKind kind, uint16_t message_id, LoopTime now) const;
-    void keep_only(RequestKind kind);
+    void keep_only(Type answer);
 
     // When the last entry expires; none: it is empty.
     [[nodiscard]] std::optional<LoopTime> deadline() const;

@@ -123,7 +123,7 @@ class Gateway final : public UdpHandler,
     std::vector<Route> running_;  // scratch of work()
     std::set<std::pair<LoopTime, Peer*>> timers_;
     SleeperTable sleepers_;
-    // Completed QoS 2 exchanges of closed connections, by address and client ID.
+    // Unreleased QoS 2 exchanges of closed connections, by address and client ID.
     std::unordered_map<uint64_t, CompletedRequests> parked_;
     std::deque<std::pair<LoopTime, uint64_t>> parked_until_;
     std::string encoded_;
@@ -171,6 +171,7 @@ void Gateway::receive_sessionless(const Route& route, const Message& message, By
 // Every answer from here is at most as long as the datagram that it answers.
 void Gateway::receive_without_peer(const Route& route, const Message& message) {
     const bool ping = message.type == Type::Pingreq;
+    const bool asks_to_sleep = message.type == Type::Disconnect && message.duration != 0;
     if (message.type == Type::Connect || (ping && !message.data.empty()))
         return open(route, message, message.data);
     if (const SleeperTable::Sleeper* sleeper = sleepers_.find(hash_(route), now())) {
@@ -178,7 +179,7 @@ void Gateway::receive_without_peer(const Route& route, const Message& message) {
         const std::string client_id(sleeper->client_id());
         // So soon, the same duration again is within the tolerance and needs no commit.
         const bool repeated =
-            message.type == Type::Disconnect && message.duration != 0 &&
+            sleeper->committed && asks_to_sleep &&
             settings_.sleep_with_tolerance(message.duration) == sleeper->sleep_s &&
             slept < LoopTime(std::chrono::seconds(sleeper->sleep_s)) / 25;
         // A PINGREQ without a client ID may be a late keep-alive, and nobody would be listening.
@@ -189,9 +190,10 @@ void Gateway::receive_without_peer(const Route& route, const Message& message) {
         }
         if (ping || message.type == Type::Disconnect) return open(route, message, client_id);
     }
-    // It tells a client that was lost to connect again, and answers a repeated DISCONNECT.
     host_.drop(DatagramDrop::UnknownPeer);
-    send(route, {.type = Type::Disconnect}, true);
+    // It tells a client that was lost to connect again, and answers a repeated DISCONNECT. A client
+    // that asks to sleep would take it for the confirmation.
+    if (!asks_to_sleep) send(route, {.type = Type::Disconnect}, true);
 }
 
 void Gateway::open(const Route& route, const Message& first, std::string_view client_id) {
@@ -256,7 +258,7 @@ void Gateway::remember(const Route& route, Translator& translator) {
     const uint64_t address = hash_(route);
     const std::optional<uint32_t> sleep_s = translator.sleep_seconds();
     if (sleep_s) {
-        sleepers_.put(address, translator.client_id(), now(), *sleep_s);
+        sleepers_.put(address, translator.client_id(), now(), *sleep_s, translator.committed());
     } else if (translator.attached() || (translator.wakes() && translator.rejected())) {
         sleepers_.erase(address);
     }

@@ -1,6 +1,7 @@
 #include "broker/mqttsn/inbound.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proto/base/hash.h"
 #include "proto/mqtt/encoder.h"
@@ -33,7 +34,7 @@ Inbound::Request* Inbound::find_open(RequestKind kind, uint16_t message_id) {
     return nullptr;
 }
 
-bool Inbound::absorb(const Request& request) {
+bool Inbound::absorb(const Request& request, bool dup) {
     const bool qos2 = request.kind == RequestKind::Qos2;
     if (const Request* first = find_open(request.kind, request.message_id)) {
         if (!qos2 && first->fingerprint != request.fingerprint) return false;
@@ -42,13 +43,20 @@ bool Inbound::absorb(const Request& request) {
         return true;
     }
     // Some clients use one ID for all requests, so the newest may be meant again. Executing it
-    // twice is harmless except at QoS 2; an older one would undo what has followed it.
-    const auto newest = request.kind == RequestKind::Qos1 ? last_qos1_id_ : last_subscription_id_;
-    if (!qos2 && newest == request.message_id) return false;
+    // twice is harmless; an older one would undo what has followed it.
+    if (!qos2 && last_subscription_id_ == request.message_id) return false;
     const auto* done = completed_.find(request.kind, request.message_id, context_.now);
     if (done == nullptr || done->fingerprint != request.fingerprint) return false;
+    if (done->answer == Type::Pubrec) return false;  // the shard knows whether it was released
+    if (done->answer == Type::Pubcomp) {
+        if (!dup && reuses_qos2_id_ && last_qos2_id_ == request.message_id) return false;
+        // A late copy needs no answer, and a new message that looks the same must not get one:
+        // its sender repeats it until the entry has expired.
+        context_.link.on_event(MqttSnEvent::Duplicate);
+        return true;
+    }
     context_.link.on_event(MqttSnEvent::Duplicate);
-    context_.link.send({.type = done->answer == Type::Pubcomp ? Type::Pubrec : done->answer,
+    context_.link.send({.type = done->answer,
                         .flags = done->flags,
                         .topic_id = done->topic_id,
                         .message_id = done->message_id,
@@ -73,7 +81,8 @@ bool Inbound::has_quota() {
 }
 
 void Inbound::open(const Request& request) {
-    if (request.kind == RequestKind::Qos1) last_qos1_id_ = request.message_id;
+    if (request.awaits == Awaits::Pubrec)
+        reuses_qos2_id_ = std::exchange(last_qos2_id_, request.message_id) == request.message_id;
     open_.push_back(request);
 }
 
@@ -97,7 +106,7 @@ void Inbound::on_publish(const Message& message) {
     Request request{.message_id = message.message_id, .topic_id = message.topic_id};
     if (acknowledged) {
         request = request_of(qos2 ? RequestKind::Qos2 : RequestKind::Qos1, message);
-        if (absorb(request)) return;
+        if (absorb(request, message.has(kDup))) return;
     }
     const Settings& settings = context_.settings;
     const std::string two_characters = short_name(message.topic_id);
@@ -258,6 +267,8 @@ void Inbound::on_answer(mqtt::PacketType type, uint16_t packet_id, mqtt::ReasonC
 }
 
 void Inbound::complete(const Request& request, Type answer, ReturnCode code) {
+    // A copy cannot be told from a new message, and QoS 1 allows a duplicate but no loss.
+    if (request.kind == RequestKind::Qos1) return reply(request, answer, code);
     completed_.add({context_.now + context_.settings.retry, request.fingerprint, request.message_id,
                     request.topic_id, request.kind, answer, flags_of(request.qos), code},
                    context_.now);
@@ -285,7 +296,7 @@ void Inbound::on_closed() {
                         .answer = Type::Pubrec},
                        context_.now);
     }
-    completed_.keep_only(RequestKind::Qos2);
+    completed_.keep_only(Type::Pubrec);
 }
 
 bool Inbound::idle() const {

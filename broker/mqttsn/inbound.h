@@ -1,8 +1,8 @@
 // The exchanges that a client begins: REGISTER, PUBLISH, SUBSCRIBE and UNSUBSCRIBE.
 //
-// A copy of an open request is absorbed, and one of a completed request is answered again. What
-// exceeds the bounds is dropped, so that the client repeats it: "congestion" would make it wait
-// for minutes.
+// A copy of an open request is absorbed. One of a completed request is answered again, but a
+// PUBLISH is never acknowledged from memory, since it may be a new message. What exceeds the bounds
+// is dropped, so that the client repeats it: "congestion" would make it wait for minutes.
 #pragma once
 
 #include <cstddef>
@@ -39,7 +39,7 @@ class Inbound {
     void on_topic_stored(uint16_t id, bool stored);
 
     // Leaves in completed() what the session's next connection needs: the QoS 2 messages that
-    // were accepted.
+    // were accepted and not released.
     void on_closed();
 
     // The client waits for no answer.
@@ -62,7 +62,7 @@ class Inbound {
     [[nodiscard]] static Request request_of(RequestKind kind, const Message& message);
     [[nodiscard]] Request* find_open(RequestKind kind, uint16_t message_id);
     // True: the request is a copy, and is dealt with.
-    [[nodiscard]] bool absorb(const Request& request);
+    [[nodiscard]] bool absorb(const Request& request, bool dup = false);
     // False: the datagram is dropped.
     [[nodiscard]] bool has_room(bool opens_request);
     [[nodiscard]] bool has_quota();
@@ -80,7 +80,8 @@ class Inbound {
     TopicTable& topics_;
     std::vector<Request> open_;
     CompletedRequests completed_;
-    std::optional<uint16_t> last_qos1_id_;
+    std::optional<uint16_t> last_qos2_id_;
+    bool reuses_qos2_id_ = false;  // the last two QoS 2 messages had the same ID
     std::optional<uint16_t> last_subscription_id_;
     uint16_t last_packet_id_ = 0;
     uint16_t receive_maximum_ = 1;

@@ -81,6 +81,7 @@ void Outbound::publish(Item& item, TopicType type, uint16_t topic_id) {
 
 void Outbound::begin(Step step) {
     step_ = step;
+    requested_repeats_ = 0;
     repeats_ = 0;
     due_ = context_.now + context_.settings.retry;
     transmit();
@@ -187,8 +188,13 @@ void Outbound::pop() {
     step_ = Step::Idle;
 }
 
+void Outbound::repeat_on_request() {
+    if (!deadline() || requested_repeats_ >= context_.settings.retries) return;
+    ++requested_repeats_;
+    repeat();
+}
+
 void Outbound::repeat() {
-    if (!deadline()) return;
     context_.link.on_event(MqttSnEvent::Retransmission);
     transmit();
 }

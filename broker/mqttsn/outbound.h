@@ -32,8 +32,9 @@ class Outbound {
     // Sends what can be sent; to be called after every event.
     void advance();
 
-    // Sends the open request again, if there is one.
-    void repeat();
+    // Sends the open request again, if there is one, but at most Settings::retries times: what
+    // asks for it is short and may be forged.
+    void repeat_on_request();
     [[nodiscard]] std::optional<LoopTime> deadline() const;
     // Without `may_repeat` the attempt is counted, but nothing is sent.
     void tick(bool may_repeat);
@@ -63,6 +64,7 @@ class Outbound {
     void publish(Item& item, TopicType type, uint16_t topic_id);
     void begin(Step step);
     void transmit();
+    void repeat();
     void on_regack(const Message& message);
     void on_puback(const Message& message);
     void on_qos0_rejected(uint16_t topic_id);
@@ -77,6 +79,7 @@ class Outbound {
     Step step_ = Step::Idle;  // of the first item
     uint16_t register_id_;
     uint32_t repeats_ = 0;
+    uint32_t requested_repeats_ = 0;
     LoopTime due_{0};
 };
 

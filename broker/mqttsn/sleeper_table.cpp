@@ -27,14 +27,14 @@ void SleeperTable::grow() {
     }
 }
 
-void SleeperTable::put(uint64_t address, std::string_view client_id, LoopTime now,
-                       uint32_t sleep_s) {
+void SleeperTable::put(uint64_t address, std::string_view client_id, LoopTime now, uint32_t sleep_s,
+                       bool committed) {
     erase(address);
     if (client_id.size() > kClientIdBytesMax) return;
     while (slots_.empty() || (victim(address).until() > now && slots_.size() < kSlotsMax))
         grow();
     Sleeper& slot = victim(address);
-    slot = {address, now, sleep_s, static_cast<uint8_t>(client_id.size()), {}};
+    slot = {address, now, sleep_s, committed, static_cast<uint8_t>(client_id.size()), {}};
     std::ranges::copy(client_id, slot.id.begin());
 }
 

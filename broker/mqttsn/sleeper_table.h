@@ -18,13 +18,14 @@ namespace quorate::broker::mqttsn {
 class SleeperTable {
   public:
     static constexpr std::size_t kSlotsMax = 65'536;
-    static constexpr std::size_t kClientIdBytesMax = 43;  // the specification allows 23
+    static constexpr std::size_t kClientIdBytesMax = 42;  // the specification allows 23
 
     struct Sleeper {
         uint64_t address = 0;  // a keyed hash
         LoopTime since{0};
         uint32_t sleep_s = 0;
-        uint8_t id_size = 0;  // 0: the slot is free
+        bool committed = false;  // otherwise only the shard knows whether it sleeps
+        uint8_t id_size = 0;     // 0: the slot is free
         std::array<char, kClientIdBytesMax> id{};
 
         [[nodiscard]] std::string_view client_id() const { return {id.data(), id_size}; }
@@ -32,7 +33,8 @@ class SleeperTable {
     };
 
     // A longer client ID is not kept.
-    void put(uint64_t address, std::string_view client_id, LoopTime now, uint32_t sleep_s);
+    void put(uint64_t address, std::string_view client_id, LoopTime now, uint32_t sleep_s,
+             bool committed);
     void erase(uint64_t address);
     // Null: there is none, or its sleep is over. Valid until the next put().
     [[nodiscard]] const Sleeper* find(uint64_t address, LoopTime now);

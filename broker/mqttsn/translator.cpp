@@ -99,7 +99,7 @@ Translator::Verdict Translator::on_pingreq(const Message& message) {
         state_ == State::Leaving ? farewell_ == Type::Pingresp : opened_by_ == Type::Pingreq;
     if (answered_soon && !other) {
         context_.link.on_event(MqttSnEvent::Duplicate);
-        if (state_ == State::Active) outbound_.repeat();
+        if (state_ == State::Active) outbound_.repeat_on_request();
         return Verdict::Taken;
     }
     if (state_ == State::Leaving || opened_by_ == Type::Disconnect) return Verdict::Defer;
@@ -295,18 +295,19 @@ void Translator::on_closed(LoopTime now, Ending ending) {
     context_.now = now;
     inbound_.on_closed();
     const State last = std::exchange(state_, State::Closed);
-    const bool committed = last == State::Leaving && ending == Ending::Orderly && !ended_by_broker_;
-    if (committed && sleep_s_ && farewell_ == Type::Disconnect)
+    committed_ = last == State::Leaving && ending == Ending::Orderly && !ended_by_broker_;
+    if (committed_ && sleep_s_ && farewell_ == Type::Disconnect)
         context_.link.on_event(MqttSnEvent::Sleep);
     if (ending == Ending::Replaced || last == State::Prompting) return;
     if (last == State::Leaving) {
         // A DISCONNECT would confirm it; without an answer the client asks again.
-        if (committed) context_.link.send({.type = farewell_});
+        if (committed_) context_.link.send({.type = farewell_});
     } else if (!wakes()) {
         context_.link.send(last == State::Attaching
                                ? Message{.type = Type::Connack, .code = refusal_}
                                : Message{.type = Type::Disconnect});
-    } else if (rejected()) {
+    } else if (rejected() && asked_sleep_s_ == 0) {
+        // A client that asks to sleep would take it for the confirmation.
         // After any other end the session still sleeps, and the client's next try finds it.
         context_.link.send({.type = Type::Disconnect});
     }

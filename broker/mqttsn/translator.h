@@ -80,6 +80,8 @@ class Translator {
     [[nodiscard]] bool rejected() const { return refusal_ == ReturnCode::NotSupported; }
     // For how long the session sleeps once this connection is closed.
     [[nodiscard]] std::optional<uint32_t> sleep_seconds() const { return sleep_s_; }
+    // After on_closed(): the shard has committed the DISCONNECT, or the end of the wake-up.
+    [[nodiscard]] bool committed() const { return committed_; }
 
   private:
     enum class State : uint8_t { Prompting, Attaching, Active, Leaving, Closed };
@@ -112,6 +114,7 @@ class Translator {
     bool spoke_ = false;  // the client has sent something that follows the handshake
     bool caught_up_ = false;
     bool left_ = false;
+    bool committed_ = false;
     bool ended_by_broker_ = false;
     uint16_t asked_sleep_s_ = 0;  // in the client's DISCONNECT
     std::optional<uint32_t> sleep_s_;

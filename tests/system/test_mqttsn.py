@@ -58,6 +58,23 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
             writer.publish(self.topic(), payload)
         self.assertEqual([each.payload for each in device.messages(100)], payloads)
 
+    def test_a_sleep_that_is_not_committed_is_not_confirmed(self):
+        stranger, device = self.stranger(), self.device()
+        device.go_to_sleep(600)
+        with self.node().client() as successor:
+            self.assertEqual(successor.connect(device.client_id).code, 0)
+            for client in (stranger, device):
+                client.send(sn.MQTTSNDisconnect(duration=300))
+                client.silence()
+
+    def test_server_keep_alive_does_not_apply(self):
+        self.addCleanup(self.node().reload, mqtt__server_keep_alive="1h")
+        self.node().reload(mqtt__server_keep_alive="1s")
+        device = self.device(keep_alive=7200)
+        self.assertEqual(self.mqtt().wait_closed().code, 0x8D)
+        device.silence()
+        device.ping()
+
     def test_a_client_that_never_acknowledges_is_lost(self):
         reader = self.mqtt(self.topic("will"))
         device = self.device("hasty")

@@ -155,25 +155,45 @@ TEST_CASE_METHOD(Scene, "copies of QoS 2 are absorbed in every phase, also after
     receive(message);
     ask(message, Pubrec);
     ask(message, Pubrec);
-    ask({.type = Pubrel}, Pubcomp);
-    ask(message, Pubrec);
     fall_asleep();
     connect();
     ask(message, Pubrec);
     ask({.type = Pubrel}, Pubcomp);
+    say(message);
+    CHECK(sent.empty());
     CHECK(shard.published.size() == 1);
     ask(predefined(kQos2, 0, "another"), Pubrec);
     CHECK(shard.published.size() == 2);
 }
 
-TEST_CASE_METHOD(Scene, "an overtaken copy of QoS 1 is absorbed, but a reused ID is not") {
+TEST_CASE_METHOD(Scene, "QoS 2 that looks like a completed message is published or unanswered") {
+    const auto exchange = [this](uint8_t flags) {
+        const std::size_t before = shard.published.size();
+        ask(predefined(flags, 1, "x"), Pubrec);
+        ask({.type = Pubrel, .message_id = 1}, Pubcomp);
+        CHECK(shard.published.size() == before + 1);
+    };
+    connect();
+    exchange(kQos2);
+    fall_asleep();
+    connect();  // it counts from 1 again
+    exchange(kQos2);
+    say(predefined(kQos2, 1, "x"));
+    CHECK(sent.empty());
+    pass(settings.retry);
+    exchange(kQos2 | kDup);
+    exchange(kQos2);  // it is known to use one ID
+    say(predefined(kQos2 | kDup, 1, "x"));
+    CHECK(sent.empty());
+}
+
+TEST_CASE_METHOD(Scene, "every acknowledged QoS 1 message is published, whatever its ID") {
     connect();
     ask(predefined(kQos1, 1, "x"), Puback);
     ask(predefined(kQos1, 1, "x"), Puback);
     ask(predefined(kQos1, 2, "y"), Puback);
     ask(predefined(kQos1, 1, "x"), Puback);
-    REQUIRE(shard.published.size() == 3);
-    CHECK(shard.published.back().payload == "y");
+    CHECK(shard.published.size() == 4);
 }
 
 TEST_CASE_METHOD(Scene, "a late SUBSCRIBE does not undo an UNSUBSCRIBE") {
@@ -312,6 +332,16 @@ TEST_CASE_METHOD(Scene, "a PINGREQ earns one transmission") {
     CHECK(sent.empty());
     CHECK_FALSE(connected());
     CHECK(shard.losses == 0);
+}
+
+TEST_CASE_METHOD(Scene, "repeated PINGREQs earn a bounded number of transmissions") {
+    connect();
+    fall_asleep();
+    enqueue("ab", "queued");
+    ask(kWake, Publish);
+    for (int ping = 0; ping < 50; ++ping)
+        say({.type = Pingreq});
+    CHECK(sent.size() == settings.retries);
 }
 
 TEST_CASE_METHOD(Scene, "topic and message of the will are updated separately") {
