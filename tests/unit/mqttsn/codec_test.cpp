@@ -76,17 +76,17 @@ TEST_CASE("the sleeper table forgets a sleep that is over, and is bounded") {
     SleeperTable table;
     const LoopTime now{5'000};
     CHECK(table.find(1, now) == nullptr);
-    table.put(1, "first", now, 10);
-    table.put(1, "second", now, 10);
+    table.put(1, "first", now, 10, true);
+    table.put(1, "second", now, 10, true);
     REQUIRE(table.find(1, now) != nullptr);
     CHECK(std::string(table.find(1, now)->client_id()) == "second");
     CHECK(table.find(1, now + LoopTime(10'000)) == nullptr);
-    table.put(1, std::string(SleeperTable::kClientIdBytesMax + 1, 'x'), now, 10);
+    table.put(1, std::string(SleeperTable::kClientIdBytesMax + 1, 'x'), now, 10, true);
     CHECK(table.find(1, now) == nullptr);
 
     const uint64_t addresses = SleeperTable::kSlotsMax + 100;
     for (uint64_t address = 0; address < addresses; ++address)
-        table.put(address, "c", now, 10);
+        table.put(address, "c", now, 10, true);
     std::size_t kept = 0;
     for (uint64_t address = 0; address < addresses; ++address)
         kept += table.find(address, now) != nullptr ? 1U : 0U;
