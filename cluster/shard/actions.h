@@ -86,6 +86,7 @@ struct AttachResult {
     // To go on with: all, or the first kHeldBytesMax of them; see ReplayResult::then.
     std::vector<OwedReplay> replays;
     uint64_t dropped = 0;  // messages that limits dropped and that the client has not heard of
+    // style-exempt(shared_ptr): as a value it would enlarge every Answer, which must be copyable
     std::shared_ptr<GatewayResult> gateway{};  // answers Attach::gateway
 };
 

@@ -144,9 +144,11 @@ PendingReplay read_position(RecordReader& in) {
     return {};
 }
 
+// style-exempt(shared_ptr): see AttachResult::gateway
 std::shared_ptr<GatewayResult> read_gateway_result(RecordReader& in) {
     if (!in.rest().starts_with(static_cast<char>(kGatewayFollows))) return nullptr;
     (void)in.u8();
+    // style-exempt(shared_ptr): see AttachResult::gateway
     auto gateway = std::make_shared<GatewayResult>();
     gateway->sleep_s = in.u32();
     gateway->will = in.text();

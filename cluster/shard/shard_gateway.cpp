@@ -66,6 +66,7 @@ void ShardState::Impl::store_will(Session& session, const std::optional<Will>& w
 void ShardState::Impl::describe_gateway(const Session& session, AttachResult& result) {
     const GatewayState* const gateway = session.gateway();
     if (gateway == nullptr) return;
+    // style-exempt(shared_ptr): see AttachResult::gateway
     result.gateway = std::make_shared<GatewayResult>();
     if (gateway->sleeping) result.gateway->sleep_s = gateway->sleep_s;
     result.gateway->topics.reserve(gateway->topics.size());
