@@ -5,7 +5,6 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
 #include "broker/mqtt/bridge_state.h"
-#include "broker/net/connection_set.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
@@ -45,8 +44,6 @@ ChannelLimits internal_limits(const ChannelLimits& of_clients) {
 FrontEnd::FrontEnd(EventLoop& loop, const FrontEndOptions& options, NodeStatus& status,
                    MetricsShard& metrics, const Log& log, uint64_t seed)
     : event_loop_(loop), loop_(*this, clients_, loop, status, metrics, log), tracer_(loop_, seed) {
-    // Or a PUBLISH that had to wait would stay in the port until the next tick.
-    loop.connections().rerun_hooks_after_input();
     reconfigure(options);
 }
 

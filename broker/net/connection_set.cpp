@@ -50,7 +50,9 @@ bool ConnectionSet::flush() {
         flushing_.swap(dirty_);
         for (Connection* connection : flushing_) {
             connection->dirty_ = false;
-            if (reruns_hooks_ && connection->present_again_) loop_.mail();
+            // Input that had to wait is presented after the hooks have ended the turn. What it
+            // leads to would otherwise not leave the loop before the next tick.
+            if (connection->present_again_) loop_.mail();
             connection->flush();
             if (connection->tells_end()) tell_end(*connection);
         }

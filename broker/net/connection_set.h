@@ -63,10 +63,6 @@ class ConnectionSet {
     // Bytes that sockets refused and that wait for them.
     [[nodiscard]] std::size_t waiting_output() const;
 
-    // flush() presents input that had to wait, after the hooks have ended the turn. This has them
-    // run once more then, for output that does not leave through a Connection.
-    void rerun_hooks_after_input() { reruns_hooks_ = true; }
-
     // The rest is called by EventLoop and Connection only.
 
     // Writes all dirty connections, then ends those that are closed. True when nothing is left to
@@ -116,7 +112,6 @@ class ConnectionSet {
     uint32_t open_handshakes_ = 0;
     uint32_t handshake_steps_left_ = 0;
     bool borrowed_ = false;
-    bool reruns_hooks_ = false;
 };
 
 }  // namespace quorate::broker

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "broker/frontend/front_end.h"
-#include "broker/net/connection_set.h"
 #include "broker/udp/dtls_server.h"
 
 namespace quorate::broker {
@@ -58,7 +57,6 @@ Status UdpListener::start(std::unique_ptr<UdpHandler> handler) {
     if (!poll_.valid() || !timer_.valid())
         return Error{ErrorCode::Io, group_.text() + ": out of file descriptors"};
     poll_.watch(PollHandle::kReadable);
-    loop_.connections().rerun_hooks_after_input();
     return {};
 }
 

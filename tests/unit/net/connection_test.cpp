@@ -116,6 +116,28 @@ TEST_CASE("a paused connection reads nothing and goes on where it stopped") {
     CHECK(server.until([&] { return server.handler.seen().bytes == "abcdefghi"; }));
 }
 
+TEST_CASE("the hooks run again after input that had to wait, without a tick or another event") {
+    struct Hooks : LoopHooks {
+        void on_mail() override { ++mails; }
+        int mails = 0;
+    } hooks;
+    Server server;
+    server.loop.set_hooks(&hooks);
+    int calls = 0;
+    server.handler.bytes = [&](Connection& connection, ByteView view) {
+        if (++calls > 1) return view.size();
+        connection.pause_reading();
+        return std::size_t{0};
+    };
+    Client client = server.connect();
+    client.send("abc");
+    REQUIRE(server.until([&] { return calls == 1; }));
+    REQUIRE(hooks.mails == 0);
+    server.handler.connection().resume_reading();
+    REQUIRE(server.until([&] { return calls == 2; }));
+    CHECK(server.until([&] { return hooks.mails > 0; }));
+}
+
 TEST_CASE("who resumes reading from within on_bytes() is given again what he leaves") {
     Server server;
     int calls = 0;
