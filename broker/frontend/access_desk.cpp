@@ -104,12 +104,10 @@ AccessVerdict AccessDesk::may_subscribe(const Client& client, const SubscribeEnt
 bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
     if (free(client)) return true;
     bool allowed = ask(client, kAllSubscribe, topic);
-    if (allowed && topic.starts_with(sparkplug::kCertificatePrefix)) [[unlikely]] {
+    if (allowed && guards_certificates(topic) && topic.starts_with(sparkplug::kCertificatePrefix))
+        [[unlikely]] {
         const std::string_view birth = topic.substr(sparkplug::kCertificatePrefix.size());
-        // Certificates stay stored when sparkplug.aware is turned off; other topics are the user's.
-        const auto parsed = sparkplug::parse_topic(birth);
-        if (guards_certificates(topic) || (parsed && parsed->birth()))
-            allowed = !birth.empty() && ask(client, kAllSubscribe, birth);
+        allowed = !birth.empty() && ask(client, kAllSubscribe, birth);
     }
     return count(AclResult::DeliverAllowed, AclResult::DeliverDenied, allowed);
 }

@@ -67,20 +67,6 @@ class Guarded(SparkplugCase):
         self.assertEqual(len(self.retained_topics()), 3)
 
 
-class GuardedUnaware(SparkplugCase):
-    own = True
-    options = {}
-    prepare = classmethod(Guarded.prepare.__func__)
-
-    def test_a_certificate_stays_guarded_and_other_topics_are_not(self):
-        edge, own = self.edge(), f"{sp.CERTIFICATES}{self.group}/own"
-        edge.publish(sp.CERTIFICATES + self.dbirth, b"left", qos=1, retain=True)
-        reader = self.host(sp.CERTIFICATES, client_id="half")
-        edge.publish(own, b"own", qos=1)
-        self.assertEqual(reader.until(b"own"), [])
-        reader.silence()
-
-
 class Unaware(SparkplugCase):
     options = {}
 
