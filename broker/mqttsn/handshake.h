@@ -25,6 +25,7 @@ class Handshake {
     void connect_to_broker(bool wakes) const;
 
     [[nodiscard]] const std::string& client_id() const { return client_id_; }
+    [[nodiscard]] uint16_t keep_alive_s() const { return keep_alive_s_; }
     [[nodiscard]] bool clean() const { return (flags_ & kCleanSession) != 0; }
     [[nodiscard]] bool sets_will() const { return (flags_ & kWill) != 0; }
     // None with sets_will(): the client deletes its will.

@@ -102,10 +102,11 @@ void PeerTransport::feed() {
     }
     std::string& input = translator_.to_broker();
     // Like MQTT 3.1.1, MQTT-SN cannot tell a client the server's keep-alive, so the channel must
-    // not see that limit while it reads the CONNECT.
+    // not see that limit while it reads the CONNECT. A client without a keep-alive does get it:
+    // nothing else would notice over UDP that it is gone.
     std::chrono::seconds& server_keep_alive = front_end.channel_context().limits.server_keep_alive;
     const std::chrono::seconds configured = server_keep_alive;
-    if (!translator_.attached()) server_keep_alive = {};
+    if (!translator_.attached() && translator_.has_keep_alive()) server_keep_alive = {};
     input.erase(0, front_end.on_input(*client_, as_bytes(input)));
     server_keep_alive = configured;
     presented_ = input.size();

@@ -74,6 +74,7 @@ class Translator {
     [[nodiscard]] bool wakes() const { return opened_by_ != Type::Connect; }
     [[nodiscard]] bool clean() const { return handshake_.clean(); }
     [[nodiscard]] bool attached() const { return attached_; }
+    [[nodiscard]] bool has_keep_alive() const { return handshake_.keep_alive_s() != 0; }
     // The client has ended its session's activity with a DISCONNECT that has no duration.
     [[nodiscard]] bool disconnected() const { return left_ && !sleep_s_; }
     // Refused for a reason that will not pass.

@@ -67,10 +67,11 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
                 client.send(sn.MQTTSNDisconnect(duration=300))
                 client.silence()
 
-    def test_server_keep_alive_does_not_apply(self):
+    def test_server_keep_alive_applies_only_to_a_duration_of_zero(self):
         self.addCleanup(self.node().reload, mqtt__server_keep_alive="1h")
         self.node().reload(mqtt__server_keep_alive="1s")
-        device = self.device(keep_alive=7200)
+        device, endless = self.device(keep_alive=7200), self.device(keep_alive=0)
+        endless.expect(sn.DISCONNECT)
         self.assertEqual(self.mqtt().wait_closed().code, 0x8D)
         device.silence()
         device.ping()
