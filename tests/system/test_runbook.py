@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What the chart's runbook tells an operator to type is run as it stands there."""
 
+import json
 import os
 import re
 import subprocess
@@ -9,6 +10,7 @@ import unittest
 from lib.broker import ROOT
 from lib.cluster_case import ClusterCase
 from lib.nodes import CTL
+from lib.webhook import Webhook
 
 RUNBOOK = os.path.join(ROOT, "docs", "runbook.md")
 
@@ -40,15 +42,27 @@ class Runbook(ClusterCase):
                                                       re.search(r"\(#", by_anchor[to])
                                                       for to in linked))
 
+    def connector(self):
+        """The name of a new connector whose far side answers."""
+        hook = Webhook().start()
+        self.addCleanup(hook.stop)
+        path = os.path.join(self.nodes[0].home, "connectors.yaml")
+        with open(path, "w", encoding="utf-8") as out:
+            json.dump({"connectors": {"hook": {"from": "hook", "queue": {"bytes": "1MiB"},
+                                               "http": {"url": hook.url, "format": "json"}}}}, out)
+        code, _, errors = self.nodes[0].ctl("connector", "put", path)
+        self.assertEqual(code, 0, errors)
+        return "hook"
+
     def test_each_command_works_as_it_is_written(self):
         topic, name = self.topic(), self.new_id()
         self.durable(self.nodes[0], name).subscribe(topic, qos=1)
-        stand_for = {"POD": "n2", "TOPIC": topic, "CLIENT": name}
+        stand_for = {"POD": "n2", "TOPIC": topic, "CLIENT": name, "CONNECTOR": self.connector()}
         typed = {each for text in sections().values() for each in commands(text)}
         self.assertGreater(len(typed), 15)
         # What is drained is to be taken back.
         for each in sorted(typed, key=lambda text: ("undrain" in text, text)):
-            line = re.sub(r"\b(POD|TOPIC|CLIENT)\b", lambda word: stand_for[word[1]], each)
+            line = re.sub(r"\b[A-Z]+\b", lambda word: stand_for.get(word[0], word[0]), each)
             done = subprocess.run(
                 ["bash", "-c", line], cwd=self.nodes[0].home, capture_output=True, text=True,
                 timeout=120, check=False,
