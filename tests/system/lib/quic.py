@@ -5,6 +5,7 @@ does for TCP. Import this only after quic_python.switch_to_aioquic() has succeed
 """
 
 import contextlib
+import errno
 import logging
 import select
 import socket
@@ -175,8 +176,11 @@ class QuicStream:
     def transmit(self):
         for datagram, address in self.quic.datagrams_to_send(time.monotonic()):
             self.last_sent = datagram
-            with contextlib.suppress(BlockingIOError):  # like any other loss
+            try:
                 self.sock.sendto(datagram, address)
+            except OSError as error:  # a full buffer or a link that is down is like any other loss
+                if error.errno not in (errno.EAGAIN, errno.ENETUNREACH):
+                    raise
 
     @contextlib.contextmanager
     def acting(self):
