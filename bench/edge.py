@@ -208,7 +208,7 @@ def measure_sleepers(options: argparse.Namespace, protocol: str) -> Figures:
 
     with running(node), contextlib.closing(Sensor(0, node.ports[protocol], dtls)) as first:
         fall_asleep([first])
-        # The first fifth also pays for what a broker allocates only once.
+        # The first fifth also fills the bounded caches, such as that of the Raft log.
         before = add(range(1, count // 5))
         grown = add(range(count // 5, count)) - before
         node.until(lambda: total(node.scrape(0), "quorate_subscriptions") == count,
@@ -277,7 +277,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--rate", type=int, default=1000, help="cpu: messages a second in total")
     parser.add_argument("--publishers", type=int, default=10, help="cpu: they take turns")
     parser.add_argument("--seconds", type=float, default=4, help="cpu: of one measurement")
-    parser.add_argument("--sleepers", type=int, default=50_000, help="memory: over UDP")
+    parser.add_argument("--sleepers", type=int, default=250_000, help="memory: over UDP")
     parser.add_argument("--dtls-sleepers", type=int, default=1000, help="memory: over DTLS")
     parser.add_argument("--visits", type=int, default=100,
                         help=f"latency: connections, each with {PUBLISHES_PER_VISIT} publishes")
