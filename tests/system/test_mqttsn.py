@@ -3,6 +3,7 @@
 import random
 import unittest
 
+from lib import sparkplug_wire as sp
 from lib.broker import command_line
 from lib.case import quorate_only
 from lib.datagrams import UdpLink
@@ -46,6 +47,14 @@ class OneNode(SharedCases, ProtocolCases, SnCase):
         self.node().restart_after_kill()
         self.assertEqual(device.wake(), [(self.topic(), b"x", 1, False, tid)])
         self.assert_no_will(self.mqtt(self.topic("will")))
+
+    def test_a_sparkplug_birth_gets_a_certificate(self):
+        broker = prepare(FileBroker({**OPTIONS, "sparkplug.aware": True}))
+        self.addCleanup(broker.stop)
+        self.nodes, topic = [broker.start()], "spBv1.0/plant/NBIRTH/meter"
+        host, device = self.mqtt(sp.CERTIFICATES + topic), self.device()
+        device.publish(device.register(topic).tid, sp.birth())
+        self.assertEqual(host.message().payload, sp.birth())
 
     def test_qos_0_keeps_its_order_when_a_sleeper_connects(self):
         device, writer = self.device(), self.mqtt()

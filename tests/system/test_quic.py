@@ -11,6 +11,7 @@ import unittest
 
 from lib.quic_case import DROPPED, EVENTS, OwnBrokerCase, QuicCase, quic
 from lib import mqtt_wire as wire
+from lib import sparkplug_wire as sp
 from lib.broker import ROOT
 from lib.datagrams import LossyRelay
 from lib.transport import Timeout
@@ -232,6 +233,13 @@ class FlowControl(QuicCase):
 
 
 class OwnBroker(OwnBrokerCase):
+    def test_a_sparkplug_birth_gets_a_certificate(self):
+        self.own_broker({"sparkplug.aware": True}).start()
+        host, topic = self.client(transport_name="tcp"), "spBv1.0/plant/NBIRTH/truck"
+        host.subscribe(sp.CERTIFICATES + topic)
+        self.device().publish(topic, sp.birth())
+        self.assertEqual(host.message().payload, sp.birth())
+
     def test_a_reader_that_grants_no_credit_is_disconnected(self):
         broker = self.own_broker({"limits.slow_reader_timeout": "1s"}).start()
         slow, watcher = self.watched_device(max_stream_data=16_384)
