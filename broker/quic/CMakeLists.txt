@@ -1,6 +1,8 @@
 option(QUORATE_QUIC "Serve MQTT on quic:// listeners (needs ngtcp2 and GnuTLS)" ON)
+# Compiled in every build, so that it cannot fall behind server.h.
+quorate_library(quorate_quic_unavailable SOURCES unavailable.cpp DEPS quorate_frontend)
 if(NOT QUORATE_QUIC)
-    quorate_library(quorate_quic SOURCES unavailable.cpp DEPS quorate_frontend)
+    add_library(quorate_quic ALIAS quorate_quic_unavailable)
     return()
 endif()
 
