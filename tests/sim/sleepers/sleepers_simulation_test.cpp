@@ -21,7 +21,9 @@ TEST_CASE("no crash or election breaks a promise to a sleeping client", "[R-11]"
     SleeperWorld::Counts counts;
     for (uint64_t seed = 1; seed <= test::rounds(40); ++seed) {
         INFO("seed " << seed);
-        REQUIRE(SleeperWorld(seed, counts).run() == std::string());
+        const std::string violation = SleeperWorld(seed, counts).run();
+        INFO(violation);
+        REQUIRE(violation.empty());
     }
     CHECK(counts.elections > 100);
     CHECK(counts.wakes > 100);
