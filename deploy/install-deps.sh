@@ -27,7 +27,7 @@ build_requirements=(
     prometheus-cpp-dev libre2-dev libargon2-dev ca-certificates dpkg-dev file
     'libcurl4-openssl-dev|libcurl4-gnutls-dev' mosquitto-clients
     libpq-dev librdkafka-dev libmodbus-dev libnghttp2-dev
-    libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev
+    libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js
 )
 test_requirements=(
     catch2 cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
@@ -40,7 +40,7 @@ test_requirements=(
 # What a test is skipped without: a large browser, a bare root, Prometheus' promtool.
 optional_requirements=(
     cmd:promtool=prometheus cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
-    logrotate haproxy curl cmd:systemd-nspawn=systemd-container
+    chromium-driver python3-selenium logrotate haproxy curl cmd:systemd-nspawn=systemd-container
 )
 
 # For the suite `kubernetes`, which is skipped without them.

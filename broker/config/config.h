@@ -240,6 +240,15 @@ struct AdminConfig {
     std::string tokens_file;
 };
 
+struct ConsoleConfig {
+    HostPort listen;                 // empty: no console
+    std::vector<std::string> hosts;  // names that the Host header may have
+    TlsFiles tls;
+    Milliseconds idle_timeout{30 * 60'000};
+    Milliseconds history{60 * 60'000};
+    uint32_t max_streams = 4;
+};
+
 struct MetricsConfig {
     HostPort listen{"127.0.0.1", 9641};
     HostPort grpc_health;
@@ -458,6 +467,7 @@ struct Config {
     TracingConfig tracing;
     ConnectorsConfig connectors{};
     SparkplugConfig sparkplug{};
+    ConsoleConfig console{};
     std::vector<ResolvedPath> resolved_paths{};
 
     // auth.allow_anonymous with `auto` decided: true only while clients have no other way to

@@ -165,11 +165,17 @@
     EACH(VALUE, RoleShow) EACH(VALUE, SessionDeleteAway) EACH(VALUE, SharedQueueList) \
     EACH(VALUE, ConnectorList) EACH(VALUE, ConnectorShow) EACH(VALUE, ConnectorPut) \
     EACH(VALUE, ConnectorTest) EACH(VALUE, ConnectorPause) EACH(VALUE, ConnectorResume) \
-    EACH(VALUE, ConnectorRemove) EACH(VALUE, TopicTree) EACH(VALUE, TopicWatch)
+    EACH(VALUE, ConnectorRemove) EACH(VALUE, TopicTree) EACH(VALUE, TopicWatch) \
+    EACH(VALUE, ClusterOverview) EACH(VALUE, ClusterHistory) EACH(VALUE, ClientSearch) \
+    EACH(VALUE, ClientHistory) EACH(VALUE, DeliveryExplain) EACH(VALUE, TopicPublish) \
+    EACH(VALUE, TopicSearch)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")
 #define QUORATE_LABEL_ADMIN_CALL(VALUE) QUORATE_ADMIN_METHODS(QUORATE_ADMIN_CODES, VALUE)
+#define QUORATE_LABEL_CONSOLE_RESULT(VALUE) \
+    VALUE(Ok, "ok") VALUE(Invalid, "invalid") VALUE(Unauthenticated, "unauthenticated") \
+    VALUE(Forbidden, "forbidden") VALUE(Limited, "limited") VALUE(Failed, "failed")
 #define QUORATE_LABEL_TRAFFIC_CLASS(VALUE) \
     VALUE(Consensus, "consensus") VALUE(Publishes, "publishes") VALUE(Bulk, "bulk")
 #define QUORATE_LABEL_LINK_REFUSAL(VALUE) \
@@ -191,6 +197,7 @@
     LABEL(DatagramDrop, "reason", QUORATE_LABEL_DATAGRAM_DROP) \
     LABEL(MqttSnEvent, "event", QUORATE_LABEL_MQTTSN_EVENT) \
     LABEL(QuicEvent, "event", QUORATE_LABEL_QUIC_EVENT) \
+    LABEL(ConsoleResult, "result", QUORATE_LABEL_CONSOLE_RESULT) \
     LABEL(SparkplugEvent, "event", QUORATE_LABEL_SPARKPLUG_EVENT) \
     LABEL(ConnectResult, "result", QUORATE_LABEL_CONNECT_RESULT) \
     LABEL(DisconnectReason, "reason", QUORATE_LABEL_DISCONNECT_REASON) \
@@ -284,6 +291,8 @@
            "Hash of the active options that affect clients and should be equal on all nodes.") \
     METRIC(HttpRequests, Counter, None, "quorate_http_requests_total", HttpStatusLabel, \
            "Requests to the metrics and health endpoint.") \
+    METRIC(ConsoleRequests, Counter, None, "quorate_console_requests_total", ConsoleResult, \
+           "Requests to the web console.") \
     METRIC(PublishApiRequests, Counter, None, "quorate_publish_api_requests_total", PublishStatus, \
            "Requests to the publish API by HTTP status; gRPC calls count under the equivalent.") \
     METRIC(Connections, Gauge, None, "quorate_connections", ProtocolLabel, \
