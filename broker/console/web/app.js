@@ -1,0 +1,41 @@
+// Starts the console: logs in, then shows the shell until the session ends.
+
+import { logIn, logOut, messageOf, resume, sessionEvents } from "./lib/api.js";
+import { applyTheme } from "./lib/theme.js";
+import { showLogin } from "./login.js";
+import { Shell } from "./shell.js";
+
+const TOKEN_LINK = "#token=";
+let session = new AbortController();
+
+/** @param {string} problem */
+function leave(problem) {
+  session.abort();
+  showLogin(problem, enter);
+}
+
+/** @param {import("./lib/api.js").User} user */
+function enter(user) {
+  session.abort();
+  session = new AbortController();
+  new Shell(user, () => logOut().then(() => leave("")), session.signal);
+}
+
+// A login link has its token in the fragment, which browsers send to no server.
+async function start() {
+  const token = location.hash.startsWith(TOKEN_LINK) && location.hash.slice(TOKEN_LINK.length);
+  if (token) history.replaceState(null, "", "#/overview");
+  try {
+    const user = await (token ? logIn(decodeURIComponent(token)) : resume());
+    if (user) enter(user);
+    else leave("");
+  } catch (error) {
+    leave(messageOf(error));
+  }
+}
+
+sessionEvents.addEventListener("expired", () => leave(
+  "Your session has ended: it was idle, its token expired or was revoked, or the node restarted."));
+addEventListener("hashchange", () => location.hash.startsWith(TOKEN_LINK) && start());
+applyTheme();
+start();

@@ -1,0 +1,102 @@
+// Every change goes through this dialog, which shows its dry run and its quoratectl command.
+
+import { hasRole, messageOf } from "./api.js";
+import { commandLine } from "./command.js";
+import { h, update } from "./dom.js";
+import { notice, toast } from "./widgets.js";
+
+/**
+ * The functions read the fields; `command` and `preview` are called again when one changes.
+ * @typedef {object} Action
+ * @property {import("./dom.js").Content} title
+ * @property {string} confirm the text of the button
+ * @property {boolean} [danger]
+ * @property {HTMLElement[]} [fields]
+ * @property {() => string} command
+ * @property {() => Promise<import("./dom.js").Content>} [preview] a dry run, which has to succeed
+ * @property {() => Promise<string | Node>} run returns the message of success
+ * @property {() => void} [done]
+ */
+
+const PREVIEW_DELAY_MS = 400;
+
+class ActionDialog {
+  #command = h("div");
+  #result = h("div", { class: "stack result", "aria-live": "polite" });
+  #edition = 0;
+  #timer = 0;
+
+  /** @param {Action} action */
+  constructor(action) {
+    this.action = action;
+    this.confirm = h("button", { class: action.danger ? "danger" : "primary" }, action.confirm);
+    const cancel = h("button", { type: "button", autofocus: !action.fields?.length,
+      onclick: () => { this.dialog.close(); } }, "Cancel");
+    this.form = h("form", { class: "stack", oninput: () => this.#edited(PREVIEW_DELAY_MS),
+      onsubmit: (event) => this.#submit(event) },
+    h("h2", { id: "action-title" }, action.title), action.fields, this.#result,
+    h("div", { class: "field" }, h("span", {}, "Equivalent command"), this.#command),
+    h("div", { class: "row end" }, cancel, this.confirm));
+    this.dialog = h("dialog", { "aria-labelledby": "action-title" }, this.form);
+    this.dialog.onclose = () => {
+      clearTimeout(this.#timer);
+      this.dialog.remove();
+    };
+    document.body.append(this.dialog);
+    this.dialog.showModal();
+    this.#edited(0);
+  }
+
+  /** @param {number} delayMs */
+  #edited(delayMs) {
+    const edition = ++this.#edition;
+    const { command, preview } = this.action;
+    update(this.#command, commandLine(command()));
+    if (!preview) return;
+    this.confirm.disabled = true;
+    clearTimeout(this.#timer);
+    if (!this.form.checkValidity()) return update(this.#result);
+    this.#timer = setTimeout(async () => {
+      const [valid, shown] = await preview().then(
+        (content) => /** @type {const} */ ([true, content]),
+        (error) => /** @type {const} */ ([false, notice("critical", messageOf(error))]));
+      if (edition !== this.#edition) return;
+      update(this.#result, shown);
+      this.confirm.disabled = !valid;
+    }, delayMs);
+  }
+
+  /** @param {SubmitEvent} event */
+  async #submit(event) {
+    event.preventDefault();
+    if (this.form.inert) return;
+    this.form.inert = true;
+    try {
+      const message = await this.action.run();
+      this.dialog.close();
+      toast(message);
+      this.action.done?.();
+    } catch (error) {
+      // The user may have closed the dialog meanwhile, and still has to learn of the failure.
+      if (!this.dialog.open) {
+        document.body.append(this.dialog);
+        this.dialog.showModal();
+      }
+      update(this.#result, notice("critical", messageOf(error)));
+      this.form.inert = false;
+      this.confirm.focus();
+    }
+  }
+}
+
+/**
+ * A button that opens the dialog of an action. Below `role` it is disabled and says why.
+ * @param {{label: string, role: v1.Role, class?: string}} button
+ * @param {() => Action} make
+ */
+export function actionButton({ label, role, class: className }, make) {
+  const allowed = hasRole(role);
+  return h("button", { type: "button", class: className, "aria-disabled": !allowed && "true",
+    title: !allowed && `Needs the role ${role}`,
+    onclick: () => allowed && new ActionDialog(make()) }, label);
+}

@@ -1,0 +1,33 @@
+// The latest overview of the cluster, which all pages share.
+
+/** @type {v1.OverviewReply | null} */
+let latest = null;
+const changes = new EventTarget();
+
+/** @param {v1.OverviewReply | null} overview null: the node does not answer */
+export function setOverview(overview) {
+  latest = overview ?? latest;
+  changes.dispatchEvent(new CustomEvent("change", { detail: overview === null }));
+}
+
+/**
+ * Calls `show` with the present overview and each later one. `stale`: it could not be renewed.
+ * @param {(overview: v1.OverviewReply, stale: boolean) => void} show
+ * @param {AbortSignal} signal
+ */
+export function watchOverview(show, signal) {
+  changes.addEventListener("change", (event) => {
+    if (latest && event instanceof CustomEvent) show(latest, event.detail);
+  }, { signal });
+  if (latest) show(latest, false);
+}
+
+/** @param {number} id */
+export function nodeName(id) {
+  return latest?.nodes.find((each) => each.node?.id === id)?.node?.name ?? `node ${id}`;
+}
+
+/** The members that did not answer for the latest overview. */
+export function silentNodes() {
+  return latest?.missing ?? [];
+}

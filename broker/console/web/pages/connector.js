@@ -1,0 +1,4 @@
+/** @param {import("../lib/page.js").Page} page */
+export function render(page) {
+  page.show({ title: "connector" });
+}
