@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 import compile_commands
+import javascript
 import tidy
 
 TESTS = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
@@ -39,10 +40,8 @@ def exempt_files(root):
 
 
 def check_script(root, path):
-    """(path, message) of each tool that objects to a file that is not C++."""
+    """(path, message) of each tool that objects to a Python or shell file."""
     name, language = os.path.relpath(path, root), language_of(path)
-    if language == "javascript":
-        return [(path, "no linter is set up for JavaScript; add eslint to tests/lint")]
     commands = [["shellcheck", "--format=gcc", "--external-sources", name]]
     if language == "python":
         commands = [[sys.executable, "-m", "flake8", name]]
@@ -62,10 +61,12 @@ def check_script(root, path):
 
 def check(root, build, paths, jobs):
     cpp = [path for path in paths if language_of(path) == "c++"]
+    scripts = [path for path in paths if language_of(path) == "javascript"]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         findings = tidy.check(root, build, cpp, pool) if cpp else []
+        findings += javascript.check(root, scripts) if scripts else []
         for found in pool.map(lambda path: check_script(root, path),
-                              [path for path in paths if path not in cpp]):
+                              [path for path in paths if path not in cpp + scripts]):
             findings += found
     return findings
 

@@ -102,9 +102,14 @@ class Scripts(Sample):
         self.project({"a.sh": bad, "run": bad, "good.sh": '#!/bin/sh\nrm "$1"\n', "LICENSE": "$1"})
         self.assertIn("SC2086", self.lint(["a.sh", "run"]))
 
-    def test_new_javascript_does_not_pass_unchecked(self):
-        self.project({"a.js": "f();\n"})
-        self.assertIn("eslint", self.lint(["a.js"]))
+    def test_javascript_is_linted_and_outside_tests_checked_against_the_api(self):
+        untyped = "export const f = (a) => a;\n"
+        self.project({"a.js": 'document.body.innerHTML = "";\n', "b.js": untyped,
+                      "c.js": "/** @param {v1.Node} node */\nexport const f = (node) => node.n;\n",
+                      "tests/d.js": "f();\n", "tests/good.js": untyped})
+        output = self.lint(["a.js", "b.js", "c.js", "tests/d.js"])
+        for finding in ("no-restricted-properties", "TS7006", "TS2339", "no-undef"):
+            self.assertIn(finding, output)
 
 
 class Selection(Sample):
