@@ -10,6 +10,7 @@ quorate_library(quorate_admin
             connector_views.cpp services/connector_service.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp
+            services/message_service.cpp tree/search.cpp
             tree/tree_asker.cpp tree/values.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
     DEPS quorate_runtime quorate_link quorate_auth quorate_base

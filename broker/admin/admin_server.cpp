@@ -20,6 +20,7 @@
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/services/call_meter.h"
 #include "broker/admin/services/connector_service.h"
+#include "broker/admin/services/message_service.h"
 #include "broker/admin/services/node_service.h"
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
@@ -185,6 +186,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
     }
     grpc::Status UserPut(grpc::ServerContext* context, const v1::UserPutRequest* request,
                          v1::UserReply*) override {
+        if (!request->name().empty() || !request->password().empty() || !request->groups().empty())
+            return put_user_form(*context, *request);
         const std::string& line = request->line();
         const std::string name = line.substr(0, line.find(':'));
         AdminChange told;
@@ -357,6 +360,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     void offer(grpc::ServerBuilder& builder) {
         builder.RegisterService(this);
         builder.RegisterService(shard_service_.get());
+        builder.RegisterService(message_service_.get());
         builder.RegisterService(node_service_.get());
         builder.RegisterService(upkeep_service_.get());
         if (target_.connectors != nullptr) builder.RegisterService(connector_service_.get());
@@ -383,12 +387,37 @@ class AdminServer::Impl final : public v1::Admin::Service {
     }
 
     grpc::Status change(const UserOrder& order) {
-        if (!target_.change_user) {
-            return {grpc::StatusCode::FAILED_PRECONDITION,
-                    "cluster users are disabled on this node; set auth.cluster_users: "
-                    "true and restart it"};
-        }
+        if (!target_.change_user) return users_disabled();
         return told("user", order.name, target_.change_user(order));
+    }
+    grpc::Status put_user_form(const grpc::ServerContext& context,
+                               const v1::UserPutRequest& request) {
+        // What follows a colon may be a hash or a password, and stays out of the logs.
+        const std::string name = request.name().substr(0, request.name().find(':'));
+        AdminChange audited;
+        const auto put = [&]() -> grpc::Status {
+            if (!request.line().empty()) {
+                return {grpc::StatusCode::INVALID_ARGUMENT,
+                        "expected either `line`, or `name` with `password` and `groups`"};
+            }
+            if (!target_.put_user) return users_disabled();
+            std::string before = user_now(name);
+            grpc::Status status = told("user", name,
+                                       target_.put_user({request.name(), request.password(),
+                                                         request.groups(), request.dry_run()}));
+            if (!status.ok()) return status;
+            audited = {std::move(before),
+                       without_hash(request.groups().empty() ? "" : ":" + request.groups())};
+            if (!request.password().empty()) audited.after += ", with a new password";
+            return status;
+        };
+        return gate_.perform(context, AdminRole::Admin, act_name("user put", request.dry_run()),
+                             name, put, audited);
+    }
+    static grpc::Status users_disabled() {
+        return {grpc::StatusCode::FAILED_PRECONDITION,
+                "cluster users are disabled on this node; set auth.cluster_users: "
+                "true and restart it"};
     }
     grpc::Status change_rules(RulesOrder order, v1::AclReply& reply) {
         // A list that cannot be read is refused before the nodes are asked about it.
@@ -462,6 +491,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     const AdminGate gate_;
     const std::unique_ptr<grpc::Service> shard_service_ =
         make_shard_service(target_, gate_, tails_);
+    const std::unique_ptr<grpc::Service> message_service_ = make_message_service(target_, gate_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
     const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
     const std::unique_ptr<grpc::Service> connector_service_ =

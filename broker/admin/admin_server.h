@@ -25,6 +25,7 @@
 #include "broker/admin/connector_target.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/health_service.h"
+#include "broker/admin/test_message.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
@@ -53,7 +54,15 @@ struct UserOrder {
     bool dry_run = false;
 };
 
-// The same for a list of access rules.
+// A user given as fields. The views live as long as the call.
+struct UserForm {
+    std::string name;
+    std::string_view password;  // empty: keep the existing one
+    std::string_view groups;    // with commas between
+    bool dry_run = false;
+};
+
+// As UserOrder, for a list of access rules.
 struct RulesOrder {
     std::string name;
     std::optional<std::string> text;  // YAML
@@ -99,6 +108,7 @@ struct AdminTarget {
     std::function<cluster::MetaUsers()> users;
     // Null: this node does not ask them.
     std::function<Result<cluster::MetaCode>(const UserOrder&)> change_user;
+    std::function<Result<cluster::MetaCode>(const UserForm&)> put_user;  // null likewise
     std::function<cluster::MetaRules()> rules;
     std::function<Result<CheckedRules>(const std::string& name, const std::string& text)>
         check_rules;
@@ -106,6 +116,7 @@ struct AdminTarget {
     // publish TOPIC or subscribe FILTER, then NAME=VALUE.
     std::function<Result<RulesVerdict>(const std::vector<std::string>&)> test_rules;
     std::function<Status(const Sink&)> backup;
+    PublishTestMessage publish;
     IssuedTokens tokens;
     // Without a hash it is revoked.
     std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;

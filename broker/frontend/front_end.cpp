@@ -230,8 +230,13 @@ Client& FrontEnd::open(ClientTransport& transport) {
 }
 
 void FrontEnd::open_internal(std::unique_ptr<InternalClient> transport) {
-    const ClientKey key = take_slot();
-    clients_[key.slot] = std::make_unique<Client>(*this, key, true);
+    open_internal(std::move(transport), std::make_unique<Client>(*this, take_slot(), true));
+}
+
+void FrontEnd::open_internal(std::unique_ptr<InternalClient> transport,
+                             std::unique_ptr<Client> made) {
+    const ClientKey key = made->key();
+    clients_[key.slot] = std::move(made);
     clients_[key.slot]->set_transport(transport.get());
     internal_.emplace_back(key, std::move(transport));
 }

@@ -55,6 +55,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     Client& add(std::unique_ptr<Client> made);
     // It does not count among clients(), and a drain leaves it connected.
     void open_internal(std::unique_ptr<InternalClient> transport);
+    // The same for a subclass of Client, with a key from take_slot().
+    void open_internal(std::unique_ptr<InternalClient> transport, std::unique_ptr<Client> made);
     // Gives the message an origin if a connector needs one; it is valid until the next call.
     // Requires: FrontEndOptions::origin_filters.
     void stamp_origin(const Client& client, mqtt::MessageView& message);

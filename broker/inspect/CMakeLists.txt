@@ -2,6 +2,6 @@ quorate_library(quorate_inspect
     SOURCES certificates.cpp client_reader.cpp connector_reader.cpp connector_tester.cpp
             flow_fields.cpp inspector.cpp inspector_upkeep.cpp
             loop_visit.cpp node_report.cpp own_facts.cpp rules_trial.cpp shard_reader.cpp
-            tree_reader.cpp
+            topic_searcher.cpp tree_reader.cpp
     DEPS quorate_connector_runtime quorate_frontend quorate_admin
     PRIVATE_DEPS fmt::fmt quorate_pem quorate_wire OpenSSL::SSL)

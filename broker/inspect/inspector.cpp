@@ -12,6 +12,7 @@
 #include "broker/inspect/node_report.h"
 #include "broker/inspect/rules_trial.h"
 #include "broker/inspect/shard_reader.h"
+#include "broker/inspect/topic_searcher.h"
 #include "broker/inspect/tree_reader.h"
 #include "cluster/runtime/node_look.h"
 
@@ -142,6 +143,8 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
             return topic_level(parts_.cluster, question.topic_level());
         case v1::NodeQuestion::kRetainedValues:
             return retained_values(parts_.cluster, question.retained_values());
+        case v1::NodeQuestion::kTopicSearch:
+            return search_topics(parts_.cluster, question.topic_search());
         case v1::NodeQuestion::kTopicTail:
             return tail_part(parts_.status.traces, question.topic_tail());
         case v1::NodeQuestion::kConnectorTest:  // see dispatch()

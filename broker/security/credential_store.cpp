@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "broker/auth/user_form.h"
 #include "broker/security/cluster_bans.h"
 #include "broker/security/cluster_tokens.h"
 #include "proto/base/hash.h"
@@ -176,6 +177,26 @@ Result<cluster::MetaCode> CredentialStore::change_user(const UserOrder& order) {
                    : cluster::MetaCode::NotFound;
     }
     return parts_.cluster.change_user(order.name, order.text);
+}
+
+Result<cluster::MetaCode> CredentialStore::put_user(const UserForm& form) {
+    const Result<std::string> groups = check_user_form(form.name, form.password, form.groups);
+    if (!groups.ok()) return groups.error();
+    const auto users = parts_.cluster.users();
+    const auto found = users->find(form.name);
+    const std::string existing = found == users->end() ? "" : found->second;
+    if (existing.empty() && form.password.empty()) {
+        return Error{ErrorCode::InvalidArgument,
+                     "user \"" + form.name + "\" does not exist, and a new user needs a password"};
+    }
+    if (form.dry_run) return cluster::MetaCode::Applied;
+    const std::string entry = user_entry(existing, form.password, *groups);
+    if (!form.password.empty()) return change_user({form.name, entry});
+    // This node's replica may be stale, and must not bring back an old password or a removed user.
+    auto code = parts_.cluster.replace_user({form.name, entry, hash64(existing)});
+    if (code.ok() && *code == cluster::MetaCode::Stale)
+        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
+    return code;
 }
 
 void CredentialStore::rehash(const std::string& user, std::string_view password) const {

@@ -60,6 +60,8 @@ class CredentialStore {
     [[nodiscard]] std::function<void(const std::string&, SecretText)> rehasher() const;
     // Asked by an administrator. Thread: one of the administration service.
     [[nodiscard]] Result<cluster::MetaCode> change_user(const UserOrder& order);
+    // The same; it hashes the password on the calling thread.
+    [[nodiscard]] Result<cluster::MetaCode> put_user(const UserForm& form);
 
   private:
     [[nodiscard]] AuthSecrets auth_secrets() const;

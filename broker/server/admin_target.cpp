@@ -44,6 +44,7 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
     target.metrics = &node.metrics;
     if (node.config.auth.cluster_users) {
         target.change_user = [&](const UserOrder& order) { return credentials.change_user(order); };
+        target.put_user = [&](const UserForm& form) { return credentials.put_user(form); };
     }
     target.rules = [&] {
         const auto rules = cluster.rules();

@@ -12,6 +12,7 @@
 
 #include "broker/admin/status_page.h"
 #include "broker/metrics/memory_watch.h"
+#include "broker/publish/admin_publisher.h"
 #include "broker/server/admin_target.h"
 #include "broker/server/connector_admin.h"
 #include "cluster/link/transport.h"
@@ -391,6 +392,8 @@ Status Broker::open_admin() {
                                admin.tls.verify_client == VerifyClient::Require};
     }
     AdminTarget target = admin_target(node_, *cluster_, *credentials_, *acl_, audit_);
+    target.publish =
+        std::bind_front(publish::publish_as_admin, std::ref(*loops_.front_ends().front()));
     target.connectors = make_connector_target(*cluster_, *connectors_);
     target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));

@@ -9,6 +9,8 @@
 
 #include <fmt/format.h>
 
+#include "broker/admin/tree/search.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -28,6 +30,13 @@ uint32_t TreeAsker::shard_of_name(const std::string& topic) const {
     return cluster::shard_of_topic(topic, target_.layout).value();
 }
 
+std::set<uint32_t> TreeAsker::all_shards() const {
+    std::set<uint32_t> all;
+    for (uint32_t shard = 0; shard < target_.layout.shards; ++shard)
+        all.insert(shard);
+    return all;
+}
+
 std::map<uint32_t, NodeId> TreeAsker::leaders_of(const std::set<uint32_t>& shards) const {
     std::map<uint32_t, NodeId> out;
     const auto summary = target_.summary();
@@ -40,9 +49,10 @@ std::map<uint32_t, NodeId> TreeAsker::leaders_of(const std::set<uint32_t>& shard
     return out;
 }
 
+template <typename Reply>
 void TreeAsker::ask(std::set<uint32_t> shards,
                     const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
-                    const std::function<void(v1::TreePart&)>& take) {
+                    const std::function<void(Reply&)>& take) {
     std::erase_if(shards, [this](uint32_t shard) { return missing_.contains(shard); });
     while (!shards.empty()) {
         std::map<uint32_t, NodeId> leaders = leaders_of(shards);
@@ -51,7 +61,7 @@ void TreeAsker::ask(std::set<uint32_t> shards,
             asked.insert(node);
         std::map<NodeId, std::string> failed;
         for (const NodeAnswer& answer : nodes_.ask({asked.begin(), asked.end()}, make(shards))) {
-            v1::TreePart part;
+            Reply part;
             if (!answer.bytes.ok()) {
                 failed[answer.node] = answer.bytes.error().message;
             } else if (part.ParseFromString(*answer.bytes)) {
@@ -75,9 +85,6 @@ void TreeAsker::ask(std::set<uint32_t> shards,
 
 LevelPage TreeAsker::level(const std::string& prefix, const std::optional<std::string>& after,
                            uint32_t limit) {
-    std::set<uint32_t> all;
-    for (uint32_t shard = 0; shard < target_.layout.shards; ++shard)
-        all.insert(shard);
     const auto make = [&](const std::set<uint32_t>& shards) {
         v1::NodeQuestion question;
         v1::TopicLevelQuestion& asked = *question.mutable_topic_level();
@@ -89,13 +96,35 @@ LevelPage TreeAsker::level(const std::string& prefix, const std::optional<std::s
         return question;
     };
     LevelPage page(limit);
-    ask(std::move(all), make, [&page](const v1::TreePart& part) {
+    ask<v1::TreePart>(all_shards(), make, [&page](const v1::TreePart& part) {
         for (const v1::TreePart::Level& each : part.levels())
             page.add(each.name(),
                      {each.has_children(), each.retained_bytes(), each.certificate_bytes()});
         if (part.more() && !part.levels().empty()) page.end_at(part.levels().rbegin()->name());
     });
     return page;
+}
+
+std::optional<std::string> TreeAsker::search(const v1::TopicSearchRequest& request,
+                                             v1::TopicSearchReply& reply) {
+    const auto make = [&request](const std::set<uint32_t>& shards) {
+        v1::NodeQuestion question;
+        *question.mutable_topic_search()->mutable_request() = request;
+        question.mutable_topic_search()->mutable_shards()->Add(shards.begin(), shards.end());
+        return question;
+    };
+    TopicSearchPage page(request.limit());
+    std::map<std::string, v1::Retained> found;
+    ask<v1::TopicSearchPart>(all_shards(), make, [&](const v1::TopicSearchPart& part) {
+        for (const v1::Retained& each : part.retained()) {
+            page.add(each.topic(), {});
+            found[each.topic()] = each;
+        }
+        if (part.more()) page.end_at(part.next());
+    });
+    for (const auto& [topic, entry] : page.entries())
+        *reply.add_retained() = std::move(found[topic]);
+    return page.end();
 }
 
 // An answer has room for some whole payloads only, so the others are asked for again.
@@ -122,7 +151,7 @@ void TreeAsker::read(std::set<std::string> topics, bool payloads, const Take& ta
             }
             return question;
         };
-        ask(std::move(all), make, [&](v1::TreePart& part) {
+        ask<v1::TreePart>(std::move(all), make, [&](v1::TreePart& part) {
             for (v1::TopicMessage& message : *part.mutable_messages())
                 take(message);
             topics.insert(part.unread().begin(), part.unread().end());

@@ -17,7 +17,8 @@
 
 namespace quorate::v1 {
 class MissingPart;
-class TreePart;
+class TopicSearchReply;
+class TopicSearchRequest;
 }  // namespace quorate::v1
 
 namespace quorate::broker {
@@ -31,6 +32,10 @@ class TreeAsker {
 
     [[nodiscard]] LevelPage level(const std::string& prefix,
                                   const std::optional<std::string>& after, uint32_t limit);
+    // Adds one page of matches. `request.after` is a topic, and so is the result: the one to go on
+    // after; none: that was all.
+    [[nodiscard]] std::optional<std::string> search(const v1::TopicSearchRequest& request,
+                                                    v1::TopicSearchReply& reply);
     // Calls `take` for those that are retained. With `payloads`, a Sparkplug payload is whole if
     // it fits into an answer, and any other is a preview.
     void read(std::set<std::string> topics, bool payloads, const Take& take);
@@ -40,9 +45,11 @@ class TreeAsker {
 
   private:
     // `make` gives the question for the shards that have not answered yet.
+    template <typename Reply>
     void ask(std::set<uint32_t> shards,
              const std::function<v1::NodeQuestion(const std::set<uint32_t>&)>& make,
-             const std::function<void(v1::TreePart&)>& take);
+             const std::function<void(Reply&)>& take);
+    [[nodiscard]] std::set<uint32_t> all_shards() const;
     [[nodiscard]] std::map<uint32_t, NodeId> leaders_of(const std::set<uint32_t>& shards) const;
     [[nodiscard]] uint32_t shard_of_name(const std::string& topic) const;
 

@@ -4,6 +4,7 @@
 
 #include <google/protobuf/util/json_util.h>
 #include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/diagnostics.pb.h>
 #include <quorate/v1/health.pb.h>
 #include <quorate/v1/shards.pb.h>
 #include <quorate/v1/views.pb.h>
@@ -28,11 +29,13 @@ std::vector<const pb::MethodDescriptor*> methods() {
     // A message of each file with a service; naming it has the linker keep that file.
     for (const pb::Descriptor* message :
          {v1::Node::descriptor(), v1::Ban::descriptor(), v1::Session::descriptor(),
-          v1::Token::descriptor(), v1::Connector::descriptor(),
+          v1::Token::descriptor(), v1::Connector::descriptor(), v1::Problem::descriptor(),
           grpc::health::v1::HealthCheckRequest::descriptor()}) {
-        const pb::ServiceDescriptor& service = *message->file()->service(0);
-        for (int at = 0; at < service.method_count(); ++at)
-            out.push_back(service.method(at));
+        for (int index = 0; index < message->file()->service_count(); ++index) {
+            const pb::ServiceDescriptor& service = *message->file()->service(index);
+            for (int at = 0; at < service.method_count(); ++at)
+                out.push_back(service.method(at));
+        }
     }
     return out;
 }

@@ -20,6 +20,7 @@ void add_session_commands(CommandTable& table);
 void add_queue_commands(CommandTable& table);
 void add_topic_commands(CommandTable& table);
 void add_topic_tree_command(CommandTable& table);
+void add_topic_message_commands(CommandTable& table);
 void add_retained_commands(CommandTable& table);
 void add_connector_commands(CommandTable& table);
 void add_trace_commands(CommandTable& table);

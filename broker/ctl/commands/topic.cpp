@@ -124,7 +124,7 @@ Answer<ExitCode> list_subscriptions(AdminClient& client, const Request& request)
 
 void add_topic_commands(CommandTable& table) {
     Request& to = table.to;
-    table.add_group("topic", "List topics and explain their routing.");
+    table.add_group("topic", "List and search topics, explain their routing, and publish to them.");
     table.add(
         "topic list", list_topics,
         "List retained topics and subscribed filters. The broker keeps no record of other topics.",
@@ -132,6 +132,7 @@ void add_topic_commands(CommandTable& table) {
         Flag{"--prefix", &to.name, "TEXT", "Only topics and filters with this prefix"},
         table.watch);
     add_topic_tree_command(table);
+    add_topic_message_commands(table);
     table.add("topic explain", explain_topic,
               "Show a topic's shard, retained message, routes and subscribers.",
               "plant/7/command\nplant/7/command user=alice", table.topic,

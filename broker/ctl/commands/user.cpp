@@ -62,6 +62,16 @@ Answer<ExitCode> put_users(AdminClient& client, const Request& request) {
                    "--hash-password NAME`"};
 }
 
+Answer<ExitCode> set_user_groups(AdminClient& client, const Request& request) {
+    v1::UserPutRequest asked;
+    asked.set_name(request.name);
+    asked.set_groups(request.value);
+    asked.set_dry_run(request.dry_run);
+    v1::UserReply reply;
+    if (auto refusal = client.call({"Admin.UserPut"}, asked, reply)) return *refusal;
+    return ExitCode::Ok;
+}
+
 Answer<ExitCode> remove_user(AdminClient& client, const Request& request) {
     v1::UserRemoveRequest asked;
     asked.set_name(request.name);
@@ -85,6 +95,12 @@ void add_user_commands(CommandTable& table) {
         Flag{"-f,--file", &table.to.file, "FILE", "The password file (default: -, standard input)",
              check_not_empty},
         table.dry_run);
+    table.add("user set-groups", set_user_groups,
+              "Replace the groups of a user, and keep the password.",
+              "alice operators,plant-7\nalice ''",
+              Flag{"NAME", &table.to.name, "", "User name", check_not_empty},
+              Flag{"GROUPS", &table.to.value, "", "Group names separated by commas; '' for none"},
+              table.dry_run);
     table.add("user remove", remove_user, "Remove a user and disconnect its clients.", "alice",
               Flag{"NAME", &table.to.name, "", "User name"}, table.dry_run);
 }

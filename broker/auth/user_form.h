@@ -1,0 +1,23 @@
+// A user given as separate fields, and the entry of a password file that is made from them.
+//
+// Thread: any. Errors: InvalidArgument; a message never repeats a field.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker {
+
+// Checks the fields without hashing. Returns the groups as they are stored: "a,b" for "a, b".
+[[nodiscard]] Result<std::string> check_user_form(std::string_view name, std::string_view password,
+                                                  std::string_view groups);
+
+// "HASH" or "HASH:group,group". `existing` is the user's entry, or empty. An empty password keeps
+// its hash. A new one is hashed with Argon2id, or for SCRAM if the existing one is, since SCRAM
+// logins would fail otherwise. Requires: a password or an entry; `groups` are checked.
+[[nodiscard]] std::string user_entry(std::string_view existing, std::string_view password,
+                                     std::string_view groups);
+
+}  // namespace quorate::broker
