@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
-# WebSocket on 127.0.0.1:8083. Prints commands to try once the broker is ready. The first build
-# takes about 12 CPU minutes.
+# WebSocket on 127.0.0.1:8083. Prints a login link for the web console and commands to try once the
+# broker is ready. The first build takes about 18 CPU minutes.
 #
 #   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
 #   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
@@ -10,10 +10,11 @@
 #
 # A second run skips completed steps. Environment variables override the ports and directories:
 #   QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_DATA_DIR
-#   QUICKSTART_LINK_PORT QUICKSTART_ADMIN_PORT QUICKSTART_BUILD_DIR
+#   QUICKSTART_LINK_PORT QUICKSTART_ADMIN_PORT QUICKSTART_CONSOLE_PORT QUICKSTART_BUILD_DIR
 # Exit code: that of the broker, or 1 if the installation or the build fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. deploy/trial-console.sh
 
 mqtt_port=${QUICKSTART_MQTT_PORT:-1883}
 ws_port=${QUICKSTART_WS_PORT:-8083}
@@ -21,7 +22,7 @@ metrics_port=${QUICKSTART_METRICS_PORT:-9641}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-data}
 build_dir=${QUICKSTART_BUILD_DIR:-build}
 ready_seconds=60
-build_cpu_minutes=12
+build_cpu_minutes=18
 detach=false
 nodes=1
 
@@ -84,9 +85,14 @@ log=$data_dir/quorate.log
 : >"$log"
 tcp="{url: \"tcp://127.0.0.1:$mqtt_port\"}"
 ws="{url: \"ws://127.0.0.1:$ws_port/mqtt\"}"
+# For the console's token: the default admin port may belong to another broker.
+socket_dir=$(mktemp -d /tmp/quorate.XXXXXX)
+trap 'rm -rf "$socket_dir"' EXIT
 command=("$build_dir/bin/quorate"
     --set "node.data_dir=$data_dir"
     --set "listeners=[$tcp, $ws]"
+    --set "admin.socket=$socket_dir/admin.sock"
+    --set "console.listen=127.0.0.1:$(trial_console_port 9642 0)"
     --set "metrics.listen=127.0.0.1:$metrics_port")
 # A session of its own: Ctrl-C reaches this script alone, which passes on one signal for each it
 # gets, so that the first means "drain" and the second "at once" also with a detached broker.
@@ -114,8 +120,10 @@ until grep -q 'quorate ready' "$log"; do
     sleep 0.1
 done
 
+token=$(trial_console_token "$build_dir/bin/quoratectl" "unix:$socket_dir/admin.sock") || true
 say "
 quorate is ready (pid $pid)
+  console    $(trial_console_link "$log" "$token")
   MQTT       127.0.0.1:$mqtt_port
   WebSocket  ws://127.0.0.1:$ws_port/mqtt
   metrics    http://127.0.0.1:$metrics_port/metrics (also /healthz and /readyz)

@@ -14,6 +14,7 @@ import urllib.parse
 
 # Compiled in, so the loader does not know of them.
 HEADERS = ("boost/beast.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "valijson/validator.hpp")
+EMBEDDED = ("/usr/share/javascript/chart.js/chart.min.js",)
 # Versions of the packages that install-deps.sh has unpacked instead of installing them.
 UNPACKED = pathlib.Path(__file__).resolve().parent.parent.glob("build-tools/*.version")
 
@@ -28,6 +29,7 @@ def components(program):
     files = ["*" + os.path.realpath(path).removeprefix("/usr") for path in libraries]
     files += ["/usr/include/" + header for header in HEADERS
               if os.path.exists("/usr/include/" + header)]
+    files += filter(os.path.exists, EMBEDDED)
     owners = {line.split(": ")[0] for line in output("dpkg-query", "-S", *files).splitlines()
               if not line.startswith("diversion ")}
     system = platform.freedesktop_os_release()["ID"]

@@ -5,13 +5,14 @@
 #   deploy/trial-cluster.sh [N] --detach   run them in the background; print one PID per line
 #
 # Node k has MQTT on port 1882+k, WebSocket on 8082+k, metrics on 9640+k, links on 7399+k, the admin
-# API on 7409+k, and its data in DIR/nk. A second run reuses the data.
+# API on 7409+k, the web console on 9650+k, and its data in DIR/nk. A second run reuses the data.
 # Environment: QUICKSTART_MQTT_PORT QUICKSTART_WS_PORT QUICKSTART_METRICS_PORT QUICKSTART_LINK_PORT
-# QUICKSTART_ADMIN_PORT (ports of the first node), QUICKSTART_DATA_DIR (./quorate-cluster),
-# QUICKSTART_BINARY (build/bin/quorate).
+# QUICKSTART_ADMIN_PORT QUICKSTART_CONSOLE_PORT (ports of the first node), QUICKSTART_DATA_DIR
+# (./quorate-cluster), QUICKSTART_BINARY (build/bin/quorate).
 # Exit code: 0 after a signal; otherwise that of the first node that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. deploy/trial-console.sh
 
 nodes=3
 detach=false
@@ -68,6 +69,7 @@ for ((k = 0; k < nodes; ++k)); do
         --set "listeners=[$tcp, $ws]" \
         --set "metrics.listen=127.0.0.1:$((metrics_port + k))" \
         --set "admin.listen=127.0.0.1:$((admin_port + k))" \
+        --set "console.listen=127.0.0.1:$(trial_console_port 9651 "$k")" \
         --set "cluster.listen=127.0.0.1:$((link_port + k))" \
         --set "cluster.seeds=[$seeds]" --set "cluster.bootstrap_expect=$nodes" \
         </dev/null >>"$log" 2>&1 &
@@ -120,6 +122,12 @@ quorate is ready: a cluster of $nodes nodes (pids ${pids[*]})"
             " WebSocket ws://127.0.0.1:$((ws_port + k))/mqtt" \
             " metrics http://127.0.0.1:$((metrics_port + k))/metrics" \
             " admin 127.0.0.1:$((admin_port + k))  log ${logs[k]}"
+    done
+    token=$(trial_console_token "${binary}ctl" "127.0.0.1:$admin_port") || true
+    say "
+The web console shows the whole cluster on every node:"
+    for ((k = 0; k < nodes; ++k)); do
+        say "  n$((k + 1))  $(trial_console_link "${logs[k]}" "$token")"
     done
     say "
 Try it: subscribe on one node, publish on another, and kill a third:

@@ -12,6 +12,10 @@ node:
 admin:
   socket: /run/quorate/admin.sock
 
+# Web console at http://127.0.0.1:9642/. It needs a token: quoratectl token issue NAME --role admin
+#console:
+#  listen: 127.0.0.1:9642
+
 listeners:
   # Only this machine can connect. A listener on another address, such as 0.0.0.0, needs `auth`.
   - url: tcp://127.0.0.1:1883

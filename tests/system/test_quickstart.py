@@ -5,7 +5,10 @@ What it needs is built already (tests/run.sh does that first); tests/install/cle
 the way from a bare machine.
 """
 
+import http.client
+import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -40,6 +43,7 @@ class Quickstart(unittest.TestCase):
         self.environment = {**os.environ, "QUICKSTART_MQTT_PORT": str(self.mqtt),
                             "QUICKSTART_WS_PORT": str(web_socket),
                             "QUICKSTART_METRICS_PORT": str(metrics),
+                            "QUICKSTART_CONSOLE_PORT": str(free_port()),
                             "QUICKSTART_DATA_DIR": self.data, "QUICKSTART_BUILD_DIR": BUILD}
         self.pid = None
 
@@ -61,9 +65,40 @@ class Quickstart(unittest.TestCase):
             client.sendall(CONNECT_311)
             return client.recv(4)
 
+    def logins(self, printed):
+        """The role that each printed link logs in with, or None."""
+        roles = []
+        for host, token in re.findall(r"http://(127\.0\.0\.1:\d+)/#token=(\w+)", printed):
+            console = http.client.HTTPConnection(host, timeout=10)
+            console.request("POST", "/session", json.dumps({"token": token}),
+                            {"Origin": f"http://{host}", "Content-Type": "application/json"})
+            roles.append(json.load(console.getresponse()).get("role"))
+            console.close()
+        return roles
+
+    def test_the_printed_link_logs_in_until_the_next_start(self):
+        self.need_binary()
+        printed = []
+        for _ in range(2):
+            if self.pid:
+                os.kill(self.pid, signal.SIGTERM)
+                wait_until(lambda: not running(self.pid), "the end of the broker", DEADLINE)
+            done = self.run_script("--detach")
+            self.pid = int(done.stdout)
+            printed.append(done.stderr)
+        self.assertEqual(self.logins("".join(printed)), [None, "admin"])
+
+    def test_a_default_console_port_that_is_taken_does_not_fail_the_start(self):
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            ports = (taken.getsockname()[1], free_port())
+            chosen = subprocess.check_output(
+                ["bash", "-c", '. deploy/trial-console.sh; for p; do trial_console_port $p 0; done',
+                 "-", *map(str, ports)], cwd=ROOT, text=True)
+        self.assertEqual(chosen.split(), ["0", str(ports[1])])
+
     def test_three_nodes_serve_clients_and_stop_by_their_pids(self):
         self.need_binary()
-        for name in ("MQTT", "WS", "METRICS", "LINK", "ADMIN"):
+        for name in ("MQTT", "WS", "METRICS", "LINK", "ADMIN", "CONSOLE"):
             self.environment[f"QUICKSTART_{name}_PORT"] = str(free_range(3))
         done = self.run_script("--cluster", "3", "--detach")
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -74,6 +109,7 @@ class Quickstart(unittest.TestCase):
             self.mqtt = int(self.environment["QUICKSTART_MQTT_PORT"]) + node
             self.assertEqual(self.connect(), CONNACK_311)
         self.assertIn("mosquitto_sub", done.stderr)
+        wait_until(lambda: self.logins(done.stderr) == ["admin"] * 3, "each link logs in")
         for pid in pids:
             os.kill(pid, signal.SIGTERM)
         wait_until(lambda: not any(running(pid) for pid in pids), "the end of the nodes", DEADLINE)
@@ -125,8 +161,8 @@ class Quickstart(unittest.TestCase):
     def test_a_second_broker_on_the_same_data_is_refused_with_its_exit_code(self):
         self.need_binary()
         self.pid = int(self.run_script("--detach").stdout)
-        ports = (free_port() for _ in range(3))
-        for name, port in zip(("MQTT", "WS", "METRICS"), ports):
+        ports = (free_port() for _ in range(4))
+        for name, port in zip(("MQTT", "WS", "METRICS", "CONSOLE"), ports):
             self.environment[f"QUICKSTART_{name}_PORT"] = str(port)
         done = self.run_script("--detach")
         self.assertEqual(done.returncode, 3, done.stderr)

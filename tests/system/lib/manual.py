@@ -83,7 +83,7 @@ def make_clone(clone: str, stubs: str) -> None:
     are using the programs."""
     for folder in (f"{clone}/deploy", f"{clone}/build/bin", stubs):
         os.makedirs(folder)
-    for script in ("quickstart.sh", "trial-cluster.sh"):
+    for script in ("quickstart.sh", "trial-cluster.sh", "trial-console.sh"):
         shutil.copy(os.path.join(ROOT, "deploy", script), f"{clone}/deploy")
     binary = os.path.abspath(BINARY)
     os.symlink(binary, f"{clone}/build/bin/quorate")
