@@ -69,6 +69,11 @@ cluster:
 admin:
   secretName: ""
 
+console:
+  enabled: false
+  tlsSecret: ""
+  hosts: []
+
 scaleIn:
   job: auto
   force: false
@@ -108,6 +113,7 @@ networkPolicy:
   clients: []
   metrics: []
   admin: []
+  console: []
 
 podDisruptionBudget:
   enabled: true

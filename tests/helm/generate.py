@@ -30,7 +30,7 @@ TABLE = re.compile(r"(?<=<!-- values -->\n).*?(?=<!-- end of values -->)", re.DO
 # What the chart decides itself, or what has no meaning in a pod.
 OWNED = re.compile(r"node\.(name|data_dir)$|listeners|cluster\.(listen|advertise|seeds|tls\..*|"
                    r"bootstrap_expect|allow_plaintext)$|admin\.|metrics\.listen$|log\.file$|"
-                   r"metrics\.grpc_health$|"
+                   r"metrics\.grpc_health$|console\.(listen|hosts|tls\..*)$|"
                    r"auth\.(allow_anonymous|password_file|acl|ban_file|jwt\..*)$|storage\.sync$")
 # Templates read these themselves and know one spelling of each.
 READ_BY_CHART = {

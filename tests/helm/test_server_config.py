@@ -32,7 +32,7 @@ class ServerConfig(chart.ChartCase):
             certificates = Certificates(os.path.join(folder, "made"))
             cert, key = make_leaf(folder, "q-0", certificates.authority, "URI:quorate:///name/q-0")
             links = {"ca.crt": certificates.authority[0], "tls.crt": cert, "tls.key": key}
-            for part in ("tls", "links", "admin", "jwt"):
+            for part in ("tls", "links", "admin", "jwt", "console"):
                 os.makedirs(os.path.join(folder, part))
                 for name, target in links.items():
                     os.symlink(target, os.path.join(folder, part, name))

@@ -73,6 +73,9 @@
 {{- $taken := list 7400 7401 9641 9642 -}}
 {{- $enabled := include "quorate.enabledListeners" . | fromJson -}}
 {{- range $name, $listener := $enabled -}}
+{{- if and (eq (int $listener.port) 9643) (dig "enabled" false (default dict $.Values.console)) -}}
+{{- fail (printf "listeners.%s.port: 9643 is already used by the console" $name) -}}
+{{- end -}}
 {{- if has (int $listener.port) $taken -}}
 {{- fail (printf "listeners.%s.port: %d is already used by another listener, or by the link, admin or metrics port" $name (int $listener.port)) -}}
 {{- end -}}
@@ -164,6 +167,14 @@
     "metrics" (dict "listen" (ternary "*:9641" "0.0.0.0:9641" .Values.ipv6))
     "auth" (dict "allow_anonymous" .Values.auth.allowAnonymous "password_file" "/run/quorate/users") -}}
 {{- if .Values.grpcProbes -}}{{- $_ := set $config.metrics "grpc_health" (printf "%s:9642" $any) -}}{{- end -}}
+{{- if dig "enabled" false (default dict .Values.console) -}}
+{{- $console := dict "listen" "127.0.0.1:9643" -}}
+{{- if include "quorate.consoleSecret" . -}}
+{{- $console = dict "listen" (printf "%s:9643" $any) "tls" (omit (include "quorate.certificate" "console" | fromJson) "ca") -}}
+{{- end -}}
+{{- with .Values.console.hosts -}}{{- $_ := set $console "hosts" (append . "localhost" | uniq) -}}{{- end -}}
+{{- $_ := set $config "console" $console -}}
+{{- end -}}
 {{- if .Values.auth.acl -}}{{- $_ := set $config.auth "acl" "/etc/quorate/acl" -}}{{- end -}}
 {{- with include "quorate.jwt" . | fromJson -}}{{- $_ := set $config.auth "jwt" . -}}{{- end -}}
 {{- with include "quorate.connectors" . | fromJson -}}{{- $_ := set $config "connectors" . -}}{{- end -}}

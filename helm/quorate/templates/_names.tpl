@@ -84,3 +84,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- else if .Values.cluster.tls.certManager.issuer -}}{{ include "quorate.name" . }}-links
 {{- end -}}
 {{- end -}}
+
+{{/* Empty unless the console serves HTTPS. With --reuse-values, an earlier release lacks the values. */}}
+{{- define "quorate.consoleSecret" -}}
+{{- with .Values.console -}}{{- if .enabled -}}{{- default "" .tlsSecret -}}{{- end -}}{{- end -}}
+{{- end -}}

@@ -61,6 +61,9 @@ spec:
         - {name: links, containerPort: 7400}
         - {name: admin, containerPort: 7401}
         - {name: metrics, containerPort: 9641}
+        {{- if include "quorate.consoleSecret" . }}
+        - {name: console, containerPort: 9643}
+        {{- end }}
       # Has the process opened its disk? A large one takes its time. Waiting for others is no failure.
       startupProbe:
         {{ ternary "grpc: {port: 9642, service: liveness}" "tcpSocket: {port: metrics}" .Values.grpcProbes }}
@@ -106,6 +109,9 @@ spec:
           - configMap: {name: {{ $name | quote }}}
           {{- with include "quorate.pskSecret" . }}
           - secret: {name: {{ . | quote }}, items: [{key: psk, path: psk/keys}]}
+          {{- end }}
+          {{- with include "quorate.consoleSecret" . }}
+          - secret: {name: {{ . | quote }}, items: [{key: tls.crt, path: console/tls.crt}, {key: tls.key, path: console/tls.key}]}
           {{- end }}
           {{- $secrets := dict "admin" (include "quorate.adminSecret" .) "tls" (include "quorate.tlsSecret" .) "links" (include "quorate.linksSecret" .) }}
           {{- range $folder, $secret := $secrets }}

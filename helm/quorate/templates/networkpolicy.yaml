@@ -34,4 +34,8 @@ spec:
       ports: [{protocol: TCP, port: admin}]
     - from: {{- default $prometheus .Values.networkPolicy.metrics | toYaml | nindent 8 }}
       ports: [{protocol: TCP, port: metrics}]
+    {{- if and (include "quorate.consoleSecret" .) .Values.networkPolicy.console }}
+    - from: {{- toYaml .Values.networkPolicy.console | nindent 8 }}
+      ports: [{protocol: TCP, port: console}]
+    {{- end }}
 {{- end }}

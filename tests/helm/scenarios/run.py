@@ -22,6 +22,7 @@ import installs  # noqa: E402
 import restarts  # noqa: E402
 import scaling  # noqa: E402
 import state  # noqa: E402
+import web_console  # noqa: E402
 from chart import ROOT  # noqa: E402
 from testbed import Skipped, Testbed  # noqa: E402
 
@@ -32,7 +33,7 @@ SCENARIOS = {each.__name__.replace("_", "-"): each for each in (
     scaling.scale, scaling.rollback, scaling.atomic, scaling.dead_member, installs.prometheus,
     state.passwords, state.reinstall, state.restore, installs.tainted_control_plane,
     scaling.single_node, installs.dual_stack, installs.tls, installs.strict_acl,
-    installs.argo_sync, state.upgrade_from_previous)}
+    web_console.console, installs.argo_sync, state.upgrade_from_previous)}
 
 
 def lab_script(name):

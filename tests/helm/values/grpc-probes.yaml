@@ -1,1 +1,2 @@
 grpcProbes: true
+console: {enabled: true}
