@@ -191,7 +191,7 @@ PublishVerdict FrontEnd::publish_traced(Client& client, const InboundPublish& pu
     tracer_.begin_publish(traced);
     const uint64_t refusals = access_.refusals();
     const PublishVerdict verdict = this->publish(client, traced.publish);
-    if (loop_.status.traces.on() && verdict.kind != PublishVerdict::Kind::Busy &&
+    if (loop_.status.traces.tailing() && verdict.kind != PublishVerdict::Kind::Busy &&
         !mqtt::is_failure(verdict.reason) && access_.refusals() == refusals)
         loop_.status.traces.note_message(publish.message);
     tracer_.end_publish(client, traced, verdict);

@@ -1,5 +1,6 @@
 #include "broker/tracing/topic_tail.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include <quorate/v1/inspect.pb.h>
@@ -10,6 +11,18 @@ namespace quorate::broker {
 namespace {
 
 constexpr std::size_t kKeptOverheadBytes = 48;
+// Looking at a message costs 1. A value costs more, since it is sent on and decoded.
+constexpr std::size_t kTailValueCost = 20;
+constexpr std::size_t kTailBytesPerCost = 64;
+constexpr int64_t kTailCreditPerTake = 2'000;
+constexpr int64_t kTailCreditMax = 100'000;
+// In a set of topics, one bit stands for births and each other bit for a hash value.
+constexpr uint64_t kBirthsBit = uint64_t{1} << 63U;
+constexpr uint64_t kAllTopics = ~uint64_t{0};
+
+uint64_t topic_bit(std::string_view topic) {
+    return uint64_t{1} << (std::hash<std::string_view>{}(topic) % 63);
+}
 
 uint64_t wall_microseconds() {
     const auto now = std::chrono::system_clock::now().time_since_epoch();
@@ -20,11 +33,29 @@ uint64_t wall_microseconds() {
 }  // namespace
 
 // A tail also begins anew when its node has restarted, or was not asked for too long.
-TopicTail::TopicTail(std::string prefix) : prefix_(std::move(prefix)) {
+TopicTail::TopicTail(std::string prefix, bool exact, bool may_sample)
+    : prefix_(std::move(prefix)), exact_(exact), may_sample_(may_sample), credit_(kTailCreditMax) {
     add_gap();
 }
 
+uint64_t TopicTail::wanted() const {
+    if (credit_ <= 0) return kBirthsBit;
+    return exact_ ? kBirthsBit | topic_bit(prefix_) : kAllTopics;
+}
+
+bool TopicTail::may_want(uint64_t wanted, std::string_view topic) {
+    if (wanted == kAllTopics) return true;
+    if (topic.starts_with(sparkplug::kNamespace) && topic.find("BIRTH/") != std::string_view::npos)
+        return wanted != 0;
+    return (wanted & ~kBirthsBit) != 0 && (wanted & topic_bit(topic)) != 0;
+}
+
+void TopicTail::spend(std::size_t cost) {
+    if (may_sample_ && credit_ > 0) credit_ -= static_cast<int64_t>(cost);
+}
+
 bool TopicTail::covers(std::string_view topic) const {
+    if (exact_) return topic == prefix_;
     if (!topic.starts_with(prefix_)) return false;
     return prefix_.empty() || prefix_.ends_with('/') || topic.size() == prefix_.size() ||
            topic[prefix_.size()] == '/';
@@ -38,15 +69,19 @@ void TopicTail::add_gap() {
 void TopicTail::add(const mqtt::MessageView& message) {
     const auto parsed = sparkplug::parse_topic(message.topic);
     const bool birth = parsed && parsed->birth();
+    if (credit_ <= 0 && !birth) return;
     if (!covers(message.topic)) {
+        if (!exact_) spend(1);
         // A birth elsewhere may give new aliases to a topic that is watched.
         if (!birth || !prefix_.starts_with(sparkplug::kNamespace)) return;
         const std::size_t group_end = sparkplug::kNamespace.size() + parsed->group.size() + 1;
         if (!prefix_.starts_with(message.topic.substr(0, group_end))) return;
     }
     const bool whole = parsed && message.payload.size() <= kPayloadBytesMax;
+    const std::size_t preview_bytes = exact_ ? kExactPreviewBytes : kPreviewBytes;
     const std::string_view payload =
-        whole ? message.payload : message.payload.substr(0, kPreviewBytes);
+        whole ? message.payload : message.payload.substr(0, preview_bytes);
+    spend(1 + payload.size() / kTailBytesPerCost);
     std::size_t at = kept_.size();
     if (const auto found = previews_.find(message.topic); found != previews_.end()) {
         at = found->second;
@@ -56,7 +91,8 @@ void TopicTail::add(const mqtt::MessageView& message) {
         return;
     } else {
         bytes_ +=
-            kKeptOverheadBytes + message.topic.size() + (whole ? payload.size() : kPreviewBytes);
+            kKeptOverheadBytes + message.topic.size() + (whole ? payload.size() : preview_bytes);
+        spend(kTailValueCost);
         kept_.push_back({.topic = std::string(message.topic)});
         if (!parsed) previews_.emplace(message.topic, at);
     }
@@ -81,6 +117,8 @@ void TopicTail::take(v1::TopicTailPart& out) {
         added.set_messages(kept.messages);
     }
     out.set_dropped(std::exchange(dropped_, 0));
+    out.set_sampled(credit_ <= 0);
+    credit_ = std::min(credit_ + kTailCreditPerTake, kTailCreditMax);
     kept_.clear();
     previews_.clear();
     bytes_ = 0;

@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -29,9 +30,15 @@ class TopicTail {
   public:
     static constexpr std::size_t kBytesMax = 1U << 20U;
     static constexpr std::size_t kPayloadBytesMax = 2U << 20U;
+    static constexpr std::size_t kExactPreviewBytes = 64U << 10U;
 
-    // `prefix` is that of a TopicTreeRequest.
-    explicit TopicTail(std::string prefix);
+    // The arguments are those of a TopicWatchRequest.
+    explicit TopicTail(std::string prefix, bool exact = false, bool may_sample = false);
+
+    // The topics that add() would look at, as a set that can be joined with `|`; never empty.
+    [[nodiscard]] uint64_t wanted() const;
+    // True for all topics in such a set, and for few others.
+    [[nodiscard]] static bool may_want(uint64_t wanted, std::string_view topic);
 
     void add(const mqtt::MessageView& message);
     void take(v1::TopicTailPart& out);
@@ -48,8 +55,12 @@ class TopicTail {
 
     [[nodiscard]] bool covers(std::string_view topic) const;
     void add_gap();
+    void spend(std::size_t cost);
 
     std::string prefix_;
+    bool exact_;
+    bool may_sample_;
+    int64_t credit_;  // a token bucket that take() fills; without credit only births are kept
     std::vector<Kept> kept_;
     std::map<std::string, std::size_t, std::less<>> previews_;  // indexes of kept_, by topic
     std::size_t bytes_ = 0;

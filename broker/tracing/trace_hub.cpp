@@ -69,7 +69,11 @@ void TraceHub::end_idle() {
     const bool any =
         std::ranges::any_of(traces_, [now](const auto& trace) { return now <= trace->until; });
     std::erase_if(tails_, [now](const auto& tail) { return tail->until < now; });
-    on_.store(any || !tails_.empty(), std::memory_order_relaxed);
+    on_.store(any, std::memory_order_relaxed);
+    uint64_t wanted = 0;
+    for (const auto& tail : tails_)
+        wanted |= tail->messages.wanted();
+    wanted_.store(wanted, std::memory_order_relaxed);
 }
 
 void TraceHub::note(const TraceEvent& event) {
@@ -133,9 +137,11 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
 }
 
 void TraceHub::note_message(const mqtt::MessageView& message) {
+    if (!TopicTail::may_want(wanted_.load(std::memory_order_relaxed), message.topic)) return;
     const std::lock_guard lock(mutex_);
     for (const auto& tail : tails_)
         tail->messages.add(message);
+    end_idle();
 }
 
 Status TraceHub::take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out) {
@@ -147,8 +153,9 @@ Status TraceHub::take(const v1::TopicTailQuestion& question, v1::TopicTailPart& 
         if (question.end()) return {};
         if (tails_.size() >= kTracesMax)
             return Error{ErrorCode::LimitExceeded, "too many concurrent watches of topics"};
-        found = tails_.insert(
-            found, std::make_unique<Tail>(Tail{question.id(), TopicTail(question.prefix()), {}}));
+        TopicTail tail(question.prefix(), question.exact(), question.may_sample());
+        found =
+            tails_.insert(found, std::make_unique<Tail>(Tail{question.id(), std::move(tail), {}}));
     }
     (*found)->until = Clock::now() + kIdleMax;
     (*found)->messages.take(out);

@@ -69,6 +69,7 @@ class TraceHub {
     [[nodiscard]] Status take(const v1::TraceQuestion& question, v1::TracePart& out);
 
     // The same for tails of accepted messages with their payloads, see TopicTail.
+    [[nodiscard]] bool tailing() const { return wanted_.load(std::memory_order_relaxed) != 0; }
     void note_message(const mqtt::MessageView& message);
     [[nodiscard]] Status take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out);
 
@@ -80,6 +81,8 @@ class TraceHub {
     void end_idle();
 
     std::atomic<bool> on_{false};
+    // TopicTail::wanted() of all tails, so that most other messages need no lock.
+    std::atomic<uint64_t> wanted_{0};
     std::mutex mutex_;
     std::vector<std::unique_ptr<Trace>> traces_;  // guarded by mutex_
     std::vector<std::unique_ptr<Tail>> tails_;    // guarded by mutex_

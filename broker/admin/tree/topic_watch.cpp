@@ -24,11 +24,13 @@ constexpr std::chrono::milliseconds kCertificatePatience{1000};
 // Ends the tails everywhere, however its reader ends.
 class TopicWatch {
   public:
-    TopicWatch(const AdminTarget& target, const std::string& prefix)
+    TopicWatch(const AdminTarget& target, const v1::TopicWatchRequest& request)
         : target_(target), nodes_(target.nodes) {
         std::random_device random;
         question_.mutable_topic_tail()->set_id(uint64_t{random()} << 32U | random());
-        question_.mutable_topic_tail()->set_prefix(prefix);
+        question_.mutable_topic_tail()->set_prefix(request.prefix());
+        question_.mutable_topic_tail()->set_exact(request.exact());
+        question_.mutable_topic_tail()->set_may_sample(request.may_sample());
     }
     ~TopicWatch() {
         question_.mutable_topic_tail()->set_end(true);
@@ -58,6 +60,7 @@ class TopicWatch {
             for (v1::TopicMessage& message : *part.mutable_messages())
                 waiting_.push_back(std::move(message));
             reply.set_dropped(reply.dropped() + part.dropped());
+            if (part.sampled()) reply.set_sampled(true);
         }
         std::stable_sort(waiting_.begin() + before, waiting_.end(),
                          [](const auto& a, const auto& b) { return a.at_us() < b.at_us(); });
@@ -116,7 +119,7 @@ class TopicWatch {
 
 Status watch_topics(const AdminTarget& target, const v1::TopicWatchRequest& request,
                     const std::function<bool(const v1::TopicWatchReply&)>& sink) {
-    TopicWatch watch(target, request.prefix());
+    TopicWatch watch(target, request);
     v1::TopicWatchReply reply;
     if (Status begun = watch.poll(reply); !begun.ok()) return begun;
     std::this_thread::sleep_for(kWatchBegins);

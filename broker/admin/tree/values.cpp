@@ -118,7 +118,8 @@ void fill_value(const v1::TopicMessage& message, const Births* births, v1::Topic
     out.set_messages(message.messages());
     out.set_at_birth(topic && topic->birth());
     if (births == nullptr) return;
-    out.set_preview(message.payload().substr(0, kPreviewBytes));
+    // Only a Sparkplug payload has not been cut yet.
+    out.set_preview(topic ? message.payload().substr(0, kPreviewBytes) : message.payload());
     if (topic) fill_metrics(message, *births, out);
     if (!out.sparkplug()) fill_text(message, out);
 }
