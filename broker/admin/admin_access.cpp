@@ -12,6 +12,7 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
+#include "broker/admin/console_channel.h"
 #include "proto/base/environment.h"
 #include "proto/base/text_file.h"
 
@@ -209,6 +210,24 @@ std::optional<AdminTokens::Holder> AdminAccess::holder_of(std::string_view token
     return found != nullptr ? std::optional(*found) : std::nullopt;
 }
 
+std::string AdminAccess::random_key() {
+    std::array<unsigned char, 32> random{};
+    if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
+        QUORATE_FATAL("the random number generator failed");
+    return in_hex(random);
+}
+
+std::optional<std::string> AdminAccess::browser_of(const grpc::ServerContext& context) const {
+    const auto& metadata = context.client_metadata();
+    const auto given = metadata.find(kConsoleMetadata);
+    if (given == metadata.end()) return std::nullopt;
+    const std::string_view text(given->second.data(), given->second.size());
+    const std::size_t size = console_key_.size();
+    if (text.size() < size || CRYPTO_memcmp(text.data(), console_key_.data(), size) != 0)
+        return std::nullopt;
+    return std::string(text.substr(size));
+}
+
 grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole needed,
                                 std::string& who) const {
     const auto& metadata = context.client_metadata();
@@ -231,6 +250,7 @@ grpc::Status AdminAccess::admit(const grpc::ServerContext& context, AdminRole ne
                 fmt::format("token {} has the role {}, but this request requires the role {}",
                             holder->name, to_string(holder->role), to_string(needed))};
     }
+    if (metadata.count(kConsoleMetadata) != 0) return unknown("the console requires a token");
     if (context.peer().starts_with("unix:")) {
         who = "socket";
         return grpc::Status::OK;

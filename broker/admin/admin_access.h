@@ -101,10 +101,17 @@ class AdminAccess {
     // Ok, and for the log who it is; UNAUTHENTICATED, or PERMISSION_DENIED below the role.
     [[nodiscard]] grpc::Status admit(const grpc::ServerContext& context, AdminRole needed,
                                      std::string& who) const;
+    // Nothing: the token is unknown, expired or revoked.
+    [[nodiscard]] std::optional<AdminTokens::Holder> holder_of(std::string_view token) const;
+    // See ConsoleChannel::key.
+    [[nodiscard]] const std::string& console_key() const { return console_key_; }
+    // The address of the browser; nothing: the call did not come through the console.
+    [[nodiscard]] std::optional<std::string> browser_of(const grpc::ServerContext& context) const;
 
   private:
-    [[nodiscard]] std::optional<AdminTokens::Holder> holder_of(std::string_view token) const;
+    [[nodiscard]] static std::string random_key();
 
+    const std::string console_key_ = random_key();
     const IssuedTokens issued_;
     mutable std::mutex mutex_;
     std::optional<AdminTokens> tokens_;  // guarded by mutex_

@@ -13,7 +13,7 @@ grpc::Status AdminGate::may_look(const grpc::ServerContext& context, AdminRole n
     std::string who;
     grpc::Status status = access_.admit(context, needed, who);
     if (!status.ok() && audit_) {
-        audit_({who, context.peer(), "look", "", status.error_message(), "", "", false});
+        audit_({who, peer_of(context), "look", "", status.error_message(), "", "", false});
     }
     return status;
 }
@@ -35,15 +35,23 @@ grpc::Status AdminGate::perform(const grpc::ServerContext& context, AdminRole ne
     const bool admitted = status.ok();
     if (admitted) status = act();
     const std::string answer = status.ok() ? "done" : status.error_message();
-    log_.info({"admin_request", "admin request handled"}, {{"who", who},
-                                                           {"peer", context.peer()},
-                                                           {"act", what},
-                                                           {"on", on.substr(0, kLoggedBytesMax)},
-                                                           {"answer", answer}});
-    if (audit_) {
-        audit_({who, context.peer(), what, on, answer, change.before, change.after, admitted});
-    }
+    note({who, peer_of(context), what, on, answer, change.before, change.after, admitted});
     return status;
+}
+
+void AdminGate::note(const AdminAct& act) const {
+    log_.info({"admin_request", "admin request handled"},
+              {{"who", act.who},
+               {"peer", act.peer},
+               {"act", act.act},
+               {"on", act.on.substr(0, kLoggedBytesMax)},
+               {"answer", act.answer}});
+    if (audit_) audit_(act);
+}
+
+std::string AdminGate::peer_of(const grpc::ServerContext& context) const {
+    const std::optional<std::string> browser = access_.browser_of(context);
+    return browser ? kConsolePeerPrefix + *browser : context.peer();
 }
 
 }  // namespace quorate::broker

@@ -35,8 +35,15 @@ class AdminGate {
                                        const std::string& what, const std::string& on,
                                        const std::function<grpc::Status()>& act,
                                        const AdminChange& change = {}) const;
+    // Writes it to the log and the audit log.
+    void note(const AdminAct& act) const;
+    [[nodiscard]] bool from_console(const grpc::ServerContext& context) const {
+        return access_.browser_of(context).has_value();
+    }
 
   private:
+    [[nodiscard]] std::string peer_of(const grpc::ServerContext& context) const;
+
     const AdminAccess& access_;
     const std::function<void(const AdminAct&)> audit_;
     const Log log_;

@@ -1,7 +1,6 @@
 // Long, because it has a function for each method of the service.
 #include "broker/admin/admin_server.h"
 
-#include <atomic>
 #include <chrono>
 #include <future>
 #include <utility>
@@ -112,12 +111,15 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions&
 
 class AdminServer::Impl final : public v1::Admin::Service {
   public:
-    Impl(AdminTarget target, std::optional<AdminTokens> tokens, const Log& log)
+    Impl(AdminTarget target, std::optional<AdminTokens> tokens, int console_tails, const Log& log)
         : access(std::move(tokens), target.tokens),
           target_(std::move(target)),
           nodes_(target_.nodes),
+          tails_(console_tails),
           log_(log),
           gate_(access, target_.audit, log) {}
+
+    [[nodiscard]] const AdminGate& gate() const { return gate_; }
 
     void use_tokens(AdminTokens tokens) {
         for (const std::string& warning : tokens.warnings()) {
@@ -315,8 +317,8 @@ class AdminServer::Impl final : public v1::Admin::Service {
                            grpc::ServerWriter<v1::TraceTailReply>* writer) override {
         const auto tail = [&]() -> grpc::Status {
             // Others need threads, too.
-            if (tails_.fetch_add(1) >= kTailsMax) {
-                --tails_;
+            const TailLimit::Slot slot(tails_, gate_.from_console(*context));
+            if (!slot.granted()) {
                 return {grpc::StatusCode::RESOURCE_EXHAUSTED,
                         "too many traces are running through this node; use another node"};
             }
@@ -326,7 +328,6 @@ class AdminServer::Impl final : public v1::Admin::Service {
                 return allowed.ok() && !context->IsCancelled() && writer->Write(reply);
             };
             const grpc::Status ended = trace(nodes_, *request, sink);
-            --tails_;
             return allowed.ok() ? ended : allowed;
         };
         return gate_.perform(*context, AdminRole::Read, "trace tail",
@@ -486,7 +487,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     const AdminTarget target_;
     const NodeAsker nodes_;
-    std::atomic<int> tails_{0};
+    TailLimit tails_;
     const Log log_;
     const AdminGate gate_;
     const std::unique_ptr<grpc::Service> shard_service_ =
@@ -514,7 +515,8 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
         if (!read.ok()) return read.error();
         tokens = std::move(*read);
     }
-    auto impl = std::make_unique<Impl>(std::move(target), std::move(tokens), log);
+    auto impl =
+        std::make_unique<Impl>(std::move(target), std::move(tokens), options.console.tails, log);
     auto made = credentials(options, impl->tls_files);
     if (!made.ok()) return made.error();
     grpc::ServerBuilder builder;
@@ -532,7 +534,7 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
     builder.SetSyncServerOption(grpc::ServerBuilder::MIN_POLLERS, 1);
     builder.SetSyncServerOption(grpc::ServerBuilder::MAX_POLLERS, 1);
     grpc::ResourceQuota quota("admin");
-    quota.SetMaxThreads(kThreads);
+    quota.SetMaxThreads(kThreads + options.console.threads);
     builder.SetResourceQuota(quota);
     builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 5000);
     impl->server = builder.BuildAndStart();
@@ -550,6 +552,21 @@ Status AdminServer::read_tokens(const std::string& file) {
     if (!read.ok()) return read.error();
     impl_->use_tokens(std::move(*read));
     return {};
+}
+
+ConsoleChannel AdminServer::console_channel() {
+    constexpr int kReplyBytesMax = 64 << 20;
+    grpc::ChannelArguments arguments;
+    arguments.SetMaxReceiveMessageSize(kReplyBytesMax);
+    return {impl_->server->InProcessChannel(arguments), impl_->access.console_key()};
+}
+
+std::optional<AdminTokens::Holder> AdminServer::holder_of(std::string_view token) const {
+    return impl_->access.holder_of(token);
+}
+
+void AdminServer::note(const AdminAct& act) const {
+    impl_->gate().note(act);
 }
 
 uint16_t AdminServer::port() const {

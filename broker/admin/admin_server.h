@@ -6,7 +6,7 @@
 // Thread: open and stop: the broker's; requests run on gRPC's threads, kThreads at most, which they
 // may block for some seconds. Owner: the broker; stopped before the cluster is.
 // Errors: open() says what the operator has to change: InvalidArgument, Unavailable (in use).
-// Bounded: kThreads requests at a time, kRequestBytesMax each.
+// Bounded: kThreads requests at a time plus the console's share, kRequestBytesMax each.
 // Spec: design §6 (Join, drain, leave); interfaces (admin).
 #pragma once
 
@@ -23,6 +23,7 @@
 
 #include "broker/admin/admin_access.h"
 #include "broker/admin/connector_target.h"
+#include "broker/admin/console_channel.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/health_service.h"
 #include "broker/admin/test_message.h"
@@ -45,6 +46,7 @@ struct AdminOptions {
     std::string socket;  // path of a Unix socket; empty: none
     std::optional<AdminTls> tls;
     std::string tokens_file;  // empty: none
+    ConsoleShare console{};
 };
 
 // A user of the cluster as he is to be; no `text`: he is to go.
@@ -148,6 +150,12 @@ class AdminServer {
     // The file may have changed: its tokens count from now on, or those of before when it cannot be
     // used. Requires: it was opened with one.
     [[nodiscard]] Status read_tokens(const std::string& file);
+    // For the web console, which releases it before stop().
+    [[nodiscard]] ConsoleChannel console_channel();
+    // Nothing: the token is unknown, expired or revoked. Thread: any, like note().
+    [[nodiscard]] std::optional<AdminTokens::Holder> holder_of(std::string_view token) const;
+    // Logs and audits what is not a call, such as a login to the console.
+    void note(const AdminAct& act) const;
     // Those under way are answered, within a second.
     void stop();
 

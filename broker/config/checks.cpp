@@ -245,6 +245,19 @@ void check_pair(const std::string& cert, const std::string& key, const std::stri
                         section + (cert.empty() ? ".key" : ".cert")});
 }
 
+void check_console(const ConsoleConfig& console, std::vector<ConfigProblem>& problems) {
+    if (console.listen.empty()) return;
+    check_pair(console.tls.cert, console.tls.key, "console.tls", problems);
+    if (!can_serve(console.listen)) {
+        problems.push_back({"console.listen", "expected an IP address and a port"});
+    } else if (!console.listen.local() && console.tls.cert.empty() && console.tls.key.empty()) {
+        problems.push_back({"console.tls",
+                            "console.listen can be reached from other machines, and tokens must "
+                            "not be sent unencrypted; set cert and key, or listen on 127.0.0.1",
+                            "console.listen"});
+    }
+}
+
 void check_hook(const HookConfig& hook, std::vector<ConfigProblem>& problems) {
     constexpr std::array<std::string_view, 4> kOwn = {
         "unix:", "127.0.0.1:", "[::1]:", "localhost:"};
@@ -321,6 +334,7 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
         problems.push_back({"metrics.grpc_health", "expected an IP address and a port"});
     }
     check_admin(config.admin, problems);
+    check_console(config.console, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);
     if (config.cluster.clustered()) check_cluster(config, problems);
     warn_of_zeros(config.mqtt, problems);

@@ -62,6 +62,11 @@ constexpr uint64_t kTib = 1024 * 1024 * kMib;
         #member, [](Config& c) -> OptionRef { return &c.member; }, 0, max, Change::change, text, \
             ListOf::TopicFilters                                                                 \
     }
+#define HOSTS(member, max, change, text)                                                         \
+    OptionRow {                                                                                  \
+        #member, [](Config& c) -> OptionRef { return &c.member; }, 0, max, Change::change, text, \
+            ListOf::Hosts                                                                        \
+    }
 
 constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(node.name, 0, 0, Restart,
@@ -150,6 +155,24 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(admin.tokens_file, 0, 0, Restart,
            "File of admin tokens, with lines from `quorate --hash-token`. If set, requests without "
            "a token or certificate are refused, even on loopback. Reloaded on SIGHUP."),
+
+    OPTION(console.listen, 0, 0, Restart,
+           "IP address and port of the web console, or `*:PORT` for all addresses. Empty: "
+           "disabled. A non-loopback address requires `console.tls`. Logging in always needs an "
+           "admin token."),
+    HOSTS(console.hosts, 64, Restart,
+          "Host names and IP addresses, without a port, under which browsers may reach the "
+          "console. Empty: `localhost`, `127.0.0.1`, `::1`, the address of `console.listen` and "
+          "the names in `console.tls.cert`."),
+    OPTION(console.tls.cert, 0, 0, Restart,
+           "Certificate file (PEM) of the console. The file is read again on SIGHUP."),
+    OPTION(console.tls.key, 0, 0, Restart, "Private key file (PEM) for `console.tls.cert`."),
+    OPTION(console.idle_timeout, kSecond, 30 * 24 * kHour, Restart,
+           "Time without a request after which a console session ends."),
+    OPTION(console.history, kMinute, 24 * kHour, Restart,
+           "How far back the charts of the console reach. The samples are kept in memory."),
+    OPTION(console.max_streams, 1, 16, Restart,
+           "Maximum live traces and topic watches through this node's console at a time."),
 
     OPTION(metrics.listen, 0, 0, Restart,
            "IP address and port that serves /metrics, /healthz and /readyz, or `*:PORT` for all "

@@ -253,6 +253,7 @@ std::string type_text(const OptionRow& row, const OptionRef& ref) {
             [](SyncPolicy*) { return std::string("`always` or `interval:` duration"); },
             [](ChoiceRef choice) { return fmt::format("`{}`", fmt::join(choice.names, "`, `")); },
             [&](std::vector<std::string>*) {
+                if (row.items == ListOf::Hosts) return std::string("list of hosts");
                 return std::string(row.items == ListOf::TopicFilters ? "list of topic filters"
                                                                      : "list of host:port");
             },

@@ -231,6 +231,7 @@ std::vector<PathOption> path_options(Config& config) {
     }
     add_tls_paths("cluster.tls", config.cluster.tls, out);
     add_tls_paths("admin.tls", config.admin.tls, out);
+    add_tls_paths("console.tls", config.console.tls, out);
     out.push_back({"admin.socket", &config.admin.socket, PathKind::Output});
     out.push_back({"admin.tokens_file", &config.admin.tokens_file});
     out.push_back({"mqtt.queue_rules", &config.mqtt.queue_rules});

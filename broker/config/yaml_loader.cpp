@@ -170,6 +170,7 @@ class Reader {
             assign_listeners(row, node, **list);
         } else if (auto* const* texts = std::get_if<std::vector<std::string>*>(&ref)) {
             if (row.items == ListOf::TopicFilters) return assign_filters(row, node, **texts);
+            if (row.items == ListOf::Hosts) return assign_hosts(row, node, **texts);
             assign_list(row, node, **texts);
         } else if (auto* const* methods = std::get_if<std::vector<AuthMethodOption>*>(&ref)) {
             read_methods(node, row.path, **methods);
@@ -225,6 +226,28 @@ class Reader {
                 out.push_back(item.Scalar());
             } else {
                 wrong_value(item, row.path, "host:port");
+            }
+        }
+        value = std::move(out);
+    }
+
+    void assign_hosts(const OptionRow& row, const YAML::Node& node,
+                      std::vector<std::string>& value) {
+        const auto items = list_items(node, row.max);
+        if (!items) {
+            wrong_value(
+                node, row.path,
+                fmt::format("a list of at most {} hosts, such as [mqtt.example.com]", row.max));
+            return;
+        }
+        std::vector<std::string> out;
+        for (const YAML::Node& item : *items) {
+            const std::string host = item.IsScalar() ? item.Scalar() : "";
+            const Result<HostPort> at = parse_host_port(host + ":1");
+            if (HostPort{host, 0}.numeric() || (at.ok() && at->host != kDualStackHost)) {
+                out.push_back(host);
+            } else {
+                wrong_value(item, row.path, "a host name or IP address without scheme and port");
             }
         }
         value = std::move(out);

@@ -3,7 +3,7 @@ quorate_library(quorate_server
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
             sys_publisher.cpp watchdog.cpp
-    DEPS quorate_inspect
+    DEPS quorate_inspect quorate_console
     PRIVATE_DEPS quorate_import quorate_publish quorate_udp quorate_mqttsn quorate_quic
                  fmt::fmt quorate_wire OpenSSL::SSL)
 

@@ -96,6 +96,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     if (auto failure = failure_of(1, http_first ? Status() : open_http())) return failure;
     open_inspector();
     if (auto failure = failure_of(1, open_admin())) return failure;
+    if (auto failure = failure_of(1, open_console())) return failure;
     loops_.start();
     reconfigurer_->follow_rights();  // from now on the cluster waits for it
     // A node that rejoins has stored its file before, and another one may have a newer file.
@@ -187,6 +188,7 @@ void Broker::drain(const std::function<bool()>& interrupted) {
 CarryOver Broker::carry_over() {
     if (reconfigurer_) reconfigurer_->follow_orders();  // or the stop would wait for their callers
     const uint16_t metrics_port = http_ != nullptr ? http_->port() : uint16_t{0};
+    const uint16_t console_port = console_address().port;
     const bool opened = health_.serving() != nullptr;
     stop();
     carried_.config = node_.config;
@@ -194,6 +196,7 @@ CarryOver Broker::carry_over() {
     if (opened) {
         carried_.state = CarriedState{credentials_->credentials(), acl_->file(), messages_, {},
                                       listeners_.carry_over(),     metrics_port};
+        carried_.state->console = {console_port, true, listeners_.console_tls()};
         for (std::size_t i = 0; i < LabelInfo<SecurityFile>::values.size(); ++i)
             carried_.state->stale_files.push_back(
                 node_.metrics.value(Metric::SecurityFileStale, i));
@@ -382,7 +385,8 @@ void Broker::open_inspector() {
 
 Status Broker::open_admin() {
     const AdminConfig& admin = node_.config.admin;
-    if (admin.listen.empty() && admin.socket.empty()) return {};
+    const bool for_console = !node_.config.console.listen.empty();
+    if (admin.listen.empty() && admin.socket.empty() && !for_console) return {};
     AdminOptions options;
     if (!admin.listen.empty()) options.listen = to_bind(admin.listen).text();
     options.socket = admin.socket;
@@ -391,24 +395,59 @@ Status Broker::open_admin() {
         options.tls = AdminTls{admin.tls.cert, admin.tls.key, admin.tls.ca,
                                admin.tls.verify_client == VerifyClient::Require};
     }
+    if (for_console)
+        options.console = console::ConsoleServer::admin_share(node_.config.console.max_streams);
+    Status opened = start_admin(options);
+    // Several nodes of one machine that say nothing of it have the same one.
+    const bool by_default = admin.listen.text() == AdminConfig().listen.text();
+    if (opened.ok() || !by_default || opened.error().code != ErrorCode::Unavailable) return opened;
+    node_.log.warn(
+        {"admin_api_disabled",
+         "admin API is disabled because its default address is in use; set admin.listen"},
+        {{"why", opened.error().message}});
+    options.listen.clear();
+    options.socket.clear();
+    return for_console ? start_admin(options) : Status();
+}
+
+Status Broker::start_admin(const AdminOptions& options) {
     AdminTarget target = admin_target(node_, *cluster_, *credentials_, *acl_, audit_);
     target.publish =
         std::bind_front(publish::publish_as_admin, std::ref(*loops_.front_ends().front()));
     target.connectors = make_connector_target(*cluster_, *connectors_);
     target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
-    if (opened.ok()) {
-        admin_ = std::move(opened).value();
-        return {};
-    }
-    // Several nodes of one machine that say nothing of it have the same one.
-    const bool by_default = admin.listen.text() == AdminConfig().listen.text();
-    if (!by_default || opened.error().code != ErrorCode::Unavailable) return opened.error();
-    node_.log.warn(
-        {"admin_api_disabled",
-         "admin API is disabled because its default address is in use; set admin.listen"},
-        {{"why", opened.error().message}});
+    if (!opened.ok()) return opened.error();
+    admin_ = std::move(opened).value();
     return {};
+}
+
+Status Broker::open_console() {
+    const ConsoleConfig& from = node_.config.console;
+    if (from.listen.empty()) return {};
+    console::ConsoleOptions options;
+    options.host = to_bind(from.listen).host;
+    options.port = carried_.state ? carried_.state->console.port : from.listen.port;
+    options.hosts = from.hosts;
+    options.tls = listeners_.console_tls().get();
+    options.idle_timeout = from.idle_timeout;
+    options.streams_max = from.max_streams;
+    // Reachable when clients have taken all descriptors, but never at the cost of the probes.
+    options.reserved_descriptors = node_.config.limits.fd_reserve / 4 * 3;
+    auto opened =
+        console::ConsoleServer::open(options, *admin_, node_.metrics.make_shard(), node_.clock);
+    if (!opened.ok())
+        return Error{opened.error().code, "console.listen: " + opened.error().message};
+    console_ = std::move(opened).value();
+    node_.log.info({"console_opened", "serving the web console"},
+                   {{"url", fmt::format("{}://{}/", options.tls != nullptr ? "https" : "http",
+                                        console_address().text())}});
+    return {};
+}
+
+HostPort Broker::console_address() const {
+    if (console_ == nullptr) return {};
+    return {node_.config.console.listen.host, console_->port()};
 }
 
 std::vector<std::string> Broker::listeners() const {
@@ -428,6 +467,7 @@ void Broker::stop() {
     health_.set_serving(nullptr);
     if (http_ != nullptr) http_->stop();
     health_server_.reset();
+    console_.reset();
     if (admin_ != nullptr) admin_->stop();
     if (inspector_ != nullptr) inspector_->stop();
     if (credentials_) credentials_->stop();

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/console/console_server.h"
 #include "broker/inspect/inspector.h"
 #include "broker/metrics/http_server.h"
 #include "broker/server/drainer.h"
@@ -42,6 +43,8 @@ class Broker {
     [[nodiscard]] std::optional<Failure> open(const std::function<bool()>& interrupted);
     // URLs with their real ports, for the ready line.
     [[nodiscard]] std::vector<std::string> listeners() const;
+    // With its real port; empty: there is no console.
+    [[nodiscard]] HostPort console_address() const;
 
     // About once a second from the main thread, and at each SIGUSR1, which the process sends
     // itself: overload, watchdog, suppressed log lines, what the cluster says of this node and its
@@ -69,6 +72,8 @@ class Broker {
     [[nodiscard]] std::string metrics_page();
     void open_inspector();
     [[nodiscard]] Status open_admin();
+    [[nodiscard]] Status start_admin(const AdminOptions& options);
+    [[nodiscard]] Status open_console();
     void log_starting() const;
     [[nodiscard]] int64_t uptime_ms() const;
     // Thread: one of the cluster.
@@ -101,6 +106,7 @@ class Broker {
     std::unique_ptr<HealthServer> health_server_;  // null: it has no port of its own
     std::unique_ptr<Inspector> inspector_;
     std::unique_ptr<AdminServer> admin_;
+    std::unique_ptr<console::ConsoleServer> console_;
     bool stopped_ = false;
 };
 

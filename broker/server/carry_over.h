@@ -31,6 +31,7 @@ struct CarriedState {
     std::vector<uint64_t> stale_files;  // by SecurityFile
     std::vector<CarriedListener> listeners;
     uint16_t metrics_port = 0;
+    CarriedListener console{};
 };
 
 struct CarryOver {

@@ -7,6 +7,9 @@ namespace {
 
 // Longer than a ticket lives, shorter than RFC 9325 §4.3 asks for.
 constexpr std::chrono::hours kTicketKeyLife{24};
+constexpr LogMessage kCertificateReloadFailed{
+    "certificate_reload_failed",
+    "TLS certificate reload failed; keeping the previous certificates"};
 
 TlsOptions listener_tls(const ListenerConfig& listener) {
     TlsOptions options = tls_options(listener.tls);
@@ -28,6 +31,14 @@ Status ListenerSet::load_certificates(const CarriedState* carried) {
         } else {
             tls_.emplace_back();
         }
+    }
+    const ConsoleConfig& console = node_.config.console;
+    if (carried != nullptr) {
+        console_tls_ = carried->console.tls;
+    } else if (!console.listen.empty() && !console.tls.cert.empty()) {
+        auto context = TlsContext::create(tls_options(console.tls));
+        if (!context.ok()) return context.error();
+        console_tls_ = std::make_shared<TlsContextSlot>(std::move(context).value());
     }
     return {};
 }
@@ -60,7 +71,7 @@ std::vector<CarriedListener> ListenerSet::carry_over() const {
 }
 
 bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
-    bool good = true;
+    bool good = reload_console_certificate(outcome);
     for (std::size_t i = 0; i < tls_.size(); ++i) {
         if (tls_[i] == nullptr) continue;
         ListenerConfig& listener = config.listeners[i];
@@ -68,8 +79,7 @@ bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
             good = false;
             outcome.problems.push_back(status.error().message);
             listener.tls = node_.config.listeners[i].tls;
-            node_.log.error({"certificate_reload_failed",
-                             "TLS certificate reload failed; keeping the previous certificates"},
+            node_.log.error(kCertificateReloadFailed,
                             {{"listener", listener.url.text()}, {"error", status.error().message}});
         }
     }
@@ -77,10 +87,21 @@ bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
     return good;
 }
 
+bool ListenerSet::reload_console_certificate(ReloadOutcome& outcome) {
+    if (console_tls_ == nullptr) return true;
+    const Status status = console_tls_->reload(tls_options(node_.config.console.tls));
+    if (status.ok()) return true;
+    outcome.problems.push_back(status.error().message);
+    node_.log.error(kCertificateReloadFailed,
+                    {{"listener", "console"}, {"error", status.error().message}});
+    return false;
+}
+
 void ListenerSet::rotate_ticket_keys() {
     const auto now = node_.clock.now();
     if (now - tickets_rotated_ < kTicketKeyLife) return;
     tickets_rotated_ = now;
+    if (console_tls_ != nullptr) console_tls_->get()->rotate_ticket_keys();
     for (const auto& slot : tls_) {
         if (slot != nullptr) slot->get()->rotate_ticket_keys();
     }
@@ -98,6 +119,7 @@ std::vector<CertificateFacts> ListenerSet::certificates() const {
     std::vector<CertificateFacts> out;
     add_certificate("cluster", node_.deployment.link_certificate, out);
     add_certificate("admin", admin_certificate_, out);
+    if (console_tls_ != nullptr) add_certificates("console", *console_tls_->get(), out);
     for (std::size_t i = 0; i < tls_.size(); ++i) {
         if (tls_[i] != nullptr) add_certificates(groups_[i]->text(), *tls_[i]->get(), out);
     }

@@ -29,13 +29,20 @@ class ListenerSet {
     }
     // By listener, as new clients find it; null: no TLS.
     [[nodiscard]] std::vector<std::shared_ptr<const TlsContext>> tls_contexts() const;
+    // Null: the console is off or has no TLS.
+    [[nodiscard]] const std::shared_ptr<TlsContextSlot>& console_tls() const {
+        return console_tls_;
+    }
     // Those that the node shows now, also on its links and to administrators.
     [[nodiscard]] std::vector<CertificateFacts> certificates() const;
 
   private:
+    [[nodiscard]] bool reload_console_certificate(ReloadOutcome& outcome);
+
     NodeContext& node_;
     const std::string admin_certificate_ = node_.config.admin.tls.cert;  // gRPC reloads it itself
     std::vector<std::shared_ptr<TlsContextSlot>> tls_;
+    std::shared_ptr<TlsContextSlot> console_tls_;
     std::vector<std::unique_ptr<ListenerGroup>> groups_;
     std::chrono::nanoseconds tickets_rotated_ = node_.started;
 };

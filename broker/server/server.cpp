@@ -127,6 +127,8 @@ std::optional<int> run_incarnation(Broker& broker, Logger& logger, const sigset_
         std::string listeners;
         for (const std::string& url : broker.listeners())
             listeners += " " + url;
+        if (const HostPort at = broker.console_address(); !at.empty())
+            listeners += " console=" + at.text();
         logger.flush();
         fmt::print("quorate ready{}\n", listeners);
         std::fflush(stdout);

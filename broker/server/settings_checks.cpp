@@ -201,6 +201,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
         check_tls(config.listeners[i].tls, fmt::format("listeners[{}].tls", i), problems);
     check_link_certificate(config.cluster, problems);
     check_tls(config.admin.tls, "admin.tls", problems);
+    check_tls(config.console.tls, "console.tls", problems);
     static_cast<void>(read_auth_files(config, {}, problems));
     if (const std::string& tokens = config.admin.tokens_file; !tokens.empty()) {
         const auto read = AdminTokens::read(tokens);

@@ -56,6 +56,7 @@ std::vector<ListenPort> ports_of(const Config& config) {
         ports.push_back({"cluster.listen", config.cluster.listens_at()});
     ports.push_back({"metrics.listen", config.metrics.listen});
     ports.push_back({"metrics.grpc_health", config.metrics.grpc_health});
+    ports.push_back({"console.listen", config.console.listen});
     // A node runs without the admin API if its default address is in use.
     if (config.admin.listen != AdminConfig().listen)
         ports.push_back({"admin.listen", config.admin.listen});

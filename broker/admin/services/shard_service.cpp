@@ -133,7 +133,7 @@ struct List {
 
 class ShardService final : public v1::Shards::Service {
   public:
-    ShardService(const AdminTarget& target, const AdminGate& gate, std::atomic<int>& tails)
+    ShardService(const AdminTarget& target, const AdminGate& gate, TailLimit& tails)
         : target_(target), gate_(gate), tails_(tails) {}
 
     grpc::Status SessionList(grpc::ServerContext* context, const v1::ListRequest* request,
@@ -270,8 +270,8 @@ class ShardService final : public v1::Shards::Service {
                             grpc::ServerWriter<v1::TopicWatchReply>* writer) override {
         const auto watch = [&]() -> grpc::Status {
             if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
-            if (tails_.fetch_add(1) >= kTailsMax) {
-                --tails_;
+            const TailLimit::Slot slot(tails_, gate_.from_console(*context));
+            if (!slot.granted()) {
                 return {
                     grpc::StatusCode::RESOURCE_EXHAUSTED,
                     "too many traces and watches are running through this node; use another node"};
@@ -284,7 +284,6 @@ class ShardService final : public v1::Shards::Service {
                     status = cancelled();
                 return status.ok();
             });
-            --tails_;
             return ended.ok() ? status : status_of(ended.error());
         };
         return gate_.perform(*context, AdminRole::Admin, "topic tree --watch", request->prefix(),
@@ -460,13 +459,13 @@ class ShardService final : public v1::Shards::Service {
 
     const AdminTarget& target_;
     const AdminGate& gate_;
-    std::atomic<int>& tails_;
+    TailLimit& tails_;
 };
 
 }  // namespace
 
 std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target, const AdminGate& gate,
-                                                  std::atomic<int>& tails) {
+                                                  TailLimit& tails) {
     return std::make_unique<ShardService>(target, gate, tails);
 }
 

@@ -6,11 +6,11 @@
 // are missing.
 #pragma once
 
-#include <atomic>
 #include <memory>
 
 #include "broker/admin/admin_gate.h"
 #include "broker/admin/admin_server.h"
+#include "broker/admin/services/tail_limit.h"
 
 namespace grpc {
 class Service;
@@ -18,12 +18,9 @@ class Service;
 
 namespace quorate::broker {
 
-// Traces and watches of topics that this node passes on at a time; each holds a thread.
-inline constexpr int kTailsMax = 4;
-
-// All three outlive it. `tails` counts against kTailsMax.
+// All three outlive it.
 [[nodiscard]] std::unique_ptr<grpc::Service> make_shard_service(const AdminTarget& target,
                                                                 const AdminGate& gate,
-                                                                std::atomic<int>& tails);
+                                                                TailLimit& tails);
 
 }  // namespace quorate::broker

@@ -133,11 +133,12 @@ std::vector<SettingView> settings_of(const std::map<uint32_t, std::string>& node
 }
 
 bool is_per_node(std::string_view option) {
-    constexpr std::array<std::string_view, 12> kPerNode{
+    constexpr std::array<std::string_view, 14> kPerNode{
         "node.name",         "node.data_dir",       "node.server_reference",
         "cluster.advertise", "cluster.seeds",       "cluster.bootstrap_expect",
         "cluster.listen",    "admin.listen",        "admin.socket",
-        "metrics.listen",    "metrics.grpc_health", "listeners"};
+        "metrics.listen",    "metrics.grpc_health", "listeners",
+        "console.listen",    "console.hosts"};
     return std::ranges::count(kPerNode, option) > 0 || option.ends_with(".tls.cert") ||
            option.ends_with(".tls.key") || option == "log.file" || option == "audit.file";
 }

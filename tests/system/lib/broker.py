@@ -111,6 +111,12 @@ class Broker:
                 return False
         return any("quorate ready" in line for line in self.lines[mark:])
 
+    @property
+    def console_port(self):
+        """The real port of `console.listen`, from the ready line of the latest start."""
+        ready = next(line for line in reversed(self.lines) if "quorate ready" in line)
+        return int(ready.split(" console=")[1].split()[0].rsplit(":", 1)[1])
+
     def command(self):
         if BACKEND == "mosquitto":
             return [MOSQUITTO, "-c", self.mosquitto_configuration()]

@@ -1,0 +1,172 @@
+#include "broker/console/methods.h"
+
+#include <algorithm>
+#include <array>
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/util/json_util.h>
+#include <google/protobuf/util/type_resolver.h>
+#include <google/protobuf/util/type_resolver_util.h>
+
+#include <fmt/format.h>
+
+#include "broker/console/json_text.h"
+
+namespace quorate::broker::console {
+namespace {
+
+namespace pb = google::protobuf;
+
+// A method that is not named here is not served, so a new one is never exposed by accident.
+constexpr auto kServedMethods = std::to_array<std::string_view>({
+    "Admin/ClusterStatus",
+    "Admin/NodeList",
+    "Admin/GroupList",
+    "Admin/NodeDrain",
+    "Admin/NodeUndrain",
+    "Admin/NodeDecommission",
+    "Admin/NodeForget",
+    "Admin/UserList",
+    "Admin/UserPut",
+    "Admin/UserRemove",
+    "Admin/AclList",
+    "Admin/AclGet",
+    "Admin/AclPut",
+    "Admin/AclRemove",
+    "Admin/AclTest",
+    "Admin/ClientList",
+    "Admin/ClientShow",
+    "Admin/ClientDisconnect",
+    "Admin/TopicExplain",
+    "Admin/TraceTail",
+    "Admin/NodeFiguresList",
+
+    "Nodes/ClusterHealth",
+    "Nodes/ClusterTopology",
+    "Nodes/NodeShow",
+    "Nodes/ListenerList",
+    "Nodes/CertificateList",
+    "Nodes/ReplicaList",
+    "Nodes/LeaderTransfer",
+    "Nodes/ClientBan",
+    "Nodes/ClientUnban",
+    "Nodes/BanList",
+
+    "Shards/SessionList",
+    "Shards/SessionShow",
+    "Shards/SessionDelete",
+    "Shards/SharedQueueList",
+    "Shards/QueueShow",
+    "Shards/QueuePeek",
+    "Shards/QueuePurge",
+    "Shards/SubscriptionList",
+    "Shards/RetainedList",
+    "Shards/RetainedGet",
+    "Shards/RetainedDelete",
+    "Shards/TopicTree",
+    "Shards/TopicWatch",
+
+    "Upkeep/RestartCheck",
+    "Upkeep/LogTail",
+    "Upkeep/AuditTail",
+    "Upkeep/OptionList",
+    "Upkeep/OptionExplain",
+    "Upkeep/MetricList",
+    "Upkeep/TokenList",
+    "Upkeep/RoleShow",
+
+    "Connectors/ConnectorList",
+    "Connectors/ConnectorShow",
+    "Connectors/ConnectorPut",
+    "Connectors/ConnectorTest",
+    "Connectors/ConnectorPause",
+    "Connectors/ConnectorResume",
+    "Connectors/ConnectorRemove",
+
+    "Overview/ClusterOverview",
+    "Overview/ClusterHistory",
+
+    "Clients/ClientSearch",
+    "Clients/ClientHistory",
+    "Clients/DeliveryExplain",
+
+    "Messages/TopicPublish",
+    "Messages/TopicSearch",
+});
+
+constexpr std::chrono::seconds kCallDeadline{30};
+constexpr std::chrono::seconds kConnectorDeadline{75};  // a change may take a minute
+constexpr std::size_t kShownNameMax = 31;               // shorter than any token
+constexpr const char* kTypeUrlPrefix = "type.googleapis.com";
+
+pb::util::TypeResolver* type_resolver() {
+    static pb::util::TypeResolver* const resolver = pb::util::NewTypeResolverForDescriptorPool(
+        kTypeUrlPrefix, pb::DescriptorPool::generated_pool());
+    return resolver;
+}
+
+std::string type_url(const std::string& type) {
+    return fmt::format("{}/{}", kTypeUrlPrefix, type);
+}
+
+bool encode_json(const std::string& type, const std::string& json, std::string& out) {
+    out.clear();
+    return pb::util::JsonToBinaryString(type_resolver(), type_url(type), json, &out).ok();
+}
+
+// Protobuf's own messages quote the input, so the wrong field is found by trying each alone.
+std::string wrong_field(const std::string& type, const std::vector<JsonMember>& members) {
+    const pb::Descriptor* message =
+        pb::DescriptorPool::generated_pool()->FindMessageTypeByName(type);
+    for (const JsonMember& member : members) {
+        if (std::string unused; encode_json(type, member.alone, unused)) continue;
+        const pb::FieldDescriptor* field = message->FindFieldByName(member.name);
+        if (field == nullptr) field = message->FindFieldByCamelcaseName(member.name);
+        if (field != nullptr) {
+            const pb::Descriptor* nested = field->message_type();
+            return fmt::format("invalid value of the field {}: expected {}{}", field->name(),
+                               field->is_repeated() ? "a list of " : "",
+                               nested != nullptr ? nested->full_name() : field->type_name());
+        }
+        if (member.name.size() > kShownNameMax) return type + " has no field of so long a name";
+        return fmt::format("{} has no field \"{}\"", type, member.name);
+    }
+    return "the fields do not form a valid " + type;
+}
+
+}  // namespace
+
+std::optional<Method> find_method(std::string_view name) {
+    if (std::ranges::find(kServedMethods, name) == kServedMethods.end()) return std::nullopt;
+    std::string full_name = fmt::format("quorate.v1.{}", name);
+    std::ranges::replace(full_name, '/', '.');
+    const pb::MethodDescriptor* found =
+        pb::DescriptorPool::generated_pool()->FindMethodByName(full_name);
+    if (found == nullptr) return std::nullopt;
+    Method method{fmt::format("/quorate.v1.{}", name), found->input_type()->full_name(),
+                  found->output_type()->full_name()};
+    if (found->server_streaming()) method.kind = Method::Kind::List;
+    if (name == "Admin/TraceTail" || name == "Shards/TopicWatch") method.kind = Method::Kind::Live;
+    method.deadline = name.starts_with("Connectors/") ? kConnectorDeadline : kCallDeadline;
+    return method;
+}
+
+Result<std::string> request_from_json(const Method& method, const std::string& json) {
+    const auto members = read_json_object(json);
+    if (!members.ok()) return members.error();
+    std::string bytes;
+    if (encode_json(method.request_type, json, bytes)) return bytes;
+    return Error{ErrorCode::InvalidArgument, wrong_field(method.request_type, *members)};
+}
+
+Result<std::string> reply_to_json(const Method& method, const std::string& bytes) {
+    pb::util::JsonPrintOptions options;
+    options.always_print_primitive_fields = true;
+    options.preserve_proto_field_names = true;
+    std::string json;
+    const std::string url = type_url(method.reply_type);
+    if (pb::util::BinaryToJsonString(type_resolver(), url, bytes, &json, options).ok()) return json;
+    return Error{ErrorCode::Corrupt, "cannot convert a " + method.reply_type + " to JSON"};
+}
+
+}  // namespace quorate::broker::console

@@ -1,0 +1,37 @@
+// The admin methods that the console serves, and their messages as protobuf's JSON.
+//
+// Thread: any.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proto/base/result.h"
+
+namespace quorate::broker::console {
+
+struct Method {
+    enum class Kind : uint8_t {
+        Unary,
+        List,  // a stream that ends by itself
+        Live,  // a stream that runs until it is cancelled
+    };
+
+    std::string path;  // of gRPC, such as /quorate.v1.Admin/ClientShow
+    std::string request_type;
+    std::string reply_type;
+    Kind kind = Kind::Unary;
+    std::chrono::seconds deadline{0};  // not for Live
+};
+
+// `name` is SERVICE/METHOD. Nothing: there is none, or the console does not serve it.
+[[nodiscard]] std::optional<Method> find_method(std::string_view name);
+// Errors name the field, never its value.
+[[nodiscard]] Result<std::string> request_from_json(const Method& method, const std::string& json);
+// One line, without its line break.
+[[nodiscard]] Result<std::string> reply_to_json(const Method& method, const std::string& bytes);
+
+}  // namespace quorate::broker::console
