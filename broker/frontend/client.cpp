@@ -139,7 +139,8 @@ void Client::detach(DetachHow how, std::optional<uint32_t> new_expiry_seconds,
 }
 
 PublishVerdict Client::publish(const InboundPublish& publish) {
-    if (front_end_.tracer().time_next() || front_end_.tracer().traced()) [[unlikely]]
+    MessageTracer& tracer = front_end_.tracer();
+    if (tracer.time_next() || tracer.traced() || tracer.watched(publish.message.topic)) [[unlikely]]
         return front_end_.publish_traced(*this, publish);
     return front_end_.publish(*this, publish);
 }

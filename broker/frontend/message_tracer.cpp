@@ -135,7 +135,12 @@ void MessageTracer::end_spans(Client& client) {
         end_span(client, client.extras().spans.front().ticket, mqtt::ReasonCode::UnspecifiedError);
 }
 
+bool MessageTracer::wanted(std::string_view topic) const {
+    return loop_.status.traces.may_want(topic);
+}
+
 void MessageTracer::end_turn() {
+    tailing_ = loop_.status.traces.tailing();
     const TraceOptions& traces = loop_.options.traces;
     loop_.channels.traced = loop_.status.traces.on() || loop_.log.debug_enabled() ||
                             traces.exporter != nullptr || traces.begin_one_in != 0;

@@ -27,6 +27,8 @@ class MessageTracer {
     // trace of their own (W3C) are told to the log or to a receiver of traces, or are given one.
     // Looked up once a turn.
     [[nodiscard]] bool traced() const { return loop_.channels.traced; }
+    // A watch of the topic tree may want this message.
+    [[nodiscard]] bool watched(std::string_view topic) const { return tailing_ && wanted(topic); }
     // Asked once for each PUBLISH: whether it is the one in kTimedOneIn whose delivery is timed.
     [[nodiscard]] bool time_next() { return --until_timed_ == 0; }
     void trace(const Client& client, TraceEvent event);
@@ -42,6 +44,7 @@ class MessageTracer {
   private:
     static constexpr uint32_t kTimedOneIn = 127;  // a prime: not always the same of a batch
 
+    [[nodiscard]] bool wanted(std::string_view topic) const;
     // Gives the message a trace if it is its turn; its properties are in `place` then.
     [[nodiscard]] bool begin_trace(mqtt::MessageView& message, std::string& place);
     // Whether the receiver of traces is to be told of a message with these properties.
@@ -50,6 +53,7 @@ class MessageTracer {
     LoopContext& loop_;
     Random trace_ids_;
     uint32_t until_timed_ = kTimedOneIn;
+    bool tailing_ = false;  // looked up once a turn
 };
 
 }  // namespace quorate::broker

@@ -136,8 +136,12 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
     return {};
 }
 
+bool TraceHub::may_want(std::string_view topic) const {
+    return TopicTail::may_want(wanted_.load(std::memory_order_relaxed), topic);
+}
+
 void TraceHub::note_message(const mqtt::MessageView& message) {
-    if (!TopicTail::may_want(wanted_.load(std::memory_order_relaxed), message.topic)) return;
+    if (!may_want(message.topic)) return;
     const std::lock_guard lock(mutex_);
     for (const auto& tail : tails_)
         tail->messages.add(message);

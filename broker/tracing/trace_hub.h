@@ -70,6 +70,7 @@ class TraceHub {
 
     // The same for tails of accepted messages with their payloads, see TopicTail.
     [[nodiscard]] bool tailing() const { return wanted_.load(std::memory_order_relaxed) != 0; }
+    [[nodiscard]] bool may_want(std::string_view topic) const;
     void note_message(const mqtt::MessageView& message);
     [[nodiscard]] Status take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out);
 
