@@ -14,11 +14,17 @@ function leave(problem) {
   showLogin(problem, enter);
 }
 
+async function logOutAndLeave() {
+  session.abort();
+  await logOut();
+  leave("");
+}
+
 /** @param {import("./lib/api.js").User} user */
 function enter(user) {
   session.abort();
   session = new AbortController();
-  new Shell(user, () => logOut().then(() => leave("")), session.signal);
+  new Shell(user, logOutAndLeave, session.signal);
 }
 
 // A login link has its token in the fragment, which browsers send to no server.
@@ -36,6 +42,7 @@ async function start() {
 
 sessionEvents.addEventListener("expired", () => leave(
   "Your session has ended: it was idle, its token expired or was revoked, or the node restarted."));
+sessionEvents.addEventListener("replaced", start);
 addEventListener("hashchange", () => location.hash.startsWith(TOKEN_LINK) && start());
 applyTheme();
 start();

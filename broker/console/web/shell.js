@@ -34,7 +34,7 @@ const PAGES = new Map([
 
 export class Shell {
   #links = h("nav", { "aria-label": "Sections" });
-  #state = h("a", { class: "state", href: href("overview") });
+  #state = h("a", { class: "state", href: href("overview") }, badge("neutral", "Connecting…"));
   #banner = h("div", { class: "stack banner" });
   #main = h("main");
   #leave = new AbortController();
@@ -75,6 +75,7 @@ export class Shell {
         AbortSignal.any([this.signal, AbortSignal.timeout(OVERVIEW_TIMEOUT_MS)]));
       [this.#answeredAt, this.#failure] = [Date.now(), ""];
     } catch (error) {
+      if (this.signal.aborted) return;
       const node = this.#overview ? ` (${nodeName(this.#overview.answered_by)})` : "";
       const since = this.#answeredAt ? ` The figures are from ${time(this.#answeredAt)}.` : "";
       this.#failure = error instanceof ApiError && error.code !== "OFFLINE"
@@ -120,6 +121,7 @@ export class Shell {
       this.#main.replaceChildren(page.root);
       render(page);
     } catch (error) {
+      if (page.signal.aborted) return;
       // A browser does not fetch a module again that has failed once.
       this.#main.replaceChildren(notice("critical",
         `This page could not be loaded (${messageOf(error)}). Reload to try again.`));

@@ -14,6 +14,7 @@ import { notice, toast } from "./widgets.js";
  * @property {HTMLElement[]} [fields]
  * @property {() => string} command
  * @property {() => Promise<import("./dom.js").Content>} [preview] a dry run, which has to succeed
+ * @property {boolean} [previewOnRequest] by a button instead of while typing, as each is audited
  * @property {() => Promise<string | Node>} run returns the message of success
  * @property {() => void} [done]
  */
@@ -32,11 +33,13 @@ class ActionDialog {
     this.confirm = h("button", { class: action.danger ? "danger" : "primary" }, action.confirm);
     const cancel = h("button", { type: "button", autofocus: !action.fields?.length,
       onclick: () => { this.dialog.close(); } }, "Cancel");
+    const dryRun = action.previewOnRequest && h("button", { type: "button",
+      onclick: () => this.form.reportValidity() && this.#preview() }, "Dry run");
     this.form = h("form", { class: "stack", oninput: () => this.#edited(PREVIEW_DELAY_MS),
       onsubmit: (event) => this.#submit(event) },
     h("h2", { id: "action-title" }, action.title), action.fields, this.#result,
     h("div", { class: "field" }, h("span", {}, "Equivalent command"), this.#command),
-    h("div", { class: "row end" }, cancel, this.confirm));
+    h("div", { class: "row end" }, cancel, dryRun, this.confirm));
     this.dialog = h("dialog", { "aria-labelledby": "action-title" }, this.form);
     this.dialog.onclose = () => {
       clearTimeout(this.#timer);
@@ -49,21 +52,34 @@ class ActionDialog {
 
   /** @param {number} delayMs */
   #edited(delayMs) {
-    const edition = ++this.#edition;
-    const { command, preview } = this.action;
+    ++this.#edition;
+    const { command, preview, previewOnRequest } = this.action;
     update(this.#command, commandLine(command()));
     if (!preview) return;
     this.confirm.disabled = true;
     clearTimeout(this.#timer);
-    if (!this.form.checkValidity()) return update(this.#result);
-    this.#timer = setTimeout(async () => {
-      const [valid, shown] = await preview().then(
-        (content) => /** @type {const} */ ([true, content]),
-        (error) => /** @type {const} */ ([false, notice("critical", messageOf(error))]));
-      if (edition !== this.#edition) return;
-      update(this.#result, shown);
-      this.confirm.disabled = !valid;
-    }, delayMs);
+    if (previewOnRequest) {
+      update(this.#result, h("p", { class: "muted" }, "Start a dry run to see the effect first."));
+    } else if (this.form.checkValidity()) {
+      this.#timer = setTimeout(() => this.#preview(), delayMs);
+    } else {
+      update(this.#result);
+    }
+  }
+
+  async #preview() {
+    const edition = ++this.#edition;
+    const { preview, previewOnRequest } = this.action;
+    if (!preview) return;
+    if (previewOnRequest || !this.#result.hasChildNodes()) {
+      update(this.#result, h("p", { class: "muted" }, "Checking…"));
+    }
+    const [valid, shown] = await preview().then(
+      (content) => /** @type {const} */ ([true, content]),
+      (error) => /** @type {const} */ ([false, notice("critical", messageOf(error))]));
+    if (edition !== this.#edition) return;
+    update(this.#result, shown);
+    this.confirm.disabled = !valid;
   }
 
   /** @param {SubmitEvent} event */

@@ -17,8 +17,11 @@ export class ApiError extends Error {
   }
 }
 
-/** Fires `expired` when the server refuses the session. */
+/** Fires `expired` when the server refuses the session, `replaced` when another tab changes it. */
 export const sessionEvents = new EventTarget();
+addEventListener("storage", ({ key }) => {
+  if (key === CSRF_KEY) sessionEvents.dispatchEvent(new Event("replaced"));
+});
 
 /** @type {User | null} */
 let user = null;
@@ -128,12 +131,14 @@ export async function logIn(token) {
 
 /** The user of an earlier login, if it is still valid. @returns {Promise<User | null>} */
 export async function resume() {
+  user = null;
   if (!localStorage.getItem(CSRF_KEY)) return null;
   try {
     const { who, role } = await call("Upkeep/RoleShow", {});
     user = { who, role };
   } catch (error) {
-    if (!(error instanceof ApiError) || error.code === "OFFLINE") throw error;
+    const refused = ["UNAUTHENTICATED", "PERMISSION_DENIED"];
+    if (!(error instanceof ApiError && refused.includes(error.code))) throw error;
   }
   return user;
 }

@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 /** @typedef {Record<string, string | number | boolean | undefined>} Flags */
 
 /** @param {string} word */
-function quote(word) {
+export function quote(word) {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word;
   if (!/[\p{C}\p{Zl}\p{Zp}]/u.test(word)) return `'${word.replaceAll("'", "'\\''")}'`;
   // Bytes, so that a terminal shows them instead of obeying them.

@@ -28,7 +28,10 @@ function nodes(content) {
 export function h(tag, props = {}, ...content) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(props)) {
-    if (typeof value === "function") Reflect.set(element, name, value);
+    // The result is dropped: a handler that returns false would cancel its event.
+    if (typeof value === "function") Reflect.set(element, name, (/** @type {Event} */ event) => {
+      value(event);
+    });
     else if (value === true) element.setAttribute(name, "");
     else if (value !== false && value !== undefined) element.setAttribute(name, String(value));
   }
@@ -63,7 +66,8 @@ export function block(text) {
 /** @param {Element} from @param {Element} to */
 function copyProps(from, to) {
   for (const { name } of [...to.attributes]) {
-    if (!from.hasAttribute(name)) to.removeAttribute(name);
+    // The user, not the page, opens a <details>.
+    if (!from.hasAttribute(name) && name !== "open") to.removeAttribute(name);
   }
   for (const { name, value } of from.attributes) {
     if (to.getAttribute(name) !== value) to.setAttribute(name, value);
