@@ -34,7 +34,7 @@ class ActionDialog {
     const cancel = h("button", { type: "button", autofocus: !action.fields?.length,
       onclick: () => { this.dialog.close(); } }, "Cancel");
     const dryRun = action.previewOnRequest && h("button", { type: "button",
-      onclick: () => this.form.reportValidity() && this.#preview() }, "Dry run");
+      onclick: () => { if (this.form.reportValidity()) this.#preview(); } }, "Dry run");
     this.form = h("form", { class: "stack", oninput: () => this.#edited(PREVIEW_DELAY_MS),
       onsubmit: (event) => this.#submit(event) },
     h("h2", { id: "action-title" }, action.title), action.fields, this.#result,

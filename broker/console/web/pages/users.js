@@ -1,4 +1,193 @@
+// The users that the cluster stores.
+
+import { actionButton } from "../lib/action.js";
+import { call, collect, hasRole } from "../lib/api.js";
+import { nodeName } from "../lib/cluster.js";
+import { quoratectl, quote } from "../lib/command.js";
+import { h, literal, update } from "../lib/dom.js";
+import { plural } from "../lib/format.js";
+import { badge, card, field, missingNotice, notice, region, table } from "../lib/widgets.js";
+import { Pager, accessTabs, nameInput, reloadTwice, splitGroups } from "./access.js";
+
+/** @typedef {import("../lib/action.js").Action} Action */
+
+const EVERY_MS = 15_000;
+const PAGE_SIZE = 50;
+const CLIENTS_COUNTED = 100;
+const GROUPS_HINT = "Optional, separated by commas. ACL rules can match them.";
+
+/** It prompts for the password. @param {string} name @param {string} groups */
+function putCommand(name, groups) {
+  const hash = `quorate --hash-password${name.startsWith("-") ? "=" : " "}${quote(name || "NAME")}`;
+  const line = groups ? `printf '%s:%s\\n' "$(${hash})" ${quote(groups)}` : hash;
+  return `${line} | quoratectl user put`;
+}
+
+/** @param {boolean} required */
+function passwordField(required) {
+  const input = h("input", { type: "password", autocomplete: "new-password", required });
+  const show = h("input", { type: "checkbox",
+    onchange: () => { input.type = show.checked ? "text" : "password"; } });
+  return { input, toggle: h("label", { class: "row" }, show, "Show password") };
+}
+
+/** @param {(name: string) => boolean} exists @returns {Action} */
+function addUser(exists) {
+  const name = nameInput({ required: true, oninput: () => name.setCustomValidity(
+    exists(name.value) ? "This user exists. Use Edit to change it." : "") });
+  const password = passwordField(true);
+  const groups = nameInput();
+  const groupList = () => splitGroups(groups.value).join(",");
+  return {
+    title: "Add a user",
+    confirm: "Add user",
+    fields: [field("User name", name),
+      field("Password", password.input, "Only its hash is stored. The command prompts for it."),
+      password.toggle, field("Groups", groups, GROUPS_HINT)],
+    command: () => putCommand(name.value, groupList()),
+    run: async () => {
+      await call("Admin/UserPut",
+        { name: name.value, password: password.input.value, groups: groupList() });
+      return `Added the user ${name.value}.`;
+    },
+  };
+}
+
+/** @param {v1.User} user @returns {Action} */
+function editUser({ name, groups: before }) {
+  const password = passwordField(false);
+  const groups = nameInput({ value: splitGroups(before).join(", ") });
+  const groupList = () => splitGroups(groups.value).join(",");
+  return {
+    title: ["Edit the user ", literal(name)],
+    confirm: "Save",
+    fields: [field("Groups", groups, GROUPS_HINT),
+      field("New password", password.input,
+        "Leave it empty to keep the password. A new one disconnects the user's clients."),
+      password.toggle],
+    command: () => (password.input.value ? putCommand(name, groupList())
+      : quoratectl("user set-groups", [name, groupList()])),
+    run: async () => {
+      await call("Admin/UserPut", { name, password: password.input.value, groups: groupList() });
+      return `Saved the user ${name}.`;
+    },
+  };
+}
+
+/** @param {string} name @returns {Action} */
+function removeUser(name) {
+  return {
+    title: ["Remove the user ", literal(name), "?"],
+    confirm: "Remove user",
+    danger: true,
+    command: () => quoratectl("user remove", [name]),
+    preview: async () => {
+      await call("Admin/UserRemove", { name, dry_run: true });
+      const replies = await collect("Admin/ClientList",
+        { only: { user: name }, limit: CLIENTS_COUNTED });
+      const clients = replies.flatMap((reply) => reply.clients).length;
+      const missing = replies.flatMap((reply) => reply.missing);
+      const partial = clients >= CLIENTS_COUNTED || missing.length > 0;
+      return [notice(clients > 0 ? "warning" : "info", "Dry run: the user can be removed. " +
+        `This would disconnect ${partial ? "at least " : ""}${plural(clients, "client")}.`),
+      missingNotice(missing)];
+    },
+    run: async () => {
+      await call("Admin/UserRemove", { name });
+      return `Removed the user ${name}.`;
+    },
+  };
+}
+
+/** @param {number[]} nodes those without auth.cluster_users @param {boolean} here */
+function disabledNotice(nodes, here) {
+  return nodes.length > 0 && notice("warning",
+    `Cluster users are turned off on ${nodes.map(nodeName).join(", ")}. They cannot connect ` +
+    `there${here ? ", and this console cannot change them" : ""}. To turn them on, set `,
+    h("code", {}, "auth.cluster_users: true"),
+    " in each node's configuration and restart it. Clients without credentials are then refused, " +
+    "unless ", h("code", {}, "auth.allow_anonymous"), " is true.");
+}
+
+class UsersPage {
+  /** @type {v1.User[] | null} */
+  #users = null;
+  #changeable = true;
+  #warnings = h("div", { class: "stack" });
+  #actions = h("div", { class: "row" });
+  #list = region();
+  #pager = new Pager(PAGE_SIZE, () => this.#show());
+
+  /** @param {import("../lib/page.js").Page} page */
+  constructor(page) {
+    this.search = nameInput({ type: "search", value: page.params.get("q") ?? "",
+      placeholder: "Name or group", oninput: () => {
+        page.remember({ q: this.search.value });
+        this.#pager.first = 0;
+        this.#show();
+      } });
+    page.show({ title: "Access", lead: "Who may connect, and which topics they may use." },
+      accessTabs("Users"), this.#warnings,
+      card({ title: "Cluster users", actions: this.#actions },
+        h("p", { class: "muted" }, "These users can connect to every node that has ",
+          h("code", {}, "auth.cluster_users: true"), ". Users of password files, certificates, " +
+          "JSON Web Tokens and authentication hooks are not listed."),
+        h("div", { class: "user-search" }, field("Search users", this.search)), this.#list));
+    this.reload = page.poll((signal) => this.#load(signal), EVERY_MS);
+    if (hasRole("operate")) page.poll((signal) => this.#checkOption(signal), EVERY_MS);
+  }
+
+  /** @param {AbortSignal} signal */
+  async #load(signal) {
+    this.#users = (await call("Admin/UserList", {}, signal)).users;
+    this.#show();
+  }
+
+  /** @param {AbortSignal} signal */
+  async #checkOption(signal) {
+    const [{ options, missing }, { answered_by: self }] = await Promise.all([
+      call("Upkeep/OptionList", { name: "auth.cluster_users" }, signal),
+      call("Upkeep/RoleShow", {}, signal)]);
+    const off = options.filter(({ value }) => value !== "true").map(({ node }) => node);
+    this.#changeable = !off.includes(self);
+    update(this.#warnings, disabledNotice(off, !this.#changeable), missingNotice(missing));
+    this.#show();
+  }
+
+  /** @param {string} label @param {string} className @param {() => Action} make */
+  #button(label, className, make) {
+    return this.#changeable && actionButton({ label, role: "admin", class: className },
+      () => ({ ...make(), done: () => reloadTwice(this.reload) }));
+  }
+
+  #show() {
+    if (!this.#users) return;
+    const text = this.search.value.trim().toLowerCase();
+    const found = this.#users.filter(({ name, groups }) =>
+      name.toLowerCase().includes(text) || groups.toLowerCase().includes(text));
+    const none = this.#changeable && hasRole("admin")
+      ? "There are no cluster users yet. Add one for each device or application."
+      : "There are no cluster users.";
+    update(this.#actions, badge("neutral", plural(this.#users.length, "user")),
+      this.#button("Add user", "primary",
+        () => addUser((name) => this.#users?.some((user) => user.name === name) ?? false)));
+    update(this.#list, table({
+      rows: this.#pager.slice(found),
+      key: (user) => user.name,
+      empty: this.#users.length > 0 ? "No user or group matches the search." : none,
+      columns: [
+        { title: "User name", cell: (user) => literal(user.name) },
+        { title: "Groups", cell: (user) => h("div", { class: "row user-groups" },
+          user.groups ? splitGroups(user.groups).map((group) => badge("info", literal(group)))
+            : h("span", { class: "muted" }, "None")) },
+        { title: "Actions", numeric: true, cell: (user) => h("div", { class: "row end" },
+          this.#button("Edit", "small", () => editUser(user)),
+          this.#button("Remove", "small", () => removeUser(user.name))) }],
+    }), this.#pager.controls(found.length));
+  }
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export function render(page) {
-  page.show({ title: "users" });
+  new UsersPage(page);
 }
