@@ -21,6 +21,7 @@
 #include "broker/admin/services/connector_service.h"
 #include "broker/admin/services/message_service.h"
 #include "broker/admin/services/node_service.h"
+#include "broker/admin/services/overview_service.h"
 #include "broker/admin/services/shard_service.h"
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
@@ -363,6 +364,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         builder.RegisterService(shard_service_.get());
         builder.RegisterService(message_service_.get());
         builder.RegisterService(node_service_.get());
+        builder.RegisterService(overview_service_.get());
         builder.RegisterService(upkeep_service_.get());
         if (target_.connectors != nullptr) builder.RegisterService(connector_service_.get());
         builder.RegisterService(health_service_.get());
@@ -494,6 +496,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
         make_shard_service(target_, gate_, tails_);
     const std::unique_ptr<grpc::Service> message_service_ = make_message_service(target_, gate_);
     const std::unique_ptr<grpc::Service> node_service_ = make_node_service(target_, gate_);
+    const std::unique_ptr<grpc::Service> overview_service_ = make_overview_service(target_, gate_);
     const std::unique_ptr<grpc::Service> upkeep_service_ = make_upkeep_service(target_, gate_);
     const std::unique_ptr<grpc::Service> connector_service_ =
         make_connector_service(target_, gate_);

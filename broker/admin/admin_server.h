@@ -95,6 +95,14 @@ struct AdminAct {
     bool admitted = true;  // he may ask for it
 };
 
+// What the service Overview needs besides the nodes' answers.
+struct OverviewTarget {
+    // Unlike AdminTarget::summary it asks no other node, so it never waits.
+    std::function<Result<cluster::ClusterSummary>()> summary;
+    bool standalone = false;
+    std::chrono::milliseconds history{0};  // console.history
+};
+
 // What it needs of the cluster.
 struct AdminTarget {
     using Sink = std::function<bool(std::string_view)>;  // false: no more
@@ -123,6 +131,7 @@ struct AdminTarget {
     // Without a hash it is revoked.
     std::function<Result<cluster::MetaCode>(const IssuedToken&)> change_token;
     std::unique_ptr<ConnectorTarget> connectors;  // null: their service is not offered
+    OverviewTarget overview;
     HealthProbes health;
     Metrics* metrics = nullptr;  // null: calls are not counted
     NodeDoor nodes;

@@ -38,8 +38,18 @@ Result<std::string> without_grpc_text(Result<std::string> answer) {
 
 std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
                                        const v1::NodeQuestion& question) const {
+    const std::string bytes = question.SerializeAsString();
+    std::vector<std::pair<NodeId, std::string>> questions;
+    questions.reserve(nodes.size());
+    for (const NodeId node : nodes)
+        questions.emplace_back(node, bytes);
+    return ask_each(questions);
+}
+
+std::vector<NodeAnswer> NodeAsker::ask_each(
+    const std::vector<std::pair<NodeId, std::string>>& questions) const {
     const auto gathered = std::make_shared<Gathered>();
-    for (const NodeId node : nodes) {
+    for (const auto& [node, bytes] : questions) {
         gathered->missing.insert(gathered->answers.size());
         gathered->answers.push_back({node, Error{ErrorCode::Unavailable, kNodeTimedOut}});
     }
@@ -49,13 +59,12 @@ std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
         gathered->answers[at].bytes = without_grpc_text(std::move(answer));
         if (gathered->missing.empty()) gathered->changed.notify_all();
     };
-    const std::string bytes = question.SerializeAsString();
-    for (std::size_t at = 0; at < nodes.size(); ++at) {
-        door_.ask(nodes[at], bytes,
+    for (std::size_t at = 0; at < questions.size(); ++at) {
+        door_.ask(questions[at].first, questions[at].second,
                   [settle, at](Result<std::string> answer) { settle(at, std::move(answer)); });
     }
     std::unique_lock lock(gathered->mutex);
-    const auto deadline = std::chrono::steady_clock::now() + kWithin;
+    const auto deadline = std::chrono::steady_clock::now() + within_;
     while (!gathered->changed.wait_for(lock, kContactEvery, [&] {
         return gathered->missing.empty();
     }) && std::chrono::steady_clock::now() < deadline) {
@@ -64,7 +73,7 @@ std::vector<NodeAnswer> NodeAsker::ask(const std::vector<NodeId>& nodes,
         const std::set<std::size_t> missing = gathered->missing;
         lock.unlock();
         for (const std::size_t at : missing) {
-            if (std::string why = door_.unreachable(nodes[at]); !why.empty())
+            if (std::string why = door_.unreachable(questions[at].first); !why.empty())
                 settle(at, Error{ErrorCode::Unavailable, std::move(why)});
         }
         lock.lock();

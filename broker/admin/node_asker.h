@@ -7,6 +7,7 @@
 #include <chrono>
 #include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/runtime/cluster.h"
@@ -37,18 +38,23 @@ class NodeAsker {
     // The links give up earlier.
     static constexpr std::chrono::seconds kWithin{8};
 
-    explicit NodeAsker(NodeDoor door) : door_(std::move(door)) {}
+    explicit NodeAsker(NodeDoor door, std::chrono::milliseconds within = kWithin)
+        : door_(std::move(door)), within_(within) {}
 
     [[nodiscard]] std::vector<NodeId> running() const { return door_.running(); }
     // All at the same time; answers in the order of `nodes`.
     [[nodiscard]] std::vector<NodeAnswer> ask(const std::vector<NodeId>& nodes,
                                               const v1::NodeQuestion& question) const;
+    // The same with a serialized question of its own for each node.
+    [[nodiscard]] std::vector<NodeAnswer> ask_each(
+        const std::vector<std::pair<NodeId, std::string>>& questions) const;
     [[nodiscard]] std::vector<NodeAnswer> ask_all(const v1::NodeQuestion& question) const {
         return ask(running(), question);
     }
 
   private:
     const NodeDoor door_;
+    const std::chrono::milliseconds within_;
 };
 
 }  // namespace quorate::broker

@@ -7,7 +7,8 @@ quorate_library(quorate_ctl
             commands/cert.cpp commands/check.cpp commands/client.cpp commands/cluster.cpp
             commands/config.cpp commands/connector.cpp
             commands/context.cpp commands/debug.cpp commands/listener.cpp
-            commands/metrics.cpp commands/node.cpp commands/publish.cpp commands/queue.cpp
+            commands/metrics.cpp commands/node.cpp
+            commands/overview.cpp commands/publish.cpp commands/queue.cpp
             commands/raft.cpp commands/retained.cpp commands/session.cpp commands/token.cpp
             commands/topic.cpp commands/topic_tree.cpp commands/trace.cpp commands/user.cpp
             commands/topic_messages.cpp

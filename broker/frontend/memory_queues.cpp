@@ -105,6 +105,7 @@ void MemoryQueues::report_usage() {
     };
     const uint64_t queued = report(node_.queued, context.counters.queued_bytes, reported_queued_);
     const uint64_t bursts = report(node_.bursts, context.counters.burst_bytes, reported_bursts_);
+    report(node_.messages, context.counters.queued_messages, reported_messages_);
     const uint64_t budget = context.limits.queue_memory_bytes;
     context.queue_pressure = queued >= budget / 2;
     const uint64_t for_bursts = budget - budget / 4;

@@ -22,6 +22,7 @@ class LoopContext;
 struct QueueMemory {
     std::atomic<uint64_t> queued{0};
     std::atomic<uint64_t> bursts{0};
+    std::atomic<uint64_t> messages{0};  // that take the bytes of `queued`
     // By loop: its largest queue. Kept up to date from half the budget on.
     std::array<std::atomic<uint64_t>, cluster::kLoopsMax> largest{};
 };
@@ -54,6 +55,7 @@ class MemoryQueues {
     uint32_t pressed_ticks_ = 0;  // in a row
     uint64_t reported_queued_ = 0;
     uint64_t reported_bursts_ = 0;
+    uint64_t reported_messages_ = 0;
     std::vector<ClientKey> evicted_;  // to be disconnected at the end of the turn
 };
 

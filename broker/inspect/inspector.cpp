@@ -80,6 +80,14 @@ Result<std::string> tail_part(TraceHub& hub, const v1::TopicTailQuestion& questi
     return part.SerializeAsString();
 }
 
+// It runs on the caller's thread, so it parses only what is short enough to be such a question.
+bool is_for_monitor(const std::string& bytes) {
+    constexpr std::size_t kMonitorQuestionBytesMax = 32;
+    v1::NodeQuestion question;
+    return bytes.size() <= kMonitorQuestionBytesMax && question.ParseFromString(bytes) &&
+           (question.has_overview() || question.has_history());
+}
+
 }  // namespace
 
 Inspector::Inspector(Parts parts)
@@ -89,12 +97,14 @@ Inspector::Inspector(Parts parts)
 
 void Inspector::stop() {
     threads_.stop();
+    monitor_thread_.stop();
     tester_.stop();
 }
 
 void Inspector::ask(std::string question, cluster::BrokerReply reply) {
-    const bool taken = threads_.submit(
-        [this, question = std::move(question), reply] { dispatch(question, reply); });
+    WorkPool& pool = is_for_monitor(question) ? monitor_thread_ : threads_;
+    const bool taken =
+        pool.submit([this, question = std::move(question), reply] { dispatch(question, reply); });
     if (!taken)
         reply(Error{ErrorCode::Unavailable, "too many concurrent admin requests; try again"});
 }
@@ -121,6 +131,10 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
             return trace(question.trace());
         case v1::NodeQuestion::kFigures:
             return figures();
+        case v1::NodeQuestion::kOverview:
+            return parts_.monitor.overview(parts_.own);
+        case v1::NodeQuestion::kHistory:
+            return parts_.monitor.history(question.history().after_ms());
         case v1::NodeQuestion::kDebug:
             return debug();
         case v1::NodeQuestion::kShard:

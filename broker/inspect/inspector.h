@@ -18,6 +18,7 @@
 #include "broker/inspect/connector_reader.h"
 #include "broker/inspect/connector_tester.h"
 #include "broker/inspect/loop_visit.h"
+#include "broker/inspect/node_monitor.h"
 #include "broker/inspect/own_facts.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/result.h"
@@ -48,6 +49,7 @@ class Inspector {
         std::string build;  // for people
         OwnFacts own;
         const connector::Manager& connectors;
+        const NodeMonitor& monitor;
     };
     explicit Inspector(Parts parts);
 
@@ -68,6 +70,8 @@ class Inspector {
     const Parts parts_;
     const LoopVisit loops_;
     ConnectorTester tester_;
+    // Keeps slow questions from making this node look unresponsive in the overview.
+    WorkPool monitor_thread_{1, kWaitingMax};
     WorkPool threads_{kThreads, kWaitingMax};  // last: its tasks use the rest
 };
 

@@ -92,6 +92,7 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
     }
     pending_->push(now, offer);
     context_.counters.queued_bytes += cost;
+    ++context_.counters.queued_messages;
     if (output_full()) host_.await_drain();
     return OfferResult::Queued;
 }
@@ -100,6 +101,7 @@ void Channel::pop_pending() {
     const std::size_t before = pending_->bytes();
     pending_->pop();
     context_.counters.queued_bytes -= before - pending_->bytes();
+    --context_.counters.queued_messages;
     if (flow_ && pending_->empty()) flow_->pacer = {};
 }
 

@@ -36,6 +36,7 @@ Channel::Channel(ChannelHost& host, ChannelContext& context, LoopTime now)
 Channel::~Channel() {
     context_.counters.in_flight -= window_.in_flight();
     context_.counters.queued_bytes -= queued_bytes();
+    context_.counters.queued_messages -= queued_messages();
     if (flow_) set_burst(0);
 }
 

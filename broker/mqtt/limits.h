@@ -103,6 +103,7 @@ struct ChannelCounters {
     uint64_t payload_out = 0;         // bytes, of publish_out
     uint64_t in_flight = 0;           // QoS 1 and 2 out to clients now: the one that falls as well
     uint64_t queued_bytes = 0;        // in pending queues now; falls as well
+    uint64_t queued_messages = 0;     // the same, in messages
     uint64_t burst_bytes = 0;         // in the outputs that hold a burst of QoS 0 now; the same
     uint64_t redeliveries = 0;        // PUBLISH written with DUP 1
     uint64_t unknown_acks = 0;        // acknowledgements with a Packet Identifier not in use

@@ -24,6 +24,8 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
     AdminTarget target;
     target.layout = cluster.layout();
     target.summary = [&] { return cluster.asked_summary(); };
+    target.overview = {[&] { return cluster.summary(); }, !node.deployment.has_peers,
+                       node.config.console.history};
     target.order = [&](const cluster::NodeOrder& order) { return cluster.order(order); };
     target.place = [&](const cluster::PlaceGroup& group) { return cluster.place(group); };
     target.users = [&] {

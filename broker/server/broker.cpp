@@ -171,6 +171,7 @@ int64_t Broker::uptime_ms() const {
 void Broker::supervise() {
     health_.supervise();
     collector_.supervise();
+    monitor_->sample();
     listeners_.rotate_ticket_keys();
     drainer_->follow_wish();
     reconfigurer_->follow_rights();
@@ -374,12 +375,14 @@ void Broker::open_inspector() {
         own.audit_file = audit.files.file;
         own.clients_audit_file = audit.client_files.file;
     }
+    monitor_.emplace(NodeMonitor::Parts{*cluster_, node_.metrics, node_.status,
+                                        [this] { collector_.refresh(); }, carried_.history});
     inspector_ = std::make_unique<Inspector>(
         Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
                          node_.metrics, [this] { return metrics_page(); },
                          fmt::format("quorate {} {} {}\n", node_.build.version,
                                      node_.build.revision, node_.build.compiler),
-                         std::move(own), *connectors_});
+                         std::move(own), *connectors_, *monitor_});
     cluster_->answer_brokers(std::bind_front(&Inspector::ask, inspector_.get()));
 }
 

@@ -104,6 +104,7 @@ class Broker {
     std::optional<Reconfigurer> reconfigurer_;
     std::unique_ptr<HttpServer> http_;
     std::unique_ptr<HealthServer> health_server_;  // null: it has no port of its own
+    std::optional<NodeMonitor> monitor_;
     std::unique_ptr<Inspector> inspector_;
     std::unique_ptr<AdminServer> admin_;
     std::unique_ptr<console::ConsoleServer> console_;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "broker/admin/overview/history_ring.h"
 #include "broker/config/held_options.h"
 #include "broker/net/listener.h"
 #include "broker/security/acl_store.h"
@@ -37,11 +38,12 @@ struct CarriedState {
 struct CarryOver {
     // For the first start of a process.
     explicit CarryOver(const Config& loaded)
-        : config(loaded), held(loaded), auth_seed(system_seed()) {}
+        : config(loaded), held(loaded), auth_seed(system_seed()), history(loaded.console.history) {}
 
     Config config;
     HeldOptions held;
     uint64_t auth_seed;
+    HistoryRing history;
     uint64_t rejoins = 0;
     std::optional<CarriedState> state;
 };

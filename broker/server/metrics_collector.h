@@ -32,6 +32,8 @@ class MetricsCollector {
     void open(cluster::Cluster& cluster, const CredentialStore& credentials);
     // About once a second.
     void supervise();
+    // Brings the metrics up to date as a scrape does. Thread: any.
+    void refresh() { text_.refresh(); }
     // The text of /metrics, and of /metrics/groups.
     [[nodiscard]] std::string metrics_page();
     [[nodiscard]] std::string groups_page() const;

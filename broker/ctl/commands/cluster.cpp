@@ -189,6 +189,7 @@ std::string shown_status(const v1::ClusterStatusReply& cluster, const Output& fo
 
 void add_cluster_commands(CommandTable& table) {
     table.add_group("cluster", "Inspect the cluster as a whole.");
+    add_overview_commands(table);
     table.add("cluster status", show_cluster_status, "Summarize the nodes, shards and leaders.",
               "--watch 2s", table.watch);
     table.add("cluster health", show_health,

@@ -1,0 +1,142 @@
+#include "broker/admin/overview/node_problems.h"
+
+#include <algorithm>
+
+#include <quorate/v1/inspect.pb.h>
+
+#include <fmt/format.h>
+
+#include "broker/admin/overview/problems.h"
+
+namespace quorate::broker {
+namespace {
+
+// The first three are the thresholds of the alerts in docs/runbook.md.
+constexpr double kFillingPercent = 80;
+constexpr uint64_t kFollowerLagMax = 100'000;
+constexpr std::chrono::days kCertificateCritical{3};
+constexpr uint64_t kManyFailedLogins = 50;
+
+double percent_used(uint64_t used, uint64_t limit) {
+    return limit == 0 ? 0 : 100 * static_cast<double>(used) / static_cast<double>(limit);
+}
+
+std::string expiry_phrase(std::chrono::seconds left) {
+    if (left.count() <= 0) return "has expired";
+    const auto days = static_cast<uint64_t>(left / std::chrono::days(1));
+    return days == 0 ? "expires within a day" : "expires in " + count_text(days, "day");
+}
+
+class NodeJudge {
+  public:
+    NodeJudge(const NodeCondition& node, v1::OverviewPart& out) : node_(node), out_(out) {}
+
+    void judge_resources() {
+        const double disk = percent_used(node_.disk_used_bytes, node_.disk_bytes);
+        if (node_.disk_full) {
+            add(ProblemKind::DiskFull,
+                fmt::format("The disk of {} is {:.0f}% full, so new data is refused.", node_.name,
+                            disk));
+        } else if (disk > kFillingPercent) {
+            add(ProblemKind::DiskFilling,
+                fmt::format("The disk of {} is {:.0f}% full.", node_.name, disk));
+        }
+        if (node_.overload_level >= 2) {
+            add(ProblemKind::MemoryRefusesConnects,
+                node_.name + " is short of memory and refuses new connections.");
+        } else if (node_.overload_level == 1) {
+            add(ProblemKind::MemoryOverload,
+                node_.name + " is short of memory and pauses publishers.");
+        }
+        for (const NodeCondition::Budget& budget : node_.budgets) {
+            const double used = percent_used(budget.used, budget.limit);
+            if (used <= kFillingPercent) continue;
+            add(ProblemKind::QueueBudgetHigh,
+                fmt::format("Queues use {:.0f}% of the {} budget of {}.", used, budget.name,
+                            node_.name));
+        }
+    }
+
+    void judge_replicas() {
+        if (node_.replicas_stopped > 0) {
+            add(ProblemKind::ReplicaStopped,
+                fmt::format("{} has stopped {}.", node_.name,
+                            count_text(node_.replicas_stopped, "damaged replica")));
+        }
+        if (node_.follower_lag > kFollowerLagMax) {
+            add(ProblemKind::FollowersBehind,
+                fmt::format("A follower is {} entries behind its leader on {}.", node_.follower_lag,
+                            node_.name));
+        }
+    }
+
+    void judge_certificates() {
+        const auto first =
+            std::ranges::min_element(node_.certificates, {}, &NodeCondition::Certificate::left);
+        if (first == node_.certificates.end() || first->left >= NodeCondition::kCertificateWarning)
+            return;
+        add(first->left < kCertificateCritical ? ProblemKind::CertificateEndsSoon
+                                               : ProblemKind::CertificateEnds,
+            fmt::format("The certificate of {} for {} {}.", node_.name, first->use,
+                        expiry_phrase(first->left)));
+    }
+
+    void judge_events() {
+        const EventCounts& recent = node_.recent;
+        add_event(ProblemKind::QueueBudgetDrops, "dropped", recent.budget_drops, "message",
+                  " because a queue budget was exhausted");
+        add_event(ProblemKind::MessagesDropped, "dropped", recent.queue_drops, "message",
+                  " because a queue was full");
+        add_event(ProblemKind::PublishesUnanswered, "could not commit", recent.unanswered,
+                  "message", "");
+        add_event(ProblemKind::SubscribersEvicted, "disconnected", recent.evictions,
+                  "slow subscriber", "");
+        add_event(ProblemKind::PublishersPaced, "delayed", recent.paced, "acknowledgement",
+                  " because a subscriber was slow");
+        if (recent.failed_logins >= kManyFailedLogins)
+            add_event(ProblemKind::LoginsFail, "refused", recent.failed_logins, "login", "");
+    }
+
+  private:
+    void add(ProblemKind kind, std::string text) {
+        v1::Problem& problem = *out_.add_problems();
+        describe_problem(kind, std::move(text), node_.name, problem);
+        problem.set_node(node_.node);
+    }
+    void add_event(ProblemKind kind, const char* verb, uint64_t count, const char* noun,
+                   const char* cause) {
+        if (count == 0) return;
+        add(kind, fmt::format("{} {} {} in the last {} minutes{}.", node_.name, verb,
+                              count_text(count, noun), RecentEvents::kWindow.count(), cause));
+    }
+
+    const NodeCondition& node_;
+    v1::OverviewPart& out_;
+};
+
+}  // namespace
+
+void RecentEvents::record(std::chrono::nanoseconds now, const EventCounts& totals) {
+    readings_.emplace_back(now, totals);
+    for (; now - readings_.front().first >= kWindow; readings_.pop_front())
+        before_window_ = readings_.front().second;
+}
+
+EventCounts RecentEvents::recent(const EventCounts& totals) const {
+    const auto rise = [&](uint64_t EventCounts::*count) {
+        return totals.*count - std::min(totals.*count, before_window_.*count);
+    };
+    return {rise(&EventCounts::queue_drops), rise(&EventCounts::budget_drops),
+            rise(&EventCounts::unanswered),  rise(&EventCounts::paced),
+            rise(&EventCounts::evictions),   rise(&EventCounts::failed_logins)};
+}
+
+void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {
+    NodeJudge judge(condition, out);
+    judge.judge_replicas();
+    judge.judge_resources();
+    judge.judge_certificates();
+    judge.judge_events();
+}
+
+}  // namespace quorate::broker

@@ -1,0 +1,70 @@
+// The problems that a node sees in itself.
+//
+// Pure. Thread: any; a RecentEvents is used by one at a time. Errors: none.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace quorate::v1 {
+class OverviewPart;
+}
+
+namespace quorate::broker {
+
+struct EventCounts {
+    uint64_t queue_drops = 0;   // messages, at the limit of one queue
+    uint64_t budget_drops = 0;  // messages, at a budget of the node
+    uint64_t unanswered = 0;    // publishes without a quorum or a timely commit
+    uint64_t paced = 0;         // acknowledgements
+    uint64_t evictions = 0;
+    uint64_t failed_logins = 0;
+};
+
+// Turns totals since the start into the counts of the last kWindow.
+class RecentEvents {
+  public:
+    static constexpr std::chrono::minutes kWindow{5};
+
+    // `now` is monotonic. Requires: calls are seconds apart, which bounds the memory.
+    void record(std::chrono::nanoseconds now, const EventCounts& totals);
+    [[nodiscard]] EventCounts recent(const EventCounts& totals) const;
+
+  private:
+    EventCounts before_window_;
+    std::deque<std::pair<std::chrono::nanoseconds, EventCounts>> readings_;
+};
+
+struct NodeCondition {
+    static constexpr std::chrono::days kCertificateWarning{14};
+
+    struct Budget {
+        std::string name;
+        uint64_t used = 0;
+        uint64_t limit = 0;  // 0: none
+    };
+    struct Certificate {
+        std::string use;
+        std::chrono::seconds left{0};  // negative: it has expired
+    };
+
+    uint32_t node = 0;
+    std::string name;
+    uint64_t disk_bytes = 0;
+    uint64_t disk_used_bytes = 0;
+    bool disk_full = false;
+    uint64_t overload_level = 0;
+    uint64_t replicas_stopped = 0;
+    uint64_t follower_lag = 0;  // entries
+    std::vector<Budget> budgets;
+    std::vector<Certificate> certificates;
+    EventCounts recent;
+};
+
+void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out);
+
+}  // namespace quorate::broker

@@ -1,0 +1,144 @@
+#include "broker/admin/overview/problems.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <quorate/v1/diagnostics.pb.h>
+
+#include <fmt/format.h>
+
+namespace quorate::broker {
+namespace {
+
+struct ProblemRow {
+    ProblemKind kind;
+    const char* code;
+    const char* severity;
+    const char* runbook;
+    const char* advice;  // {0} is the subject
+};
+
+constexpr auto kProblemRows = std::to_array<ProblemRow>({
+    {ProblemKind::NoQuorum, "no_quorum", kSeverityCritical, "QuorateNoMajority",
+     "Start the missing nodes, in any order, and keep their data directories. If they are "
+     "running, repair the network between the nodes; the other side may still have a quorum."},
+    {ProblemKind::GroupsLeaderless, "groups_leaderless", kSeverityCritical,
+     "QuorateShardsWithoutLeader",
+     "An election takes a few seconds. If it takes longer, `quoratectl raft groups` shows which "
+     "nodes hold the replicas of these groups."},
+    {ProblemKind::NodeDown, "node_down", kSeverityWarning, "QuorateNodeDown",
+     "Start {0} again; its log says why it stopped. Do not restart another node meanwhile. If "
+     "it will not return, run `quoratectl node remove {0}`."},
+    {ProblemKind::NodeUnreachable, "node_unreachable", kSeverityWarning, "QuorateLinksMissing",
+     "Check that {0} is running, and that DNS, firewalls and certificates let the other nodes "
+     "connect to its cluster address."},
+    {ProblemKind::NodeUnresponsive, "node_unresponsive", kSeverityWarning, "QuorateLoopsLate",
+     "It may be starting, overloaded or paused. Check its log and the load of its machine."},
+    {ProblemKind::NodeNotReady, "node_not_ready", kSeverityWarning, "QuorateNodeNotReady",
+     "This is normal for a few seconds after a start. If it lasts, read "
+     "`quoratectl node logs {0}`."},
+    {ProblemKind::NodeDraining, "node_draining", kSeverityWarning, "QuorateDrainStuck",
+     "Nothing needs to be done if this is planned. `quoratectl node undrain {0}` cancels a drain "
+     "or a removal."},
+    {ProblemKind::ViewStale, "view_stale", kSeverityWarning, "QuorateNoMajority",
+     "This is normal during an election. If it lasts, ask another node and check the network."},
+    {ProblemKind::GroupsUnderReplicated, "groups_under_replicated", kSeverityWarning,
+     "QuorateReplicasMissing",
+     "Bring back any missing node. If all nodes run, `quoratectl raft groups` shows the replicas "
+     "that are still being built."},
+    {ProblemKind::ReplicaStopped, "replica_stopped", kSeverityCritical, "QuorateReplicaStopped",
+     "`quoratectl raft status` names the groups, and the log of {0} says how to rebuild them."},
+    {ProblemKind::FollowersBehind, "followers_behind", kSeverityWarning, "QuorateFollowersBehind",
+     "`quoratectl raft status` shows which node is behind. Check its disk and its network."},
+    {ProblemKind::VersionsDiffer, "versions_differ", kSeverityWarning, "QuorateVersionsDiffer",
+     "Complete the upgrade, one node at a time. `quoratectl cluster version` lists the versions."},
+    {ProblemKind::DiskFilling, "disk_filling", kSeverityWarning, "QuorateDiskFilling",
+     "Add disk space, or find large queues with `quoratectl queue list --away` and purge them."},
+    {ProblemKind::DiskFull, "disk_full", kSeverityCritical, "QuorateDiskFull",
+     "Add disk space now, or find large queues with `quoratectl queue list --away` and purge "
+     "them."},
+    {ProblemKind::MemoryOverload, "memory_overload", kSeverityWarning, "QuorateOverload",
+     "Find slow subscribers with `quoratectl client list --queued 1000`, or give the node more "
+     "memory and raise limits.memory_high_water."},
+    {ProblemKind::MemoryRefusesConnects, "memory_refuses_connects", kSeverityCritical,
+     "QuorateRefusesConnects",
+     "Find slow subscribers with `quoratectl client list --queued 1000` and disconnect them, or "
+     "give the node more memory and raise limits.memory_high_water."},
+    {ProblemKind::CertificateEnds, "certificate_ends", kSeverityWarning, "QuorateCertificateEnds",
+     "Renew the certificate, then run `quoratectl tls reload`."},
+    {ProblemKind::CertificateEndsSoon, "certificate_ends_soon", kSeverityCritical,
+     "QuorateCertificateEndsSoon", "Renew the certificate now, then run `quoratectl tls reload`."},
+    {ProblemKind::MessagesDropped, "messages_dropped", kSeverityWarning, "QuorateMessagesDropped",
+     "`quoratectl queue list` shows which sessions lost messages. Delete abandoned sessions, or "
+     "raise mqtt.max_queued_messages or mqtt.max_queued_bytes."},
+    {ProblemKind::PublishersPaced, "publishers_paced", kSeverityWarning, "QuoratePublishersPaced",
+     "Find the subscriber with `quoratectl client list --queued 1000`. Speed it up, or spread its "
+     "load over a shared subscription."},
+    {ProblemKind::PublishesUnanswered, "publishes_unanswered", kSeverityWarning,
+     "QuoratePublishesUnanswered",
+     "The publishers must send these messages again. If all nodes were running, look for a slow "
+     "disk or network."},
+    {ProblemKind::SubscribersEvicted, "subscribers_evicted", kSeverityWarning,
+     "QuorateSubscriberEvicted",
+     "The log of {0} names the clients (event=slow_subscriber_disconnected). Repair them, or "
+     "raise their limits in mqtt.queue_rules."},
+    {ProblemKind::QueueBudgetHigh, "queue_budget_high", kSeverityWarning, "QuorateQueueBudgetHigh",
+     "Find the large queues with `quoratectl queue list` and purge them, or add disk space or "
+     "memory. Above 100%, messages are dropped."},
+    {ProblemKind::QueueBudgetDrops, "queue_budget_drops", kSeverityCritical,
+     "QuorateQueueBudgetDrops",
+     "Find the large queues with `quoratectl queue list` and purge them, or add disk space or "
+     "memory."},
+    {ProblemKind::LoginsFail, "logins_fail", kSeverityWarning, "QuorateLoginsFail",
+     "The log of {0} gives the addresses and user names (event=authentication_refused). Update "
+     "the devices' credentials, or block the source."},
+    {ProblemKind::ConnectorStopped, "connector_stopped", kSeverityCritical,
+     "QuorateConnectorNotRunning",
+     "Start or undrain a node that may run it. `quoratectl connector show {0}` lists these nodes."},
+    {ProblemKind::ConnectorRetrying, "connector_retrying", kSeverityWarning,
+     "QuorateConnectorRetrying",
+     "Check the remote system and the credentials with `quoratectl connector test {0}`."},
+    {ProblemKind::ConnectorBehind, "connector_behind", kSeverityWarning, "QuorateConnectorBehind",
+     "`quoratectl connector show {0}` gives its state. Resume it if it is paused; if it is "
+     "running, raise its batch size or speed up the remote system."},
+    {ProblemKind::ConnectorQueueFilling, "connector_queue_filling", kSeverityWarning,
+     "QuorateConnectorQueueFilling",
+     "`quoratectl connector show {0}` gives its state. Repair the cause, or raise queue.bytes or "
+     "queue.messages in its definition."},
+});
+
+constexpr bool problem_rows_follow_enum() {
+    std::size_t index = 0;
+    return std::ranges::all_of(kProblemRows, [&index](const ProblemRow& row) {
+        return static_cast<std::size_t>(row.kind) == index++;
+    });
+}
+static_assert(problem_rows_follow_enum());
+static_assert(kProblemRows.back().kind == ProblemKind::ConnectorQueueFilling);
+
+const ProblemRow& problem_row(ProblemKind kind) {
+    return kProblemRows.at(static_cast<std::size_t>(kind));
+}
+
+}  // namespace
+
+void describe_problem(ProblemKind kind, std::string text, std::string_view subject,
+                      v1::Problem& out) {
+    const ProblemRow& row = problem_row(kind);
+    out.set_code(row.code);
+    out.set_severity(row.severity);
+    out.set_text(std::move(text));
+    out.set_advice(fmt::format(fmt::runtime(row.advice), subject));
+    out.set_runbook(row.runbook);
+}
+
+bool is_kind(const v1::Problem& problem, ProblemKind kind) {
+    return problem.code() == problem_row(kind).code;
+}
+
+std::string count_text(uint64_t count, std::string_view noun) {
+    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+}  // namespace quorate::broker

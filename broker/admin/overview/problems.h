@@ -1,0 +1,60 @@
+// The kinds of problem that the overview reports, each with its code, severity, advice and section
+// of docs/runbook.md.
+//
+// Pure. Thread: any. Errors: none.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace quorate::v1 {
+class Problem;
+}
+
+namespace quorate::broker {
+
+enum class ProblemKind : uint8_t {
+    NoQuorum,
+    GroupsLeaderless,
+    NodeDown,
+    NodeUnreachable,
+    NodeUnresponsive,
+    NodeNotReady,
+    NodeDraining,
+    ViewStale,
+    GroupsUnderReplicated,
+    ReplicaStopped,
+    FollowersBehind,
+    VersionsDiffer,
+    DiskFilling,
+    DiskFull,
+    MemoryOverload,
+    MemoryRefusesConnects,
+    CertificateEnds,
+    CertificateEndsSoon,
+    MessagesDropped,
+    PublishersPaced,
+    PublishesUnanswered,
+    SubscribersEvicted,
+    QueueBudgetHigh,
+    QueueBudgetDrops,
+    LoginsFail,
+    ConnectorStopped,
+    ConnectorRetrying,
+    ConnectorBehind,
+    ConnectorQueueFilling,
+};
+
+inline constexpr const char* kSeverityWarning = "warning";
+inline constexpr const char* kSeverityCritical = "critical";
+
+// `text` is one sentence. `subject` names the node or connector in the commands of the advice.
+void describe_problem(ProblemKind kind, std::string text, std::string_view subject,
+                      v1::Problem& out);
+[[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
+
+// "1 message", "2 messages"
+[[nodiscard]] std::string count_text(uint64_t count, std::string_view noun);
+
+}  // namespace quorate::broker

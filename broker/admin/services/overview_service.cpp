@@ -1,0 +1,218 @@
+#include "broker/admin/services/overview_service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+
+#include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/diagnostics.grpc.pb.h>
+#include <quorate/v1/inspect.pb.h>
+#include <quorate/v1/nodes.pb.h>
+
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/connector_views.h"
+#include "broker/admin/overview/cluster_overview.h"
+#include "broker/admin/overview/merged_history.h"
+#include "broker/admin/overview/problems.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr std::chrono::milliseconds kReportsWithin{750};
+// For further questions to the nodes that have just answered.
+constexpr std::chrono::milliseconds kDetailsWithin{250};
+constexpr std::chrono::seconds kOverviewSharedFor{1};
+
+std::vector<NodeId> nodes_in_contact(const cluster::ClusterSummary& summary) {
+    std::vector<NodeId> out;
+    for (const cluster::NodeSummary& node : summary.nodes) {
+        if (node.state != cluster::NodeState::Gone && node.running != Incarnation())
+            out.push_back(node.node);
+    }
+    return out;
+}
+
+// Callers that arrive while the nodes are being asked wait for that result.
+class OverviewSource {
+  public:
+    explicit OverviewSource(const AdminTarget& target)
+        : target_(target),
+          reports_(target.nodes, kReportsWithin),
+          details_(target.nodes, kDetailsWithin) {}
+
+    Status read(v1::OverviewReply& out) {
+        const std::lock_guard lock(mutex_);
+        if (std::chrono::steady_clock::now() >= valid_until_) {
+            shared_.Clear();
+            if (Status made = gather(shared_); !made.ok()) return made;
+            valid_until_ = std::chrono::steady_clock::now() + kOverviewSharedFor;
+        }
+        out = shared_;
+        return {};
+    }
+
+  private:
+    Status gather(v1::OverviewReply& out) const {
+        const auto before = target_.overview.summary();
+        if (!before.ok()) return before.error();
+        v1::NodeQuestion question;
+        question.set_overview(true);
+        OverviewInput input;
+        input.standalone = target_.overview.standalone;
+        input.answers = reports_.ask(nodes_in_contact(*before), question);
+        find_stopped_replicas(input);
+        judge_connectors(input.answers, out);
+        // A node may have turned out to be unreachable meanwhile.
+        auto after = target_.overview.summary();
+        if (!after.ok()) return after.error();
+        input.summary = std::move(*after);
+        make_overview(input, out);
+        return {};
+    }
+
+    void find_stopped_replicas(OverviewInput& input) const {
+        std::vector<NodeId> affected;
+        for (const NodeAnswer& answer : input.answers) {
+            v1::OverviewPart part;
+            if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
+            const bool stopped = std::ranges::any_of(part.problems(), [](const v1::Problem& each) {
+                return is_kind(each, ProblemKind::ReplicaStopped);
+            });
+            if (stopped) affected.push_back(answer.node);
+        }
+        v1::NodeQuestion question;
+        question.mutable_own()->set_replicas(true);
+        for (const NodeAnswer& answer : details_.ask(affected, question)) {
+            v1::ReplicaListReply list;
+            if (!answer.bytes.ok() || !list.ParseFromString(*answer.bytes)) continue;
+            for (const v1::Replica& each : list.replicas()) {
+                if (each.role() == "stopped")
+                    input.stopped_replicas.emplace(GroupId(each.group_id()), answer.node);
+            }
+        }
+    }
+
+    void judge_connectors(const std::vector<NodeAnswer>& reports, v1::OverviewReply& out) const {
+        if (target_.connectors == nullptr) return;
+        const std::vector<ConnectorEntry> entries = target_.connectors->all();
+        if (entries.empty()) return;
+        std::vector<NodeId> responsive;
+        for (const NodeAnswer& report : reports) {
+            // An older node refuses the overview, but knows this question.
+            if (report.bytes.ok() || report.bytes.error().code == ErrorCode::InvalidArgument)
+                responsive.push_back(report.node);
+        }
+        v1::NodeQuestion question;
+        question.mutable_connector_status();
+        v1::ConnectorStatusPart status;
+        std::size_t answered = 0;
+        for (const NodeAnswer& answer : details_.ask(responsive, question)) {
+            v1::ConnectorStatusPart part;
+            if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
+            status.MergeFrom(part);
+            ++answered;
+        }
+        const bool complete = answered == details_.running().size();
+        for (const ConnectorEntry& entry : entries) {
+            v1::ConnectorShowReply view;
+            describe_connector(entry, status, complete, view);
+            add_connector_problems(view, out);
+        }
+    }
+
+    const AdminTarget& target_;
+    const NodeAsker reports_;
+    const NodeAsker details_;
+    std::mutex mutex_;  // guards what follows
+    v1::OverviewReply shared_;
+    std::chrono::steady_clock::time_point valid_until_;
+};
+
+class HistorySource {
+  public:
+    explicit HistorySource(const AdminTarget& target)
+        : target_(target), asker_(target.nodes, kReportsWithin), merged_(target.overview.history) {}
+
+    Status read(uint64_t after_ms, v1::HistoryReply& out) {
+        const std::lock_guard lock(mutex_);
+        if (std::chrono::steady_clock::now() >= valid_until_) {
+            if (Status fetched = fetch(); !fetched.ok()) return fetched;
+            valid_until_ = std::chrono::steady_clock::now() + kOverviewSharedFor;
+        }
+        merged_.read(after_ms, running_, out);
+        out.mutable_missing()->Add(missing_.begin(), missing_.end());
+        return {};
+    }
+
+  private:
+    Status fetch() {
+        const auto summary = target_.overview.summary();
+        if (!summary.ok()) return summary.error();
+        merged_.advance(SystemClock().wall());
+        running_ = nodes_in_contact(*summary);
+        missing_.clear();
+        for (const cluster::NodeSummary& node : summary->nodes) {
+            if (node.state == cluster::NodeState::Gone || node.running != Incarnation()) continue;
+            fill(NodeAnswer{node.node, Error{ErrorCode::Unavailable, why_absent(node)}},
+                 missing_.emplace_back());
+        }
+        std::vector<std::pair<NodeId, std::string>> questions;
+        for (const NodeId node : running_) {
+            if (!merged_.lacks_newest(node)) continue;
+            v1::NodeQuestion question;
+            question.mutable_history()->set_after_ms(
+                static_cast<uint64_t>(merged_.fetched_until(node).count()));
+            questions.emplace_back(node, question.SerializeAsString());
+        }
+        for (const NodeAnswer& answer : asker_.ask_each(questions)) {
+            v1::HistoryPart part;
+            if (answer.bytes.ok() && part.ParseFromString(*answer.bytes)) {
+                merged_.add(answer.node, part);
+            } else {
+                fill(answer, missing_.emplace_back());
+            }
+        }
+        return {};
+    }
+
+    const AdminTarget& target_;
+    const NodeAsker asker_;
+    std::mutex mutex_;  // guards what follows
+    MergedHistory merged_;
+    std::vector<NodeId> running_;
+    std::vector<v1::MissingNode> missing_;
+    std::chrono::steady_clock::time_point valid_until_;
+};
+
+class OverviewService final : public v1::Overview::Service {
+  public:
+    OverviewService(const AdminTarget& target, const AdminGate& gate)
+        : gate_(gate), overview_(target), history_(target) {}
+
+    grpc::Status ClusterOverview(grpc::ServerContext* context, const v1::ClusterStatusRequest*,
+                                 v1::OverviewReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const Status read = overview_.read(*reply);
+        return read.ok() ? grpc::Status::OK : status_of(read.error());
+    }
+    grpc::Status ClusterHistory(grpc::ServerContext* context, const v1::HistoryRequest* request,
+                                v1::HistoryReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const Status read = history_.read(request->after_ms(), *reply);
+        return read.ok() ? grpc::Status::OK : status_of(read.error());
+    }
+
+  private:
+    const AdminGate& gate_;
+    OverviewSource overview_;
+    HistorySource history_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> make_overview_service(const AdminTarget& target,
+                                                     const AdminGate& gate) {
+    return std::make_unique<OverviewService>(target, gate);
+}
+
+}  // namespace quorate::broker

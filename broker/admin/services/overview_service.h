@@ -1,0 +1,23 @@
+// The service quorate.v1.Overview: the health and the recent traffic of the whole cluster.
+//
+// Thread: gRPC's, which wait for the nodes for about a second at most. Owner: the AdminServer.
+// Errors: gRPC's; an answer names the nodes that it lacks.
+// Bounded: all callers together ask the nodes at most once a second per method.
+#pragma once
+
+#include <memory>
+
+#include "broker/admin/admin_gate.h"
+#include "broker/admin/admin_server.h"
+
+namespace grpc {
+class Service;
+}
+
+namespace quorate::broker {
+
+// Both outlive it.
+[[nodiscard]] std::unique_ptr<grpc::Service> make_overview_service(const AdminTarget& target,
+                                                                   const AdminGate& gate);
+
+}  // namespace quorate::broker

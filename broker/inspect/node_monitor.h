@@ -1,0 +1,51 @@
+// This node's part of the service quorate.v1.Overview: it samples its own counters, and reports its
+// figures and problems. It reads only what is already counted and never waits for a loop or a
+// worker.
+//
+// Thread: sample() on the main thread, the rest on any. Owner: the broker. Errors: none.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <string>
+
+#include "broker/admin/overview/history_ring.h"
+#include "broker/admin/overview/node_problems.h"
+#include "broker/frontend/front_end_options.h"
+#include "broker/inspect/own_facts.h"
+
+namespace quorate::broker {
+
+class NodeMonitor {
+  public:
+    struct Parts {
+        const cluster::Cluster& cluster;
+        const Metrics& metrics;
+        const NodeStatus& status;
+        std::function<void()> refresh_metrics;  // what shards count reaches the metrics only then
+        HistoryRing& history;                   // outlives a rejoin; used only through this class
+    };
+    explicit NodeMonitor(Parts parts);
+
+    // About once a second.
+    void sample();
+    // An OverviewPart.
+    [[nodiscard]] std::string overview(const OwnFacts& facts) const;
+    // A HistoryPart.
+    [[nodiscard]] std::string history(uint64_t after_ms) const;
+
+  private:
+    [[nodiscard]] uint64_t queued() const;
+    [[nodiscard]] TrafficReading traffic() const;
+    [[nodiscard]] EventCounts events() const;
+    [[nodiscard]] NodeCondition condition(const OwnFacts& facts) const;
+
+    const Parts parts_;
+    std::chrono::nanoseconds events_read_at_{0};  // of the main thread
+    mutable std::mutex mutex_;                    // guards parts_.history and events_
+    RecentEvents events_;
+};
+
+}  // namespace quorate::broker
