@@ -1,0 +1,263 @@
+#include <string>
+#include <vector>
+
+#include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/inspect.pb.h>
+
+#include "broker/admin/overview/cluster_overview.h"
+#include "broker/admin/overview/node_problems.h"
+#include "tests/unit/catch.h"
+
+namespace quorate::broker {
+namespace overview_test {
+
+using namespace std::chrono_literals;
+using Codes = std::vector<std::string>;
+
+template <typename Message>
+Codes codes_of(const Message& message) {
+    Codes out;
+    for (const v1::Problem& problem : message.problems())
+        out.push_back(problem.code());
+    return out;
+}
+
+// Nodes n1 to nN, each a voter of `meta` and of one shard; n1 leads and answers.
+struct Scene {
+    explicit Scene(uint32_t count) : parts(count) {
+        input.summary.self = NodeId(1);
+        input.summary.groups.resize(2);
+        input.summary.groups[0].name = "meta";
+        input.summary.groups[1].name = "shard-0";
+        input.summary.groups[1].group = GroupId(2);
+        for (uint32_t id = 1; id <= count; ++id) {
+            cluster::NodeSummary& node = input.summary.nodes.emplace_back();
+            node.node = NodeId(id);
+            node.name = std::string("n").append(std::to_string(id));
+            node.running = Incarnation(id);
+            parts[id - 1].mutable_node()->set_version("1.0.0");
+            parts[id - 1].mutable_figures()->set_queued(id);
+            for (cluster::GroupSummary& group : input.summary.groups) {
+                group.leader = NodeId(1);
+                group.voters.push_back(node.node);
+                group.voters_wanted = group.voters_running = count;
+            }
+        }
+    }
+
+    cluster::NodeSummary& node(uint32_t id) { return input.summary.nodes[id - 1]; }
+    void stop(uint32_t id, bool unreachable = false) {
+        node(id).running = Incarnation();
+        node(id).unreachable = unreachable;
+        for (cluster::GroupSummary& group : input.summary.groups)
+            --group.voters_running;
+    }
+    // Answers that `input` already has take the place of the parts.
+    [[nodiscard]] v1::OverviewReply reply() const {
+        OverviewInput asked = input;
+        for (uint32_t id = 1; id <= parts.size(); ++id)
+            asked.answers.push_back({NodeId(id), parts[id - 1].SerializeAsString()});
+        v1::OverviewReply out;
+        make_overview(asked, out);
+        return out;
+    }
+
+    OverviewInput input;
+    std::vector<v1::OverviewPart> parts;
+};
+
+NodeCondition sound_node() {
+    NodeCondition out;
+    out.node = 2;
+    out.name = "n2";
+    out.disk_bytes = 100;
+    out.disk_used_bytes = 80;
+    out.follower_lag = 100'000;
+    out.budgets = {{"disk", 80, 100}, {"memory", 5, 0}};
+    out.certificates = {{"admin", std::chrono::days(14)}};
+    out.recent.failed_logins = 49;
+    return out;
+}
+
+template <typename Change>
+std::string problem_after(Change change) {
+    NodeCondition condition = sound_node();
+    change(condition);
+    v1::OverviewPart part;
+    add_node_problems(condition, part);
+    REQUIRE(part.problems_size() == 1);
+    CHECK(part.problems(0).node() == 2);
+    return part.problems(0).code() + ": " + part.problems(0).text();
+}
+
+TEST_CASE("a healthy cluster has no problem, and its figures add up", "[overview]") {
+    const v1::OverviewReply reply = Scene(3).reply();
+    CHECK(reply.status() == "ok");
+    CHECK(reply.summary() == "All 3 nodes are healthy.");
+    CHECK(reply.failures_tolerated() == 1);
+    CHECK(reply.queued() == 6);
+    CHECK_FALSE(reply.partial());
+    CHECK(codes_of(reply).empty());
+    CHECK(Scene(1).reply().summary() == "The node is healthy.");
+    CHECK(Scene(1).reply().failures_tolerated() == 0);
+}
+
+TEST_CASE("a dead node is named, and the sentence says what may still fail", "[overview]") {
+    Scene three(3);
+    three.stop(2);
+    three.parts[0].add_problems()->set_code("followers_behind");
+    const v1::OverviewReply reply = three.reply();
+    CHECK(reply.status() == "warning");
+    CHECK(reply.summary() ==
+          "n2 is down; the cluster still serves clients, but cannot lose another node.");
+    CHECK(codes_of(reply) == Codes{"node_down", "groups_under_replicated"});
+    CHECK(reply.partial());
+    CHECK(reply.queued() == 4);
+    REQUIRE(reply.missing_size() == 1);
+    CHECK(reply.missing(0).why() == "n2 is not running");
+    CHECK_FALSE(reply.nodes(1).answered());
+
+    Scene five(5);
+    five.stop(5);
+    CHECK(five.reply().summary() ==
+          "n5 is down; the cluster still serves clients and can lose 1 more node.");
+    five.node(5).state = cluster::NodeState::Gone;
+    CHECK(five.reply().nodes_size() == 4);
+    CHECK(five.reply().missing_size() == 0);
+}
+
+TEST_CASE("a lost quorum is critical and comes first", "[overview]") {
+    Scene scene(3);
+    scene.stop(2);
+    scene.stop(3, true);
+    scene.input.summary.stale = true;
+    scene.parts[0].mutable_node()->set_not_ready("no quorum");
+    const v1::OverviewReply reply = scene.reply();
+    CHECK(reply.status() == "critical");
+    CHECK(reply.summary() ==
+          "n2 is down and n3 is unreachable; n1 has no quorum and cannot store messages.");
+    CHECK(codes_of(reply) == Codes{"no_quorum", "node_down", "node_unreachable"});
+    CHECK(reply.failures_tolerated() == 0);
+}
+
+TEST_CASE("a shard without a leader makes the figures partial", "[overview]") {
+    Scene scene(3);
+    scene.input.summary.groups[1].leader = NodeId();
+    scene.input.summary.leaderless = 1;
+    CHECK(scene.reply().summary() == "1 of 2 Raft groups has no leader.");
+    CHECK(scene.reply().partial());
+}
+
+TEST_CASE("a stopped replica lowers the failures tolerated", "[overview]") {
+    Scene scene(3);
+    scene.input.stopped_replicas.emplace(GroupId(2), NodeId(3));
+    CHECK(scene.reply().failures_tolerated() == 0);
+}
+
+TEST_CASE("older, silent and garbling nodes are missing, but not down", "[overview]") {
+    Scene scene(5);
+    scene.input.answers = {{NodeId(2), Error{ErrorCode::InvalidArgument, "older version"}},
+                           {NodeId(3), Error{ErrorCode::Unavailable, "the request timed out"}},
+                           {NodeId(4), std::string("\xff")}};
+    scene.parts[4].mutable_node()->set_version("1.1.0");
+    const v1::OverviewReply reply = scene.reply();
+    CHECK(codes_of(reply) ==
+          Codes{"versions_differ", "node_unresponsive", "node_unresponsive", "versions_differ"});
+    CHECK(reply.summary() ==
+          "n2 runs an older version, so the figures lack its part (and 3 more problems).");
+    CHECK(reply.missing_size() == 3);
+    CHECK(reply.partial());
+    CHECK(reply.failures_tolerated() == 2);
+}
+
+TEST_CASE("a drain is listed without an alarm, unlike a node that is not ready", "[overview]") {
+    Scene scene(3);
+    scene.node(2).state = cluster::NodeState::Draining;
+    scene.parts[1].mutable_node()->set_not_ready("draining, as requested by an operator");
+    CHECK(scene.reply().status() == "ok");
+    CHECK(scene.reply().summary() ==
+          "All 3 nodes are healthy; n2 is drained and takes no clients.");
+    scene.parts[2].mutable_node()->set_not_ready("the disk is full");
+    CHECK(scene.reply().status() == "warning");
+    CHECK(codes_of(scene.reply()) == Codes{"node_not_ready", "node_draining"});
+    scene.parts[0].mutable_node()->set_not_ready("the disk is full");
+    CHECK(scene.reply().status() == "critical");
+}
+
+TEST_CASE("the list of problems is bounded and keeps the worst", "[overview]") {
+    Scene scene(3);
+    for (int count = 0; count < 2 * kOverviewProblemsMax; ++count)
+        scene.parts[0].add_problems()->set_severity("warning");
+    scene.parts[2].add_problems()->set_severity("critical");
+    const v1::OverviewReply reply = scene.reply();
+    CHECK(reply.problems_size() == kOverviewProblemsMax);
+    CHECK(reply.problems(0).severity() == "critical");
+}
+
+TEST_CASE("a node reports each of its own problems from its threshold on", "[overview]") {
+    v1::OverviewPart part;
+    add_node_problems(sound_node(), part);
+    CHECK(codes_of(part).empty());
+    CHECK(problem_after([](auto& node) { node.disk_used_bytes = 81; }) ==
+          "disk_filling: The disk of n2 is 81% full.");
+    CHECK(problem_after([](auto& node) { node.disk_full = true; }).starts_with("disk_full"));
+    CHECK(problem_after([](auto& node) { node.overload_level = 1; }).starts_with("memory_over"));
+    CHECK(problem_after([](auto& node) { node.overload_level = 3; }).starts_with("memory_ref"));
+    CHECK(problem_after([](auto& node) { node.replicas_stopped = 1; }).starts_with("replica_st"));
+    CHECK(problem_after([](auto& node) { ++node.follower_lag; }).starts_with("followers_behind"));
+    CHECK(problem_after([](auto& node) { ++node.budgets[0].used; }) ==
+          "queue_budget_high: Queues use 81% of the disk budget of n2.");
+    CHECK(problem_after([](auto& node) { node.certificates[0].left -= 1s; }) ==
+          "certificate_ends: The certificate of n2 for admin expires in 13 days.");
+    CHECK(problem_after([](auto& node) { node.certificates[0].left = -1s; }) ==
+          "certificate_ends_soon: The certificate of n2 for admin has expired.");
+    CHECK(problem_after([](auto& node) { node.recent.queue_drops = 1; }) ==
+          "messages_dropped: n2 dropped 1 message in the last 5 minutes because a queue was full.");
+    CHECK(problem_after([](auto& node) { node.recent.budget_drops = 1; }).starts_with("queue_b"));
+    CHECK(problem_after([](auto& node) { node.recent.unanswered = 1; }).starts_with("publishes"));
+    CHECK(problem_after([](auto& node) { node.recent.paced = 1; }).starts_with("publishers"));
+    CHECK(problem_after([](auto& node) { node.recent.evictions = 1; }).starts_with("subscrib"));
+    CHECK(problem_after([](auto& node) { ++node.recent.failed_logins; }).starts_with("logins"));
+}
+
+TEST_CASE("events stop counting after five minutes", "[overview]") {
+    RecentEvents events;
+    EventCounts totals;
+    totals.evictions = 3;
+    CHECK(events.recent(totals).evictions == 3);
+    events.record(1h, totals);
+    totals.evictions = 4;
+    events.record(1h + 299s, totals);
+    CHECK(events.recent(totals).evictions == 4);
+    events.record(1h + 300s, totals);
+    CHECK(events.recent(totals).evictions == 1);
+    events.record(2h, totals);
+    CHECK(events.recent(totals).evictions == 0);
+}
+
+TEST_CASE("connectors that are stopped, retrying or behind are problems", "[overview]") {
+    v1::ConnectorShowReply view;
+    view.mutable_connector()->set_name("history");
+    const auto codes_in = [&view](const char* state) {
+        view.mutable_connector()->set_state(state);
+        v1::OverviewReply reply;
+        add_connector_problems(view, reply);
+        for (const v1::Problem& problem : reply.problems())
+            CHECK(problem.connector() == "history");
+        return codes_of(reply);
+    };
+    for (const char* state : {"running", "paused", "unknown", "starting", "connecting"})
+        CHECK(codes_in(state).empty());
+    CHECK(codes_in("stopped") == Codes{"connector_stopped"});
+    view.mutable_connector()->set_last_error("refused");
+    CHECK(codes_in("retrying") == Codes{"connector_retrying"});
+    CHECK(codes_in("connecting") == Codes{"connector_retrying"});
+    view.mutable_connector()->set_age_seconds(1801);
+    view.add_partitions()->set_queue_messages_max(100);
+    view.mutable_partitions(0)->set_lag(81);
+    CHECK(codes_in("running") == Codes{"connector_behind", "connector_queue_filling"});
+    CHECK(codes_in("removing").empty());
+}
+
+}  // namespace overview_test
+}  // namespace quorate::broker
