@@ -7,6 +7,9 @@ quorate_library(quorate_admin
     SOURCES admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp http_endpoint.cpp metrics_text.cpp node_asker.cpp node_views.cpp
             services/hash_samples.cpp services/leader_moves.cpp services/node_service.cpp
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
+            clients/client_search.cpp clients/client_selection.cpp clients/delivery_verdict.cpp
+            clients/near_miss.cpp clients/node_survey.cpp clients/ranked_page.cpp
+            services/client_service.cpp
             connector_views.cpp services/connector_service.cpp
             services/shard_service.cpp rules_impact.cpp status_page.cpp topic_views.cpp
             tree/level.cpp tree/live_topics.cpp tree/topic_tree.cpp tree/topic_watch.cpp

@@ -18,6 +18,7 @@
 #include "broker/admin/node_views.h"
 #include "broker/admin/rules_impact.h"
 #include "broker/admin/services/call_meter.h"
+#include "broker/admin/services/client_service.h"
 #include "broker/admin/services/connector_service.h"
 #include "broker/admin/services/message_service.h"
 #include "broker/admin/services/node_service.h"
@@ -361,6 +362,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
 
     void offer(grpc::ServerBuilder& builder) {
         builder.RegisterService(this);
+        builder.RegisterService(client_service_.get());
         builder.RegisterService(shard_service_.get());
         builder.RegisterService(message_service_.get());
         builder.RegisterService(node_service_.get());
@@ -492,6 +494,7 @@ class AdminServer::Impl final : public v1::Admin::Service {
     TailLimit tails_;
     const Log log_;
     const AdminGate gate_;
+    const std::unique_ptr<grpc::Service> client_service_ = make_client_service(target_, gate_);
     const std::unique_ptr<grpc::Service> shard_service_ =
         make_shard_service(target_, gate_, tails_);
     const std::unique_ptr<grpc::Service> message_service_ = make_message_service(target_, gate_);

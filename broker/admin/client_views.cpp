@@ -58,6 +58,10 @@ grpc::Status unknown(const std::string& client_id, const char* what,
 
 }  // namespace
 
+void add_session_fields(const v1::Client& session, v1::Client& out) {
+    complete(session, out);
+}
+
 bool ClientViews::read(const std::string& text, Place& out) {
     const char* at = text.data();
     const char* const end = at + text.size();

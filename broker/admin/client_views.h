@@ -29,6 +29,9 @@ class MissingNode;
 
 namespace quorate::broker {
 
+// Adds to a connected client what the shard knows of its session.
+void add_session_fields(const v1::Client& session, v1::Client& out);
+
 class ClientViews {
   public:
     static constexpr uint32_t kPage = 500;

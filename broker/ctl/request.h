@@ -93,6 +93,9 @@ struct ClientQuery {
     bool away = false;          // of sessions: only those without a connection
     uint32_t away_seconds = 0;  // and for at least this long
     bool shared = false;        // of queues: those of shared subscriptions
+    std::string state;          // of a search: online or offline
+    std::string sort;
+    bool descending = false;
 };
 
 // Of `publish` and `subscribe`, which are clients like any other.

@@ -48,6 +48,10 @@ class AccessDesk {
     // Rules may name addresses, so its rights are looked at again.
     void on_address_changed(Client& client);
 
+    // Of all listeners. Null: there are none.
+    [[nodiscard]] const AccessRules* rules_in_force() const { return rules_.get(); }
+    // Null: its listener has no ACL.
+    [[nodiscard]] const AccessRules* acl_of(const Client& client) const;
     // Nothing limits this client.
     [[nodiscard]] bool free(const Client& client) const;
     [[nodiscard]] bool may_publish(const Client& client, const mqtt::MessageView& message);
@@ -79,8 +83,6 @@ class AccessDesk {
                                       AccessKinds kind);
     void look_again();
     void look_again(Client& client);
-    // Null: its listener has no ACL.
-    [[nodiscard]] const AccessRules* acl_of(const Client& client) const;
     [[nodiscard]] const AccessRules& rules(const Client& client) const;
     [[nodiscard]] bool ask(const Client& client, AccessKinds kinds, std::string_view topic);
     bool count(AclResult allowed, AclResult denied, bool verdict);

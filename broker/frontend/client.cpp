@@ -119,7 +119,10 @@ std::string Client::make_client_id() {
 }
 
 AuthOutcome Client::authenticate(const AuthenticateRequest& request) {
-    return front_end_.authenticator().authenticate(*this, request);
+    AuthOutcome outcome = front_end_.authenticator().authenticate(*this, request);
+    if (outcome.kind != AuthOutcome::Kind::Accepted)
+        front_end_.client_events().not_yet_accepted(*this, request);
+    return outcome;
 }
 
 void Client::attach(const AttachRequest& request) {

@@ -277,9 +277,9 @@ void FrontEnd::on_address_changed(Client& client, const PeerAddress& before) {
 void FrontEnd::on_transport_closed(Client& client) {
     admission_.on_closed(client);
     authenticator_.on_closed(client);
+    client.channel().on_transport_closed(loop_.now);
     if (std::exchange(client.lifecycle.counted_connected, false))
         loop_.metrics.sub<Metric::Connections>(protocol_label(client.channel().version()));
-    client.channel().on_transport_closed(loop_.now);
     client.set_transport(nullptr);
     forget_if_over(client);
 }
@@ -300,6 +300,7 @@ void FrontEnd::close(Client& client, const CloseCause& cause) {
     client.lifecycle.closed = true;
     if (tracer_.traced())
         tracer_.trace(client, {.what = "disconnect", .reason = cause.reason, .detail = cause.text});
+    client_events_.closed(client, cause);
     count_close(loop_.metrics, cause);
     log_end(loop_, client, cause);
     // It lets go within a time that is shorter than any keep-alive, of which it may have none.
@@ -324,6 +325,7 @@ void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
         std::chrono::nanoseconds(loop_.now - client.opened_at()));
     loop_.metrics.add<Metric::Connections>(protocol_label(client.channel().version()));
     client.lifecycle.counted_connected = true;
+    client_events_.connected(client);
     sparkplug_.connected(client);
     if (tracer_.traced()) tracer_.trace(client, {.what = "connect"});
     watch_deadline(client);
@@ -398,6 +400,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
             {"client_transport_error", "connection closed: transport error"},
             {{"peer", connection.peer().text()}, {"cause", to_string(cause)}, {"detail", detail}});
     }
+    client_events_.socket_ended(client, cause);
     on_transport_closed(client);
 }
 

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "broker/frontend/authenticator.h"
+#include "broker/frontend/client_event_recorder.h"
 #include "broker/frontend/endpoint.h"
 #include "broker/frontend/front_end_metrics.h"
 #include "broker/frontend/gateway_desk.h"
@@ -82,6 +83,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] Authenticator& authenticator() { return authenticator_; }
     [[nodiscard]] AccessDesk& access() { return access_; }
     [[nodiscard]] MessageTracer& tracer() { return tracer_; }
+    [[nodiscard]] ClientEventRecorder& client_events() { return client_events_; }
     [[nodiscard]] OrderDesk& order() { return order_; }
     [[nodiscard]] PublishDesk& publishes() { return *publishes_; }
     [[nodiscard]] SessionDesk& sessions() { return sessions_; }
@@ -191,6 +193,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     LocalSubscriptions local_;
     // Handlers refer to each other, and their constructors only store the references.
     MessageTracer tracer_;
+    ClientEventRecorder client_events_{loop_.status.client_history};
     Admission admission_{loop_};
     Authenticator authenticator_{loop_, admission_};
     PublishPacer pacer_{loop_};

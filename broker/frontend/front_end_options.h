@@ -14,6 +14,7 @@
 #include "broker/auth/auth_chain.h"
 #include "broker/auth/work_pool.h"
 #include "broker/frontend/auth_failures.h"
+#include "broker/frontend/client_history.h"
 #include "broker/frontend/client_rates.h"
 #include "broker/frontend/memory_queues.h"
 #include "broker/frontend/shared_budgets.h"
@@ -41,6 +42,7 @@ struct NodeStatus {
     std::atomic<uint64_t> unauthenticated{0};        // sockets without a session, on all loops
     std::atomic<uint64_t> unauthenticated_bytes{0};  // received there and not yet used
     AuthFailures auth_failures{system_seed()};
+    ClientHistory client_history{system_seed()};
     ClientRates takeovers;
     ClientRates connects;
     ClientRates qos_minus_one;  // publishes, by user

@@ -46,12 +46,13 @@ class ClientReader {
         uint32_t from, const std::function<bool(const Principal&, const v1::Client&)>& visit);
     // Clients of this loop that get the topic's messages and are not durable.
     void subscribers(const std::string& topic, std::size_t max, v1::TopicPart& out);
-
-  private:
     // Null: nobody, or somebody who has no session yet or any more.
     [[nodiscard]] Client* connected(uint32_t slot);
-    [[nodiscard]] bool is_wanted(const Client& client, const v1::ClientFilter& only) const;
+    // Without its subscriptions.
     void fill(const Client& client, v1::Client& out) const;
+
+  private:
+    [[nodiscard]] bool is_wanted(const Client& client, const v1::ClientFilter& only) const;
     void add_subscriptions(const Client& client, v1::Client& out) const;
 
     FrontEnd& front_end_;

@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 
 #include "broker/connector/runtime/manager.h"
+#include "broker/inspect/client_history_reader.h"
 #include "broker/inspect/client_reader.h"
+#include "broker/inspect/delivery_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/node_report.h"
 #include "broker/inspect/rules_trial.h"
@@ -121,6 +123,12 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
     switch (question.about_case()) {
         case v1::NodeQuestion::kClients:
             return clients(question.clients());
+        case v1::NodeQuestion::kClientSearch:
+            return finder_.answer(question.client_search());
+        case v1::NodeQuestion::kClientHistory:
+            return client_history(parts_.status.client_history, question.client_history());
+        case v1::NodeQuestion::kDelivery:
+            return delivery_facts(parts_, question.delivery());
         case v1::NodeQuestion::kSessions:
             return sessions(question.sessions());
         case v1::NodeQuestion::kDisconnect:

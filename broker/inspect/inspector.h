@@ -15,6 +15,7 @@
 
 #include "broker/auth/work_pool.h"
 #include "broker/frontend/front_end.h"
+#include "broker/inspect/client_finder.h"
 #include "broker/inspect/connector_reader.h"
 #include "broker/inspect/connector_tester.h"
 #include "broker/inspect/loop_visit.h"
@@ -69,6 +70,7 @@ class Inspector {
 
     const Parts parts_;
     const LoopVisit loops_;
+    ClientFinder finder_{parts_.cluster, parts_.loops, parts_.listeners};
     ConnectorTester tester_;
     // Keeps slow questions from making this node look unresponsive in the overview.
     WorkPool monitor_thread_{1, kWaitingMax};

@@ -1,6 +1,7 @@
 // `client`: the connections of all nodes, and bans.
 #include <utility>
 
+#include <quorate/v1/diagnostics.pb.h>
 #include <quorate/v1/nodes.pb.h>
 
 #include <fmt/format.h>
@@ -140,6 +141,84 @@ Answer<ExitCode> change_ban(AdminClient& client, const Request& request) {
                      reply.client_id());
 }
 
+Answer<ExitCode> search_clients(AdminClient& client, const Request& request) {
+    v1::ClientSearchRequest asked;
+    asked.set_text(request.value);
+    asked.set_state(request.clients.state);
+    asked.set_sort(request.clients.sort);
+    asked.set_descending(request.clients.descending);
+    asked.set_limit(request.clients.limit);
+    asked.set_after(request.clients.after);
+    v1::ClientSearchReply reply;
+    if (auto refusal = client.call({"Clients.ClientSearch"}, asked, reply)) return *refusal;
+    const ExitCode code = tell_list(request, reply,
+                                    {"client_id", "user", "node", "address", "connected_at",
+                                     "subscriptions", "queued", "dropped"},
+                                    RowOrder::AsListed);
+    if (!request.output.whole() && !reply.next().empty()) {
+        remark(fmt::format("{}{} clients match; continue with --after {}",
+                           reply.missing().empty() ? "" : "at least ", reply.matches(),
+                           reply.next()));
+    }
+    return code;
+}
+
+Answer<ExitCode> show_client_history(AdminClient& client, const Request& request) {
+    v1::ClientShowRequest asked;
+    asked.set_client_id(request.name);
+    v1::ClientHistoryReply reply;
+    if (auto refusal = client.call({"Clients.ClientHistory"}, asked, reply)) return *refusal;
+    return tell_list(request, reply, {"at", "node", "what", "address", "user", "reason"},
+                     RowOrder::AsListed);
+}
+
+Answer<ExitCode> explain_client_delivery(AdminClient& client, const Request& request) {
+    v1::DeliveryExplainRequest asked;
+    asked.set_client_id(request.name);
+    asked.set_topic(request.value);
+    v1::DeliveryExplainReply reply;
+    if (auto refusal = client.call({"Clients.DeliveryExplain"}, asked, reply)) return *refusal;
+    Rows out{{"CHECK", "RESULT", "DETAIL"}, {}, {reply.outcome()}};
+    out.rows.push_back({"outcome", reply.outcome(), reply.summary()});
+    for (const v1::DeliveryCheck& each : reply.checks())
+        out.rows.push_back({each.name(), each.result(), each.text()});
+    return tell(request, reply, std::move(out));
+}
+
+void add_client_diagnostics(CommandTable& table) {
+    Request& to = table.to;
+    table.add(
+        "client search", search_clients,
+        "Search connected clients and offline sessions. Prints one sorted page.",
+        "pump\n--state offline --sort queued --descending --limit 10",
+        Flag{"[TEXT]", &to.value, "", "A part of the client ID, user or address, in any case"},
+        Flag{"--state",
+             &to.clients.state,
+             "STATE",
+             "Only clients in this state (default: both)",
+             nullptr,
+             nullptr,
+             {"online", "offline"}},
+        Flag{"--sort",
+             &to.clients.sort,
+             "KEY",
+             "Sort by this column (default: client_id)",
+             nullptr,
+             nullptr,
+             {"client_id", "user", "address", "node", "connected_at", "subscriptions", "queued",
+              "dropped"}},
+        Flag{"--descending", &to.clients.descending, "", "Sort in descending order"},
+        Flag{"--limit", &to.clients.limit, "NUMBER", "Clients per page, at most 500 (default: 50)"},
+        table.after, table.watch);
+    table.add("client history", show_client_history,
+              "Show a client's recent connects, refusals and disconnects, with their causes.",
+              "pump-7", table.client, table.watch);
+    table.add("client explain", explain_client_delivery,
+              "Explain why a client does or does not receive the messages of a topic.",
+              "pump-7 plant/line1/setpoint", table.client,
+              Flag{"TOPIC", &to.value, "", "Topic name, without wildcards", check_topic_name});
+}
+
 }  // namespace
 
 void add_client_commands(CommandTable& table) {
@@ -163,6 +242,7 @@ void add_client_commands(CommandTable& table) {
               "Show a client's connection, queue and subscriptions. An offline client is shown if "
               "its session is durable.",
               "pump-7", table.client, table.watch);
+    add_client_diagnostics(table);
     table.add("client kick|disconnect", kick_client, "Disconnect a client. It may reconnect.",
               "pump-7", table.client, table.dry_run);
     table.add("client ban", change_ban, "Disconnect a client and refuse it on all nodes.",

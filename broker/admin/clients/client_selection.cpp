@@ -1,0 +1,122 @@
+#include "broker/admin/clients/client_selection.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstring>
+#include <utility>
+
+#include <quorate/v1/diagnostics.pb.h>
+
+#include <fmt/format.h>
+
+namespace quorate::broker {
+namespace {
+
+// By ClientSort.
+constexpr auto kClientSortNames = std::to_array<std::string_view>(
+    {"client_id", "user", "address", "node", "connected_at", "subscriptions", "queued", "dropped"});
+
+std::string folded_search_text(std::string_view text) {
+    std::string out(text);
+    for (char& c : out)
+        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    return out;
+}
+
+std::string cursor_hex(std::string_view bytes) {
+    std::string out;
+    for (const char c : bytes)
+        out += fmt::format("{:02x}", static_cast<unsigned char>(c));
+    return out;
+}
+
+bool read_cursor_hex(std::string_view hex, std::string& out) {
+    for (; hex.size() >= 2; hex.remove_prefix(2)) {
+        unsigned char c = 0;
+        if (std::from_chars(hex.data(), hex.data() + 2, c, 16).ptr != hex.data() + 2) return false;
+        out.push_back(static_cast<char>(c));
+    }
+    return hex.empty();
+}
+
+}  // namespace
+
+std::string number_key(uint64_t number) {
+    std::string key(sizeof number, '\0');
+    for (auto at = key.rbegin(); at != key.rend(); ++at, number >>= 8U)
+        *at = static_cast<char>(number & 0xFFU);
+    return key;
+}
+
+uint64_t key_number(std::string_view key) {
+    uint64_t number = 0;
+    for (const char c : key)
+        number = number << 8U | static_cast<unsigned char>(c);
+    return number;
+}
+
+bool ClientOrder::operator()(const ClientPosition& a, const ClientPosition& b) const {
+    if (const int by_key = a.key.compare(b.key); by_key != 0) return (by_key < 0) != descending;
+    return descending && sort == ClientSort::ClientId ? b.client_id < a.client_id
+                                                      : a.client_id < b.client_id;
+}
+
+Result<ClientSelection> ClientSelection::parse(const v1::ClientSearchRequest& request) {
+    const auto invalid = [](std::string why) {
+        return Error{ErrorCode::InvalidArgument, std::move(why)};
+    };
+    ClientSelection out;
+    out.text_ = folded_search_text(request.text());
+    out.online_ = request.state().empty() || request.state() == "online";
+    out.offline_ = request.state().empty() || request.state() == "offline";
+    if (!out.online_ && !out.offline_) return invalid("invalid state: expected online or offline");
+    if (!request.sort().empty()) {
+        const auto* found = std::ranges::find(kClientSortNames, request.sort());
+        if (found == kClientSortNames.end()) {
+            return invalid(fmt::format("invalid sort key: expected one of {}",
+                                       fmt::join(kClientSortNames, ", ")));
+        }
+        out.order_.sort = static_cast<ClientSort>(found - kClientSortNames.begin());
+    }
+    out.order_.descending = request.descending();
+    if (request.limit() != 0) out.limit_ = std::min(request.limit(), kLimitMax);
+    if (!request.after().empty() && !out.read_cursor(request.after())) {
+        return invalid(
+            "invalid --after: expected the `next` value of an earlier reply with the same order");
+    }
+    return out;
+}
+
+bool ClientSelection::matches(std::string_view field) const {
+    if (text_.empty()) return true;
+    if (field.size() < text_.size()) return false;
+    // Unlike find(), memmem takes linear time whatever the texts.
+    const std::string folded = folded_search_text(field);
+    return ::memmem(folded.data(), folded.size(), text_.data(), text_.size()) != nullptr;
+}
+
+bool ClientSelection::follows_cursor(const ClientPosition& position) const {
+    return !after_ || order_(*after_, position);
+}
+
+std::string ClientSelection::cursor_prefix() const {
+    return fmt::format("{}.{}.", kClientSortNames.at(static_cast<std::size_t>(order_.sort)),
+                       order_.descending ? "desc" : "asc");
+}
+
+std::string ClientSelection::cursor_of(const ClientPosition& last) const {
+    return cursor_prefix() + cursor_hex(last.key) + "." + cursor_hex(last.client_id);
+}
+
+bool ClientSelection::read_cursor(std::string_view cursor) {
+    const std::string prefix = cursor_prefix();
+    if (!cursor.starts_with(prefix)) return false;
+    cursor.remove_prefix(prefix.size());
+    const std::size_t dot = cursor.find('.');
+    ClientPosition& after = after_.emplace();
+    return dot != std::string_view::npos && read_cursor_hex(cursor.substr(0, dot), after.key) &&
+           read_cursor_hex(cursor.substr(dot + 1), after.client_id);
+}
+
+}  // namespace quorate::broker

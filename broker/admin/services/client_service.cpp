@@ -1,0 +1,151 @@
+#include "broker/admin/services/client_service.h"
+
+#include <algorithm>
+
+#include <quorate/v1/diagnostics.grpc.pb.h>
+#include <quorate/v1/inspect.pb.h>
+
+#include "broker/admin/admin_answers.h"
+#include "broker/admin/clients/client_search.h"
+#include "broker/admin/clients/delivery_verdict.h"
+#include "broker/admin/clients/node_survey.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker {
+namespace {
+
+constexpr int kClientEventsMax = 50;
+
+// Each node's events are the newest first already, which decides within a millisecond.
+void merge_client_events(NodeId node, const v1::ClientHistoryReply& part,
+                         v1::ClientHistoryReply& all) {
+    auto& events = *all.mutable_events();
+    for (const v1::ClientEvent& each : part.events())
+        (*events.Add() = each).set_node(node.value());
+    std::stable_sort(events.pointer_begin(), events.pointer_end(),
+                     [](const auto* a, const auto* b) { return a->at() > b->at(); });
+    if (events.size() > kClientEventsMax)
+        events.DeleteSubrange(kClientEventsMax, events.size() - kClientEventsMax);
+}
+
+void name_missing_nodes(const NodeSurvey& nodes,
+                        google::protobuf::RepeatedPtrField<v1::MissingNode>& out) {
+    for (const auto& [node, why] : nodes.missing()) {
+        v1::MissingNode& missing = *out.Add();
+        missing.set_node(node.value());
+        missing.set_why(why);
+    }
+}
+
+v1::DeliveryPart gather_delivery_facts(NodeSurvey& nodes,
+                                       const v1::DeliveryExplainRequest& request) {
+    v1::NodeQuestion question;
+    *question.mutable_delivery() = request;
+    v1::DeliveryPart facts;
+    std::map<uint32_t, v1::DeliveryPart::Connection> connections;
+    v1::DeliveryPart part;
+    nodes.ask(question, part, [&](NodeId node) {
+        if (part.has_connection())
+            (connections[node.value()] = part.connection())
+                .mutable_client()
+                ->set_node(node.value());
+        if (part.leads_shard()) facts.set_leads_shard(true);
+        if (part.has_session()) *facts.mutable_session() = part.session();
+        if (part.banned()) facts.set_banned(true);
+        merge_client_events(node, part.history(), *facts.mutable_history());
+    });
+    // A node that was cut off may hold a connection whose session has moved or ended.
+    const auto valid = facts.leads_shard() ? connections.find(facts.session().client().node())
+                                           : connections.begin();
+    if (valid != connections.end()) *facts.mutable_connection() = valid->second;
+    return facts;
+}
+
+std::map<std::string, uint32_t> shared_members(NodeSurvey& nodes, const v1::DeliveryPart& facts,
+                                               const std::string& topic) {
+    const auto shared = [](const v1::DeliveryPart::Filter& each) {
+        return each.near_miss().empty() && each.filter().starts_with("$share/");
+    };
+    std::map<std::string, uint32_t> members;
+    if (std::ranges::none_of(facts.connection().filters(), shared) &&
+        std::ranges::none_of(facts.session().filters(), shared))
+        return members;
+    v1::NodeQuestion question;
+    question.set_topic(topic);
+    v1::TopicPart part;
+    nodes.ask(question, part, [&](NodeId) {
+        for (const v1::TopicGroup& group : part.groups())
+            members["$share/" + group.name()] = group.members();
+    });
+    return members;
+}
+
+grpc::Status check_client_id(const std::string& client_id) {
+    if (!client_id.empty() && client_id.size() <= UINT16_MAX) return grpc::Status::OK;
+    return {grpc::StatusCode::INVALID_ARGUMENT, "expected a client ID of 1 to 65535 bytes"};
+}
+
+class ClientService final : public v1::Clients::Service {
+  public:
+    ClientService(const AdminTarget& target, const AdminGate& gate)
+        : target_(target), gate_(gate) {}
+
+    grpc::Status ClientSearch(grpc::ServerContext* context, const v1::ClientSearchRequest* request,
+                              v1::ClientSearchReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        const Status searched = search_clients(target_.nodes, *summary, *request, *reply);
+        return searched.ok() ? grpc::Status::OK : status_of(searched.error());
+    }
+
+    grpc::Status ClientHistory(grpc::ServerContext* context, const v1::ClientShowRequest* request,
+                               v1::ClientHistoryReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        NodeSurvey nodes(target_.nodes, *summary);
+        v1::NodeQuestion question;
+        question.set_client_history(request->client_id());
+        v1::ClientHistoryReply part;
+        nodes.ask(question, part, [&](NodeId node) { merge_client_events(node, part, *reply); });
+        name_missing_nodes(nodes, *reply->mutable_missing());
+        return grpc::Status::OK;
+    }
+
+    grpc::Status DeliveryExplain(grpc::ServerContext* context,
+                                 const v1::DeliveryExplainRequest* request,
+                                 v1::DeliveryExplainReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        if (grpc::Status valid = check_client_id(request->client_id()); !valid.ok()) return valid;
+        if (!mqtt::valid_topic_name(request->topic()))
+            return {grpc::StatusCode::INVALID_ARGUMENT, "expected a topic name without wildcards"};
+        const auto summary = target_.summary();
+        if (!summary.ok()) return status_of(summary.error());
+        NodeSurvey nodes(target_.nodes, *summary);
+        const v1::DeliveryPart facts = gather_delivery_facts(nodes, *request);
+        DeliveryRoute route;
+        route.members = shared_members(nodes, facts, request->topic());
+        const cluster::GroupSummary* owner =
+            group_of_shard(*summary, cluster::shard_of_topic(request->topic(), target_.layout));
+        route.topic_has_leader = owner != nullptr && owner->leader != NodeId() &&
+                                 owner->has_quorum() && !nodes.missing().contains(owner->leader);
+        judge_delivery(facts, route, *reply);
+        name_missing_nodes(nodes, *reply->mutable_missing());
+        return grpc::Status::OK;
+    }
+
+  private:
+    const AdminTarget& target_;
+    const AdminGate& gate_;
+};
+
+}  // namespace
+
+std::unique_ptr<grpc::Service> make_client_service(const AdminTarget& target,
+                                                   const AdminGate& gate) {
+    return std::make_unique<ClientService>(target, gate);
+}
+
+}  // namespace quorate::broker

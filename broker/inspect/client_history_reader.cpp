@@ -1,0 +1,52 @@
+#include "broker/inspect/client_history_reader.h"
+
+#include <array>
+#include <string_view>
+
+#include <quorate/v1/diagnostics.pb.h>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include "broker/inspect/session_fields.h"
+
+namespace quorate::broker {
+namespace {
+
+std::string close_reason_text(const CloseCause& cause) {
+    std::string text = cause.text != nullptr ? cause.text : "";
+    if (cause.kind == CloseKind::TransportClosed) return text;
+    if (cause.kind == CloseKind::ClientDisconnect) return "the client sent DISCONNECT";
+    if (cause.kind == CloseKind::TakenOver && cause.reason == mqtt::ReasonCode::SessionTakenOver)
+        text = "session taken over by a connection with the same client ID, or deleted";
+    // A refusal by a limit has only the option's name.
+    if (text.starts_with("limits.") || text.starts_with("auth."))
+        text = "a limit was reached; see " + text;
+    const std::string code = mqtt::describe(cause.reason);
+    return text.empty() ? code : fmt::format("{}: {}", code, text);
+}
+
+}  // namespace
+
+void add_client_events(const ClientHistory& history, const std::string& client_id,
+                       v1::ClientHistoryReply& out) {
+    constexpr std::array kKinds{"connect", "refused", "disconnect"};
+    for (const ClientHistory::Event& event : history.events_of(history.key_of(client_id))) {
+        v1::ClientEvent& added = *out.add_events();
+        added.set_at(fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z",
+                                 fmt::gmtime(event.at.count() / 1000), event.at.count() % 1000));
+        added.set_what(kKinds.at(static_cast<std::size_t>(event.kind)));
+        added.set_address(event.peer.text());
+        added.set_user(shown_user(event.user));
+        if (event.kind != ClientHistory::Kind::Connect)
+            added.set_reason(close_reason_text(event.cause));
+    }
+}
+
+std::string client_history(const ClientHistory& history, const std::string& client_id) {
+    v1::ClientHistoryReply reply;
+    add_client_events(history, client_id, reply);
+    return reply.SerializeAsString();
+}
+
+}  // namespace quorate::broker
