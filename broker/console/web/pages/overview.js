@@ -1,4 +1,106 @@
+// The state of the whole cluster: health, problems, totals, charts and nodes.
+
+import { nodeName, watchOverview } from "../lib/cluster.js";
+import { h, literal, sentence, update } from "../lib/dom.js";
+import { count } from "../lib/format.js";
+import { href } from "../lib/page.js";
+import { badge, card, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
+import { ownFigures, runbookLink, stateBadges } from "./node_state.js";
+import { HistoryCharts } from "./overview_charts.js";
+
+const SIGNS = { ok: "✓", warning: "!", critical: "✕", neutral: "?" };
+
+/** @param {string} status */
+function toneOf(status) {
+  return status === "ok" || status === "warning" ? status : "critical";
+}
+
+/** @param {v1.OverviewReply} overview @param {boolean} stale */
+function health({ status, summary, failures_tolerated: tolerated, standalone }, stale) {
+  const tone = stale ? "neutral" : toneOf(status);
+  return h("section", { class: `health ${tone}`, "aria-label": "Health" },
+    h("span", { class: "sign", "aria-hidden": "true" }, SIGNS[tone]),
+    h("div", { class: "grow" },
+      h("p", { class: "summary", role: "status" },
+        stale ? "The cluster's state is not known." : sentence(summary)),
+      stale && h("p", { class: "muted" }, "Last known: ", sentence(summary))),
+    !stale && h("p", { class: "tolerance" }, standalone
+      ? "Standalone: no other node takes over if it fails"
+      : [h("strong", {}, tolerated), ` more ${tolerated === 1 ? "node" : "nodes"} may fail`]));
+}
+
+/** @param {v1.Problem} problem */
+function problemItem({ code, severity, text, advice, runbook, node, connector, client_id: id }) {
+  return h("li", { "data-key": JSON.stringify([code, node, connector, id]) },
+    badge(toneOf(severity), severity === "warning" ? "Warning" : "Critical"),
+    h("div", { class: "grow" }, h("h3", {}, sentence(text)),
+      h("p", { class: "muted" }, adviceWithCode(advice)),
+      h("div", { class: "row links" },
+        runbook && runbookLink(runbook),
+        node !== 0 && h("a", { href: href("nodes", { node: String(node) }) },
+          "Node ", literal(nodeName(node))),
+        connector && h("a", { href: href("connector", { name: connector }) },
+          "Connector ", literal(connector)),
+        id && h("a", { href: href("client", { id }) }, "Client ", literal(id)))));
+}
+
+/** The server puts commands between backticks. @param {string} advice */
+function adviceWithCode(advice) {
+  return advice.split(/`([^`]+)`/).map((part, at) =>
+    (at % 2 ? h("code", {}, sentence(part)) : sentence(part)));
+}
+
+/** @param {v1.OverviewReply} overview */
+function totals(overview) {
+  /** @param {string} label @param {string} value */
+  const total = (label, value) =>
+    stat(label, [overview.partial && h("small", {}, "at least "), count(value)]);
+  return [
+    missingNotice(overview.missing) ?? (overview.partial &&
+      notice("warning", "Incomplete: some shards have no leader, so their part is not counted.")),
+    h("div", { class: "stats", "data-key": "totals" },
+      total("Connected clients", overview.clients), total("Sessions", overview.sessions),
+      total("Subscriptions", overview.subscriptions), total("Queued messages", overview.queued),
+      total("Retained messages", overview.retained)),
+  ];
+}
+
+/** @param {v1.OverviewReply} overview */
+function nodeTable(overview) {
+  return table({
+    rows: overview.nodes.flatMap((own) =>
+      (own.node ? [{ node: own.node, own, ...ownFigures(own) }] : [])),
+    key: ({ node }) => String(node.id),
+    empty: "The cluster has not formed yet.",
+    columns: [
+      { title: "Node", cell: ({ node }) =>
+        h("a", { href: href("nodes", { node: String(node.id) }) }, literal(node.name)) },
+      { title: "State", cell: ({ node, own }) => stateBadges(node, own) },
+      { title: "Clients", numeric: true, cell: (row) => row.clients },
+      { title: "Leads", numeric: true, cell: ({ node }) => count(node.leads) },
+      { title: "Memory", numeric: true, optional: true, cell: (row) => row.memory },
+      { title: "Disk", numeric: true, optional: true, cell: (row) => row.disk },
+      { title: "Uptime", numeric: true, optional: true, cell: (row) => row.uptime },
+      { title: "Version", numeric: true, optional: true, cell: (row) => row.version },
+    ],
+  });
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export function render(page) {
-  page.show({ title: "overview" });
+  const head = region();
+  const figures = h("div", { class: "stack" });
+  const nodes = region();
+  const charts = new HistoryCharts(page);
+  page.show({ title: "Overview", actions: charts.ranges }, head, figures, charts.element,
+    card({ title: "Nodes", actions: h("a", { href: href("runbook") }, "Runbook") }, nodes));
+  watchOverview((overview, stale) => {
+    const { problems } = overview;
+    update(head, health(overview, stale));
+    update(figures, problems.length > 0 && h("div", { "data-key": "problems" },
+      card({ title: `Problems (${problems.length})` },
+        h("ul", { class: "problems" }, problems.map(problemItem)))), totals(overview));
+    update(nodes, nodeTable(overview));
+    for (const part of [figures, charts.element, nodes]) part.classList.toggle("outdated", stale);
+  }, page.signal);
 }
