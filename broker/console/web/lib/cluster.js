@@ -2,12 +2,14 @@
 
 /** @type {v1.OverviewReply | null} */
 let latest = null;
+let stale = false;
 const changes = new EventTarget();
 
 /** @param {v1.OverviewReply | null} overview null: the node does not answer */
 export function setOverview(overview) {
   latest = overview ?? latest;
-  changes.dispatchEvent(new CustomEvent("change", { detail: overview === null }));
+  stale = overview === null;
+  changes.dispatchEvent(new Event("change"));
 }
 
 /**
@@ -16,10 +18,8 @@ export function setOverview(overview) {
  * @param {AbortSignal} signal
  */
 export function watchOverview(show, signal) {
-  changes.addEventListener("change", (event) => {
-    if (latest && event instanceof CustomEvent) show(latest, event.detail);
-  }, { signal });
-  if (latest) show(latest, false);
+  changes.addEventListener("change", () => latest && show(latest, stale), { signal });
+  if (latest) show(latest, stale);
 }
 
 /** @param {number} id */
