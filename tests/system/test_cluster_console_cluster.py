@@ -45,6 +45,24 @@ window.report = (second) => {
   update(list, findings(replicas.columns(nodes, groups)));
 };
 """
+# Node 3 is silent for two replies. The last reply lacks its part of a sample that was complete.
+HISTORY = """
+const { History } = await import(new URL("pages/overview_history.js", location.href));
+const sample = (second, missing = []) =>
+  ({ at_ms: String(1000 * second), received: 3 - missing.length, missing });
+const replies = [[[5, 10, 15, 20].map((at) => sample(at)).concat(sample(40, [3])), [3]],
+  [[], [3]], [[sample(40)], []], [[sample(15, [3]), sample(45, [3])], []]];
+const [history, asked, real] = [new History(), [], fetch];
+for (const [samples, silent] of replies) {
+  window.fetch = async (_, { body }) => (asked.push(JSON.parse(body).after_ms), Response.json(
+    { samples, missing: silent.map((node) => ({ node })), interval_ms: 5000, window_seconds: 35 }));
+  const loaded = history.load();
+  window.fetch = real;
+  await loaded;
+}
+return [asked, history.points(history.samples, (each) => each.received)
+  .map(({ x, y, partial }) => [x / 1000, y, Boolean(partial)])];
+"""
 LINES = """return Chart.getChart(document.querySelector(`[data-chart="${arguments[0]}"] canvas`))
   .data.datasets.map(({ data }) => data.map(({ y, partial }) => [y, Boolean(partial)]))"""
 
@@ -86,7 +104,7 @@ class Healthy(PagesCase):
         self.await_total("Queued messages", "180")
         self.await_total("Retained messages", "30")
         self.await_total("Connected clients", "3")
-        self.browser.await_text("1 more node may fail", ".health.ok")
+        self.browser.await_text("1 more node may fail", ".health")
         self.assertEqual([row[:3] for row in sorted(self.browser.rows())],
                          [[f"n{number}", "Serving", "1"] for number in (1, 2, 3)])
 
@@ -105,6 +123,14 @@ class Healthy(PagesCase):
         self.browser.press("ENTER")
         self.assertEqual(self.browser.texts("[aria-pressed=true]"), ["5 min"])
         self.assertIn("range=300", self.browser.driver.current_url)
+
+    def test_the_history_has_gaps_and_keeps_the_more_complete_sample(self):
+        self.log_in("read")
+        self.visit("runbook")
+        asked, points = self.browser.script(HISTORY)
+        self.assertEqual(asked, ["0", "10000", "10000", "0"])
+        self.assertEqual(points, [[10, 3, False], [15, 3, False], [20, 3, False], [35, None, False],
+                                  [40, 3, False], [45, 2, True]])
 
     def test_the_matrix_shows_the_leaders_and_a_cell_s_details(self):
         self.nodes.await_balance()
@@ -233,7 +259,7 @@ class Healthy(PagesCase):
         self.addCleanup(node.stop)
         node.start()
         self.log_in("admin", node)
-        self.browser.await_text("Standalone", ".health.ok")
+        self.browser.await_text("Standalone", ".health")
         self.assertNotRegex(self.browser.text("[data-chart^=Ack]"), r"\b0 ms")
         self.assert_presentable("overview-standalone")
         self.visit("nodes")
@@ -249,11 +275,11 @@ class Changing(PagesCase):
     def test_the_open_pages_follow_the_death_and_return_of_nodes(self):
         first, second, third = self.nodes
         self.log_in("read")
-        self.browser.await_text("1 more node may fail", ".health.ok")
+        self.browser.await_text("1 more node may fail", ".health")
         self.browser.script("window.sameDocument = true")
 
         third.kill()
-        self.browser.await_text("n3", ".health:not(.ok)")
+        self.browser.await_text("n3", ".health.warning")
         self.browser.await_text("0 more nodes may fail", ".health")
         self.await_total("Retained messages", "at least 0")
         self.browser.await_text("no full answer from n3")
@@ -280,7 +306,7 @@ class Changing(PagesCase):
         self.assert_presentable("overview-no-quorum")
         second.launch()
         third.launch()
-        self.browser.await_text("1 more node may fail", ".health.ok")
+        self.browser.await_text("1 more node may fail", ".health")
         self.await_total("Retained messages", "0")
 
         first.kill()
@@ -288,6 +314,8 @@ class Changing(PagesCase):
         self.browser.await_text("(n1) does not answer", ".banner")
         self.assertIn("Retained messages", self.browser.text(".outdated"))
         self.assert_presentable("overview-stale")
+        self.browser.click("Nodes")
+        self.browser.await_text("Leaders and replicas", ".outdated")
         self.assertTrue(self.browser.script("return window.sameDocument"))
 
     def test_an_administrator_removes_a_fourth_node_and_forgets_it(self):
