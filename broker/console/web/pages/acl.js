@@ -100,8 +100,9 @@ function putList(old, first) {
         "publish and subscription that no rule allows is denied.")] : []),
       ...(old ? [] : [field("Name", name,
         "Letters, digits, “-”, “_” and “.”. Lists are checked in the order of their names.")]),
-      field("Rules", rules, "YAML. A rule has allow or deny (publish, subscribe or all), and any " +
-        "of topic, user, group, anonymous, client_id, address, listener, qos, retain and shared.")],
+      field("Rules", rules, "YAML. A rule has allow or deny (publish, subscribe or all), and " +
+        "optionally topic, user, group, anonymous, client_id, address, listener, qos, retain " +
+        "and shared.")],
     command: () => putCommand(list()),
     previewOnRequest: true,
     preview: async () => {
