@@ -31,6 +31,15 @@ export function quoratectl(verb, operands = [], flags = {}) {
   return ["quoratectl", verb, ...words].join(" ");
 }
 
+/** A command with its standard input. @param {string} command @param {string} text */
+export function withInput(command, text) {
+  // A terminal would obey tabs and other control characters in a here-document.
+  if (/(?!\n)[\p{C}\p{Zl}\p{Zp}]/u.test(text)) return `printf %s ${quote(text)} | ${command}`;
+  let delimiter = "EOF";
+  for (let serial = 1; text.includes(delimiter); ++serial) delimiter = `EOF${serial}`;
+  return `${command} <<'${delimiter}'\n${text.replace(/\n$/, "")}\n${delimiter}`;
+}
+
 /** Shows a command with a button that copies it. @param {string} command */
 export function commandLine(command) {
   /** @param {{currentTarget: HTMLButtonElement}} event */

@@ -2,7 +2,7 @@
 
 import { actionButton } from "../lib/action.js";
 import { ApiError, call, messageOf } from "../lib/api.js";
-import { quoratectl, quote } from "../lib/command.js";
+import { quoratectl, withInput } from "../lib/command.js";
 import { block, h, literal, update } from "../lib/dom.js";
 import { count, plural } from "../lib/format.js";
 import { href } from "../lib/page.js";
@@ -21,14 +21,9 @@ const EXAMPLE = `rules:
   - {allow: subscribe, topic: "devices/#", group: operators}
 `;
 
-/** @param {List} list its text ends with a line break */
+/** @param {List} list */
 function putCommand({ name, text }) {
-  const command = quoratectl("acl put", [name || "NAME"]);
-  // A terminal would obey tabs and other control characters in a here-document.
-  if (/(?!\n)[\p{C}\p{Zl}\p{Zp}]/u.test(text)) return `printf %s ${quote(text)} | ${command}`;
-  let delimiter = "EOF";
-  for (let serial = 1; text.includes(delimiter); ++serial) delimiter = `EOF${serial}`;
-  return `${command} <<'${delimiter}'\n${text}${delimiter}`;
+  return withInput(quoratectl("acl put", [name || "NAME"]), text);
 }
 
 /**

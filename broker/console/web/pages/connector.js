@@ -1,4 +1,141 @@
+// One connector: its counters, partitions and definition.
+
+import { call } from "../lib/api.js";
+import { nodeName } from "../lib/cluster.js";
+import { block, h, literal, update } from "../lib/dom.js";
+import { bytes, count, dateTime, time } from "../lib/format.js";
+import { href } from "../lib/page.js";
+import { badge, card, facts, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
+import { muted } from "./client_parts.js";
+import { editButton, pauseButton, removeButton, testButton } from "./connector_actions.js";
+import { age, connectorState, isFailing, kindName, lag, lastError, queueFigure }
+  from "./connector_parts.js";
+import { ifFound, liveRegion } from "./live_region.js";
+
+const REFRESH_MS = 5000;
+
+/** @param {v1.Connector} connector */
+function notices(connector) {
+  const { state, source, last_error: error, last_error_at: at } = connector;
+  const advice = (/** @type {string} */ alert) =>
+    h("a", { href: href("runbook", { alert }) }, "What to do");
+  const stopped = state === "stopped";
+  return [
+    stopped && notice("critical", "No node runs this connector, or one of its partitions. ",
+      advice("QuorateConnectorNotRunning")),
+    isFailing(connector) && notice("critical", `Last error${at && ` at ${dateTime(at)}`}: `,
+      literal(error), " ", !stopped && advice("QuorateConnectorRetrying")),
+    state === "paused" && notice("info", "This connector is paused. Its queue goes on filling."),
+    state === "withdrawn" && notice("warning",
+      `The configuration file of ${source} does not define this connector any more, so it is ` +
+      "paused and its queue goes on filling. Define it again, or remove it."),
+  ];
+}
+
+/** @param {v1.Connector} connector @param {boolean} partial */
+function figures(connector, partial) {
+  const total = (/** @type {string} */ value) => `${partial ? "at least " : ""}${count(value)}`;
+  return [
+    h("div", { class: "stats" },
+      stat("Lag", lag(connector), queueFigure(connector, connector.lag_bytes, bytes)),
+      stat("Age", age(connector), "of the oldest message"),
+      stat("Sent", total(connector.sent), "to the far side"),
+      stat("Received", total(connector.received), "from the far side")),
+    card({ title: "Counters" }, facts([
+      ["Retries", total(connector.retries)],
+      ["Filtered out", total(connector.filtered)],
+      ["Dead letters", total(connector.dead_letters)],
+      ["Dropped", total(connector.dropped)],
+      ["Dropped by the queue", queueFigure(connector, connector.queue_dropped, count)],
+      connector.kind === "mqtt" && ["Remote sessions lost", total(connector.remote_sessions_lost)],
+    ]), h("small", {}, "Each node counts from its start, and the queue from its creation.")),
+  ];
+}
+
+/** @param {v1.Connector} connector */
+function summary(connector) {
+  const { target, nodes, allowed_nodes: allowed, source } = connector;
+  return h("section", { class: "card connector-summary" }, facts([
+    ["State", connectorState(connector)],
+    ["Kind", kindName(connector)],
+    ["Target", target ? literal(target) : muted("unknown")],
+    ["Runs on", nodes.map(nodeName).join(", ") || muted("no node")],
+    ["May run on", allowed.length ? literal(allowed.join(", ")) : "All nodes"],
+    ["Defined by", source ? `The configuration file of ${source}` : "The admin API"],
+  ]));
+}
+
+/** @param {string} name @param {v1.ConnectorPartition[]} rows */
+function partitions(name, rows) {
+  return card({ title: "Partitions" }, table({
+    columns: [
+      { title: "Queue", cell: ({ partition }) => h("a", { class: "nowrap",
+        href: href("client", { id: `$connector/${name}/${partition}` }) },
+      `Partition ${partition}`) },
+      { title: "State", cell: connectorState },
+      { title: "Node", optional: true, cell: ({ node }) => node > 0 && nodeName(node) },
+      { title: "Lag", numeric: true, cell: lag },
+      { title: "Size", numeric: true, optional: true, cell: (row) => (row.lag_known
+        ? `${bytes(row.lag_bytes)} of ${bytes(row.queue_bytes_max)}` : muted("unknown")) },
+      { title: "Age", numeric: true, optional: true, cell: age },
+      { title: "Sent", numeric: true, optional: true, cell: (row) => count(row.sent) },
+      { title: "Last error", optional: true, cell: lastError },
+    ],
+    rows, key: (row) => String(row.partition), empty: "It has no partitions." }));
+}
+
+/** @param {v1.ConnectorTestReply} reply */
+function testResults({ results, missing }) {
+  return card({ title: `Test at ${time(Date.now())}` }, missingNotice(missing), table({
+    columns: [
+      { title: "Node", cell: ({ node }) => node > 0 && nodeName(node) },
+      { title: "Result", cell: ({ ok }) =>
+        (ok ? badge("ok", "Passed") : badge("critical", "Failed")) },
+      { title: "Detail", cell: ({ detail }) => literal(detail) },
+    ],
+    rows: results, key: ({ node, detail }) => `${node} ${detail}`, empty: "No node answered." }));
+}
+
+/** @param {v1.Connector} connector */
+function isInFile({ source, state }) {
+  return source !== "" && state !== "withdrawn";
+}
+
+/** @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply */
+function detailsView(connector, reply) {
+  return [
+    h("div", { class: "stack" }, missingNotice(reply.missing), notices(connector)),
+    summary(connector),
+    figures(connector, reply.missing.length > 0),
+    partitions(connector.name, reply.partitions),
+    card({ title: "Definition", actions: muted(`Revision ${connector.revision}`) },
+      block(reply.definition),
+      isInFile(connector) &&
+        h("small", {}, "To change it, edit the nodes' configuration files and reload them.")),
+  ];
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export function render(page) {
-  page.show({ title: "connector" });
+  const name = page.params.get("name") ?? "";
+  const [buttons, tested, details] =
+    [h("div", { class: "row" }), h("div", { class: "stack test-results" }), region()];
+  const leave = () => {
+    if (!page.signal.aborted) location.hash = href("connectors");
+  };
+  /** @type {ReturnType<typeof liveRegion>} */
+  const live = liveRegion(page, { region: details, everyMs: REFRESH_MS,
+    load: (signal) => ifFound(call("Connectors/ConnectorShow", { name }, signal)),
+    view: (reply) => {
+      const connector = reply?.connector;
+      update(buttons, connector && connector.state !== "removing" && [
+        testButton(name, (result) => update(tested, testResults(result))),
+        connector.state !== "withdrawn" && pauseButton(connector, live.refresh),
+        !isInFile(connector) && editButton({ name, definition: reply.definition }, live.refresh),
+        removeButton(name, leave)]);
+      return connector ? detailsView(connector, reply)
+        : notice("info", "There is no connector with this name.");
+    } });
+  page.show({ title: name ? literal(name) : "Connector", actions: buttons,
+    lead: h("a", { href: href("connectors") }, "All connectors") }, tested, details);
 }

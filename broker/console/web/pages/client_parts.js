@@ -1,0 +1,42 @@
+// What the pages of clients and bans share.
+
+import { h, literal } from "../lib/dom.js";
+import { dateTime } from "../lib/format.js";
+import { href } from "../lib/page.js";
+import { badge, tabs } from "../lib/widgets.js";
+
+/** @param {"Clients and sessions" | "Bans"} current */
+export function clientTabs(current) {
+  return tabs([["Clients and sessions", href("clients")], ["Bans", href("bans")]], current);
+}
+
+/** @param {string} id */
+export function clientLink(id) {
+  return h("a", { class: "client-id", href: href("client", { id }) }, literal(id));
+}
+
+/** @param {string} text */
+export function muted(text) {
+  return h("span", { class: "muted" }, text);
+}
+
+/** @param {string} user */
+export function userName(user) {
+  return user ? literal(user) : muted("anonymous");
+}
+
+/** @param {v1.Client} client */
+export function stateBadge(client) {
+  if (client.node) return badge("ok", "Online");
+  return client.evicted ? badge("warning", "Evicted") : badge("neutral", "Offline");
+}
+
+/** @param {v1.Ban} ban */
+export function banEnd({ until }) {
+  return until ? `until ${dateTime(until)}` : "until it is unbanned";
+}
+
+/** The connector whose queue this session is, if any. @param {string} id */
+export function connectorOf(id) {
+  return /^\$connector\/([^/]+)\/\d+$/.exec(id)?.[1];
+}

@@ -1,0 +1,141 @@
+// A client's queue: its limits, its first messages, and what flow control has done.
+
+import { call, hasRole, messageOf } from "../lib/api.js";
+import { commandLine, quoratectl } from "../lib/command.js";
+import { block, h, literal, update } from "../lib/dom.js";
+import { bytes, count, duration, fromBase64, plural } from "../lib/format.js";
+import { href } from "../lib/page.js";
+import { card, notice, region, table } from "../lib/widgets.js";
+
+const TEXT_BYTES_MAX = 16_384;
+const HEX_BYTES_MAX = 1024;
+const POLICIES = new Map([
+  ["pace", "Above half the limit, publishers are slowed down. At 1.25 times the limit, the " +
+    "client is disconnected. While it is offline, a full queue drops its oldest message."],
+  ["drop_oldest", "When the queue is full, its oldest message is dropped."],
+  ["drop_newest", "When the queue is full, new messages are dropped."],
+  ["reject", "When the queue is full, new messages are refused and their publishers get an error."],
+]);
+const STATES = new Map([["waiting", "Waiting"], ["expired", "Expired"], ["sent", "Possibly sent"],
+  ["received", "Received"]]);
+
+/** @param {string} alert */
+function advice(alert) {
+  return h("a", { href: href("runbook", { alert }) }, "What to do");
+}
+
+/** What flow control does to this client, or because of it. @param {v1.Client} client */
+export function flowNotices(client) {
+  const { evicted, dropped, pace_delay_ms: delay, held_acks: held, held_ms: heldMs } = client;
+  return [
+    evicted && notice("warning",
+      "Evicted: the client was disconnected because its queue was full, and has not returned. ",
+      advice("QuorateSubscriberEvicted")),
+    Number(dropped) > 0 && notice("warning",
+      `Limits have dropped ${plural(dropped, "message")} for this client: its queue or a node's ` +
+      "queue budget was full, or it did not read QoS 0 fast enough. ",
+      advice("QuorateMessagesDropped")),
+    delay > 0 && notice("warning",
+      "This client reads more slowly than its messages arrive. To let it catch up, " +
+      `acknowledgements to its publishers are delayed by ${count(delay)} ms. `,
+      advice("QuoratePublishersPaced")),
+    Number(held) > 0 && notice(heldMs ? "warning" : "info",
+      `A slow subscriber has delayed ${plural(held, "acknowledgement")} of this client's ` +
+      `messages on this connection. ${heldMs ? `The last one is due in ${count(heldMs)} ms.`
+        : "None is delayed at the moment."} `, advice("QuoratePublishersPaced")),
+  ];
+}
+
+/**
+ * @param {string} label
+ * @param {number | string} used
+ * @param {number | string} limit 0: not known
+ * @param {(value: number | string) => string} format
+ */
+function gauge(label, used, limit, format) {
+  const max = Number(limit);
+  return h("div", { class: "queue-gauge" },
+    h("div", {}, h("span", { class: "muted" }, label),
+      h("span", {}, format(used), max > 0 && ` of ${format(max)}`)),
+    max > 0 && h("progress", { "aria-label": label, max, value: Math.min(Number(used), max),
+      class: Number(used) >= max ? "critical" : Number(used) > max / 2 ? "warning" : "info" }));
+}
+
+/** As text if it is UTF-8, otherwise in hexadecimal. @param {v1.PeekReply} reply */
+function payloadView({ message, payload }) {
+  const size = Number(message?.bytes);
+  if (size === 0) return h("p", { class: "muted" }, "The payload is empty.");
+  const data = fromBase64(payload.slice(0, 4 * Math.ceil(TEXT_BYTES_MAX / 3)));
+  const part = (/** @type {number} */ most) =>
+    (size > most ? `The first ${bytes(most)} of ${bytes(size)}` : bytes(size));
+  try {
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
+      .decode(data.subarray(0, TEXT_BYTES_MAX), { stream: size > TEXT_BYTES_MAX });
+    return [block(text), h("small", {}, part(TEXT_BYTES_MAX))];
+  } catch {
+    const pairs = Array.from(data.subarray(0, HEX_BYTES_MAX),
+      (byte) => byte.toString(16).padStart(2, "0"));
+    return [block(pairs.join(" ")), h("small", {}, `${part(HEX_BYTES_MAX)}, in hexadecimal`)];
+  }
+}
+
+/** The node audits each look at a payload. @param {string} id @param {v1.QueueEntry} entry */
+async function showPayload(id, { number, topic }) {
+  const body = region();
+  const dialog = h("dialog", { "aria-labelledby": "payload-title" }, h("div", { class: "stack" },
+    h("h2", { id: "payload-title" }, `Message ${number} on `, literal(topic)), body,
+    h("div", { class: "field" }, h("span", {}, "Equivalent command"),
+      commandLine(quoratectl("queue peek", [id], { number }))),
+    h("div", { class: "row end" },
+      h("button", { type: "button", autofocus: true, onclick: () => { dialog.close(); } },
+        "Close"))));
+  dialog.onclose = () => dialog.remove();
+  document.body.append(dialog);
+  dialog.showModal();
+  update(body, await call("Shards/QueuePeek", { client_id: id, number })
+    .then(payloadView, (error) => notice("critical", messageOf(error))));
+}
+
+/** @param {v1.Client} client @param {v1.QueueEntry[]} entries */
+function messageTable({ client_id: id, queued }, entries) {
+  /** @type {import("../lib/widgets.js").Column<v1.QueueEntry>[]} */
+  const columns = [
+    { title: "Number", optional: true, cell: (entry) => entry.number },
+    { title: "Topic", cell: (entry) => literal(entry.topic) },
+    { title: "State", optional: true, cell: ({ state, seconds_left: left }) =>
+      `${STATES.get(state) ?? state}${left ? `, expires in ${duration(left)}` : ""}` },
+    { title: "QoS", numeric: true, optional: true, cell: (entry) => entry.qos },
+    { title: "Size", numeric: true, cell: (entry) => bytes(entry.bytes) },
+  ];
+  if (hasRole("admin")) {
+    columns.push({ title: "Payload", numeric: true, cell: (entry) => h("button",
+      { type: "button", class: "small", onclick: () => showPayload(id, entry) }, "Show") });
+  }
+  const notes = [
+    Number(queued) > entries.length && `The oldest ${entries.length} of ${count(queued)} messages.`,
+    !hasRole("admin") && "Reading payloads needs the role admin."].filter(Boolean);
+  return [table({ columns, rows: entries, key: (entry) => entry.number,
+    empty: "No messages are queued." }),
+  entries.length > 0 && notes.length > 0 && h("small", {}, notes.join(" "))];
+}
+
+/**
+ * @param {v1.Client} client
+ * @param {v1.QueueEntry[] | Error} entries the first messages, or why they are not known
+ * @param {import("../lib/dom.js").Content} actions
+ */
+export function queueCard(client, entries, actions) {
+  const policy = client.queue_policy;
+  const messages = entries instanceof Error
+    ? notice("warning", `The queued messages are not known: ${entries.message}`)
+    : messageTable(client, entries);
+  return card({ title: "Queue", actions },
+    h("div", { class: "queue-gauges" },
+      gauge("Messages", client.queued, client.queue_messages_max, count),
+      gauge("Size", client.queued_bytes, client.queue_bytes_max, bytes)),
+    h("p", { class: "muted" }, policy
+      ? ["Policy ", h("code", {}, policy), `. ${POLICIES.get(policy) ?? ""}`]
+      : "The limits and the policy of this queue are not known."),
+    client.durable ? messages : h("p", { class: "muted" },
+      "The session is not durable, so its queue is in memory and cannot be listed or purged."));
+}

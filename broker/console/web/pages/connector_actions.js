@@ -1,0 +1,131 @@
+// What an administrator can do to connectors.
+
+import { actionButton } from "../lib/action.js";
+import { call, messageOf } from "../lib/api.js";
+import { nodeName } from "../lib/cluster.js";
+import { quoratectl, withInput } from "../lib/command.js";
+import { h } from "../lib/dom.js";
+import { plural } from "../lib/format.js";
+import { field, notice } from "../lib/widgets.js";
+
+export const EXAMPLE = `connectors:
+  alarms:
+    from: ["plant/+/alarm"]
+    queue: {bytes: 256MiB}
+    http:
+      url: https://hooks.example.com/alarms
+`;
+
+/** @param {v1.ConnectorChangeReply} reply */
+function warnings(reply) {
+  return reply.warnings.map((text) => notice("warning", `Warning: ${text}`));
+}
+
+/** @param {v1.ConnectorChangeReply_Entry} entry @param {string | undefined} edited */
+function plannedChange({ name, change }, edited) {
+  if (change === "unchanged") return notice("info", `${name} stays as it is.`);
+  if (change !== "created") {
+    return notice(name === edited ? "info" : "warning",
+      `The definition of ${name} will be replaced. Its queue stays.`);
+  }
+  return notice("info", `${name} will be created.`);
+}
+
+/**
+ * @param {{name: string, definition: string} | null} stored null: a new connector
+ * @param {() => void} done
+ */
+export function editButton(stored, done) {
+  const button = stored ? { label: "Edit" } : { label: "Add connector", class: "primary" };
+  return actionButton({ ...button, role: "admin" }, () => {
+    const yaml = h("textarea", { class: "definition", rows: 11, required: true, wrap: "off",
+      spellcheck: "false", autocapitalize: "off" }, stored?.definition ?? EXAMPLE);
+    const put = (dry_run = false) => call("Connectors/ConnectorPut", { text: yaml.value, dry_run });
+    /** The server's error begins with "definition:LINE: ". @param {unknown} error */
+    const withLine = (error) => {
+      const [, line, cause] = /^definition:(\d+): (.*)$/s.exec(messageOf(error)) ?? [];
+      if (!line) throw error;
+      const source = yaml.value.split("\n")[Number(line) - 1]?.trim().slice(0, 200);
+      throw new Error(`Line ${line}: ${cause}${source ? `\n${source}` : ""}`);
+    };
+    return {
+      title: stored ? `Edit ${stored.name}` : "Add a connector",
+      confirm: "Save",
+      fields: [field("Definition", yaml,
+        "YAML. Passwords, tokens and keys are named by file, never written here.")],
+      command: () => withInput(quoratectl("connector put"), yaml.value),
+      previewOnRequest: true,
+      preview: () => put(true).then((reply) => [
+        reply.connectors.map((entry) => plannedChange(entry, stored?.name)),
+        stored && reply.connectors.every(({ name }) => name !== stored.name) &&
+          notice("warning", `${stored.name} is not in this text. It stays until it is removed.`),
+        warnings(reply)], withLine),
+      run: () => put().then((reply) =>
+        reply.connectors.map(({ name, change }) => `${name} was ${change}.`).join(" ")),
+      done,
+    };
+  });
+}
+
+/** Pause, or resume if it is paused. @param {v1.Connector} connector @param {() => void} done */
+export function pauseButton({ name, state }, done) {
+  const paused = state === "paused";
+  const label = paused ? "Resume" : "Pause";
+  const change = (dry_run = false) =>
+    call(paused ? "Connectors/ConnectorResume" : "Connectors/ConnectorPause", { name, dry_run });
+  const effect = paused ? "It will reconnect to its far side and send what has been queued."
+    : "It will disconnect from its far side. Its queue goes on filling, up to its limit. " +
+      "QoS 0 messages are lost meanwhile, unless it has qos0: persist.";
+  return actionButton({ label, role: "operate" }, () => ({
+    title: `${label} ${name}`,
+    confirm: label,
+    command: () => quoratectl(`connector ${label.toLowerCase()}`, [name]),
+    preview: () => change(true).then((reply) => [notice("info",
+      reply.connectors[0]?.change === "unchanged" ? "Nothing will change." : effect),
+    warnings(reply)]),
+    run: () => change().then(() => `${name} was ${paused ? "resumed" : "paused"}.`),
+    done,
+  }));
+}
+
+/** @param {string} name @param {(reply: v1.ConnectorTestReply) => void} show */
+export function testButton(name, show) {
+  return actionButton({ label: "Test", role: "admin" }, () => {
+    const all = h("input", { type: "checkbox" });
+    return {
+      title: `Test ${name}`,
+      confirm: "Test",
+      fields: [
+        h("p", {}, "Checks the far side from the node that runs it. No message is sent."),
+        h("label", { class: "row" }, all, "From all nodes that may run it")],
+      command: () => quoratectl("connector test", [name], { "all-nodes": all.checked }),
+      run: async () => {
+        const reply = await call("Connectors/ConnectorTest", { name, all_nodes: all.checked });
+        show(reply);
+        const failed = [...reply.results.filter(({ ok }) => !ok).map(({ node, detail }) =>
+          (node ? `The test failed on ${nodeName(node)}: ${detail}` : detail)),
+        ...reply.missing.map(({ node, why }) => `${nodeName(node)} did not answer: ${why}`)];
+        if (failed.length) throw new Error(failed.join("\n"));
+        return `The test passed on ${reply.results.map(({ node }) => nodeName(node)).join(", ")}.`;
+      },
+    };
+  });
+}
+
+/** @param {string} name @param {() => void} done */
+export function removeButton(name, done) {
+  const remove = (dry_run = false) => call("Connectors/ConnectorRemove", { name, dry_run });
+  const discarded = (/** @type {v1.ConnectorChangeReply} */ reply) =>
+    plural(reply.connectors[0].discarded, "queued message");
+  return actionButton({ label: "Remove", role: "admin" }, () => ({
+    title: `Remove ${name}`,
+    confirm: "Remove",
+    danger: true,
+    command: () => quoratectl("connector remove", [name], { yes: true }),
+    preview: () => remove(true).then((reply) => [notice("warning",
+      `The definition will be deleted and ${discarded(reply)} discarded. This cannot be undone.`),
+    warnings(reply)]),
+    run: () => remove().then((reply) => `${name} was removed with ${discarded(reply)}.`),
+    done,
+  }));
+}

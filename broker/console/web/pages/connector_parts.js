@@ -1,0 +1,59 @@
+// How the state, lag and last error of a connector or of one of its partitions are shown.
+
+import { h, literal } from "../lib/dom.js";
+import { count, dateTime, duration } from "../lib/format.js";
+import { badge } from "../lib/widgets.js";
+import { muted } from "./client_parts.js";
+
+/** @typedef {v1.Connector | v1.ConnectorPartition} Reported */
+
+/** @type {Map<string, import("../lib/widgets.js").Tone>} */
+const TONES = new Map([["running", "ok"], ["starting", "info"], ["connecting", "info"],
+  ["paused", "neutral"], ["removing", "neutral"], ["retrying", "critical"],
+  ["stopped", "critical"]]);
+const KINDS = new Map([["mqtt", "MQTT bridge"], ["postgres", "PostgreSQL"], ["kafka", "Kafka"],
+  ["http", "HTTP"], ["modbus", "Modbus TCP"]]);
+
+/** @param {Reported} reported */
+export function connectorState({ state }) {
+  return badge(TONES.get(state) ?? "warning", state.charAt(0).toUpperCase() + state.slice(1));
+}
+
+/** @param {v1.Connector} connector */
+export function kindName({ kind }) {
+  return KINDS.get(kind) ?? (kind || muted("unknown"));
+}
+
+/**
+ * A figure of the queues, some of which may not have reported.
+ * @param {Reported} reported @param {string} value @param {(value: string) => string} format
+ */
+export function queueFigure({ lag_known: known }, value, format) {
+  if (known) return format(value);
+  return Number(value) > 0 ? `at least ${format(value)}` : muted("unknown");
+}
+
+/** @param {Reported} reported */
+export function lag(reported) {
+  return queueFigure(reported, reported.lag, count);
+}
+
+/** @param {Reported} reported */
+export function age(reported) {
+  if (reported.lag_known && Number(reported.lag) === 0) return muted("–");
+  return queueFigure(reported, reported.age_seconds, duration);
+}
+
+/** The last error stays when its cause has gone. @param {Reported} reported */
+export function isFailing({ state, last_error: error, last_error_at: at }) {
+  // An error without a time is about the definition itself.
+  return error !== "" && (at === "" || ["retrying", "stopped", "unknown"].includes(state));
+}
+
+/** For a table. The far side may have chosen the text. @param {Reported} reported */
+export function lastError(reported) {
+  const { last_error: error, last_error_at: at } = reported;
+  if (!error) return muted("none");
+  return h("div", { class: `last-error ${isFailing(reported) ? "critical" : "muted"}` },
+    h("div", {}, literal(error)), at && h("small", {}, dateTime(at)));
+}
