@@ -38,6 +38,8 @@ class StatusPage(unittest.TestCase):
         self.assertIn('class="ok">ready<', page)
         self.assertIn("Quorate · one", page)
         self.assertRegex(page, r"<b>1</b><small>clients</small>")
+        self.assertIn("<b>–</b><small>mean PUBACK latency</small>", page)
+        self.assertIn("this node's alone", page)
         self.assertRegex(page, r'<section id="cluster" hidden')
         status = json.loads(broker.http("/status.json")[1])
         self.assertEqual((status["ready"], status["cluster"]), (True, None))
@@ -50,6 +52,11 @@ class StatusPage(unittest.TestCase):
         self.assertEqual(len(re.findall(r'title="shard-\d: (leader|replica)"', page)), 3 * 8)
         self.assertRegex(page, r'title="shard-\d: leader"')
         self.assertRegex(page, r"<b>\d+</b><small>follower lag \(entries\)")
+        nodes[2].kill()
+        nodes[1].await_down("n3")
+        page = seen(f"http://127.0.0.1:{nodes[1].metrics_port}/")
+        self.assertIn('class="bad">unreachable: n3', page)
+        self.assertNotIn('class="ok"', page)
 
     def test_a_browser_names_the_unreachable_nodes_when_the_majority_is_lost(self):
         nodes = Nodes(3, {"cluster.shards": 1})
