@@ -9,6 +9,7 @@ import unittest
 
 from lib import mqtt_wire as wire
 from lib.cluster_case import ClusterCase
+from lib.console_http import ConsoleClient
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.wait import DEADLINE, wait_until
 
@@ -63,11 +64,12 @@ class Rejoin(ClusterCase):
         with open(acl, "w", encoding="ascii") as out:
             out.write("topic readwrite open/#\n")
         self.assertEqual(node.terminate(), 0)
-        node.options = {**node.options, "auth.acl": acl,
+        node.options = {**node.options, "auth.acl": acl, "console.listen": "127.0.0.1:0",
                         "listeners": [*node.listeners(), "mqttsn://127.0.0.1:0"]}
         node.launch()
         self.nodes.await_ready()
         self.assertEqual(node.ctl("config", "set", "mqtt.server_keep_alive=7s")[0], 0)
+        token = json.loads(node.ctl("-o", "json", "token", "issue", "t", "--role", "read")[1])
         os.remove(acl)
         self.fence(node)
         client = self.client(node, keep_alive=600)
@@ -79,6 +81,14 @@ class Rejoin(ClusterCase):
             device.settimeout(DEADLINE)
             device.sendto(b"\x07\x04\x04\x01\x00\x3ca", ("127.0.0.1", port))  # MQTT-SN's CONNECT
             self.assertEqual(device.recv(100), b"\x03\x05\x00")
+        console = ConsoleClient(node.console_port)
+        self.assertEqual(console.log_in(token["token"]).status, 200)
+        for other in self.nodes.others(node):
+            other.kill()
+        wait_until(lambda: node.metric("quorate_cluster_view_stale") == 1, "it has no quorum")
+        self.assertEqual(ConsoleClient(node.console_port).log_in(token["token"]).status, 200)
+        self.assertEqual(console.call("Upkeep/RoleShow").status, 200)
+        self.assertEqual(len(console.call("Admin/NodeList").body["nodes"]), 3)
 
 
 class Founding(unittest.TestCase):

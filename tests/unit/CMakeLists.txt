@@ -4,6 +4,7 @@ add_compile_options(-O0)
 set(folders base audit backup mqtt storage link raft lease sessions topics meta control shard stream group node
             steward router net channel access config content queues auth hook tracing admin app inspect ctl bench
             formats connector_definition)
+list(APPEND folders console)
 list(APPEND folders dtls)
 list(APPEND folders sparkplug_payload)
 list(APPEND folders udp)

@@ -39,6 +39,7 @@ bool may_take(const std::string& type, const std::string& value) {
     if (type == "byte rate or `off`") return among({"1MiB/s", "10/s", "off"});
     if (type == "`auto`, `false`, `true`") return among({"true", "off"});
     if (type == "list of topic filters") return true;  // check_surroundings knows their syntax
+    if (type == "list of hosts") return value.find_first_of("/:\\") == std::string::npos;
     if (type == "octal") return among({"7"});
     if (type == "host:port" || type == "list of host:port") return among({"h:1"});
     if (type.starts_with("`always`")) return among({"interval:1s"});
