@@ -98,13 +98,14 @@ TEST_CASE("a page ends where one of its sets has stopped telling", "[tree]") {
 }
 
 struct WatchRig {
-    explicit WatchRig(const std::string& prefix) : tail(prefix) {}
+    explicit WatchRig(const std::string& prefix, bool exact = false, bool may_sample = false)
+        : tail(prefix, exact, may_sample) {}
 
     void publish(const std::string& topic, const std::string& payload) {
         mqtt::MessageView message;
         message.topic = topic;
         message.payload = payload;
-        tail.add(message);
+        if (TopicTail::may_want(tail.wanted(), topic)) tail.add(message);
     }
     // The metrics of the changed topics, as "TOPIC NAME=VALUE ...;".
     std::string poll() {
@@ -114,6 +115,7 @@ struct WatchRig {
             live.add(message);
         reply.Clear();
         reply.set_dropped(part.dropped());
+        reply.set_sampled(part.sampled());
         while (live.take_changes(reply)) {
         }
         std::string out;
@@ -195,6 +197,28 @@ TEST_CASE("a watch keeps the last message of a bounded number of topics", "[tree
         dropped += rig.reply.dropped();
     }
     CHECK(dropped == 1);
+}
+
+TEST_CASE("an exact watch has one topic with a long preview", "[tree]") {
+    WatchRig rig("a/", true);
+    for (const char* topic : {"a", "a/", "a/b", "a//"})
+        rig.publish(topic, std::string(TopicTail::kExactPreviewBytes + 1, 'x'));
+    REQUIRE(rig.poll() == "a/;");
+    CHECK(rig.reply.entries(0).live().text().size() == TopicTail::kExactPreviewBytes);
+}
+
+TEST_CASE("a watch that may sample skips messages under load, but no birth", "[tree]") {
+    WatchRig rig("", false, true);
+    for (int at = 0; at < 200'000; ++at)
+        rig.publish("a", "1");
+    CHECK(!TopicTail::may_want(rig.tail.wanted(), "a"));
+    rig.publish("b", "1");
+    rig.publish("spBv1.0/g/NBIRTH/e", alias_of("m", 1));
+    CHECK(rig.poll() == "a;spBv1.0/g/NBIRTH/e m=;");
+    CHECK(rig.reply.sampled());
+    rig.publish("spBv1.0/g/NDATA/e", reading(1, 7));
+    CHECK(rig.poll() == "spBv1.0/g/NDATA/e m=7;");
+    CHECK(!rig.reply.sampled());
 }
 
 }  // namespace

@@ -1,4 +1,84 @@
+// The tree of topics, and the selected topic beside it.
+
+import { h } from "../lib/dom.js";
+import { card } from "../lib/widgets.js";
+import { publishButton } from "./topic_actions.js";
+import { TopicDetail } from "./topic_detail.js";
+import { LiveFeed } from "./topic_live.js";
+import { throttled, topicTabs } from "./topic_parts.js";
+import { TopicPlot } from "./topic_plot.js";
+import { TopicSearch } from "./topic_search.js";
+import { TopicStore } from "./topic_store.js";
+import { TopicTree } from "./topic_tree.js";
+
+const DRAW_EVERY_MS = 250;
+const REFRESH_EVERY_MS = 5000;
+
+class TopicsPage {
+  #side = h("div", { class: "stack topic-detail" }, h("section", { class: "card" },
+    h("p", { class: "empty" }, "Select a topic to see its messages and its subscribers.")));
+  /** @type {TopicDetail | null} */
+  #detail = null;
+  #selection = new AbortController();
+
+  /** @param {import("../lib/page.js").Page} page */
+  constructor(page) {
+    this.page = page;
+    this.store = new TopicStore(throttled(() => this.#draw(), DRAW_EVERY_MS, page.signal),
+      page.signal);
+    this.feed = new LiveFeed(this.store, page);
+    this.tree = new TopicTree(this.store, this.feed, (topic) => this.#select(topic));
+    this.search = new TopicSearch(this.store, page, (topic) => this.#reveal(topic));
+    this.plot = new TopicPlot(this.feed, page.signal);
+    this.browser = h("div", { class: "stack" }, this.tree.notices, this.tree.element);
+  }
+
+  show() {
+    const { page, store, feed, search } = this;
+    page.show({ title: "Topics", lead: "Retained messages and live values of the whole cluster.",
+      actions: publishButton(() => store.selected?.topic ?? "", (topic) => this.#reveal(topic)) },
+    topicTabs("Topics"),
+    h("div", { class: "topics" },
+      card({ title: "Topic tree", actions: feed.controls }, search.input, feed.notices,
+        search.results, this.browser),
+      this.#side));
+    page.poll(() => store.refresh(), REFRESH_EVERY_MS);
+    const topic = page.params.get("topic");
+    if (topic) this.#reveal(topic);
+    this.#draw();
+  }
+
+  /** @param {string} topic */
+  #select(topic) {
+    this.#selection.abort();
+    this.#selection = new AbortController();
+    const node = this.store.select(topic);
+    this.page.remember({ topic });
+    this.#detail = new TopicDetail(node, this.feed,
+      AbortSignal.any([this.page.signal, this.#selection.signal]));
+    this.#side.replaceChildren(this.#detail.head, this.plot.element, ...this.#detail.cards);
+    this.#draw();
+    return node;
+  }
+
+  /** @param {string} topic */
+  #reveal(topic) {
+    if (this.page.signal.aborted) return;
+    this.tree.reveal(this.#select(topic));
+    this.store.changed();
+  }
+
+  #draw() {
+    this.feed.draw();
+    this.search.draw();
+    this.browser.hidden = this.search.text !== "";
+    this.tree.draw();
+    this.#detail?.draw();
+    this.plot.draw(this.store.selected?.topic ?? "");
+  }
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export function render(page) {
-  page.show({ title: "topics" });
+  new TopicsPage(page).show();
 }
