@@ -1,0 +1,1 @@
+quorate_fuzzer(topic_search_fuzz SOURCES topic_search_fuzz.cpp DEPS quorate_admin quorate_mqtt)
