@@ -8,13 +8,14 @@ SORT_KEYS = ("client_id", "user", "address", "node", "connected_at", "subscripti
 FRAME = Call("Overview/ClusterOverview", every=3)  # around every page
 HISTORY = Call("Overview/ClusterHistory", every=5)
 CLIENTS = Call("Clients/ClientSearch", {"limit": 50}, every=10)
-TREE = Call("Shards/TopicTree", {"payloads": True})
+TREE = Call("Shards/TopicTree", {"limit": 100, "payloads": True}, every=5)
+WIDE_LEVEL = Call(TREE.method, {**TREE.request, "prefix": "devices/"}, TREE.every)
 WATCH = Call("Shards/TopicWatch", {"may_sample": True})
 
 
 def open_tabs() -> list[Call]:
     """The polling of the overview, the clients and the topics, each in a visible tab."""
-    return [FRAME, HISTORY, FRAME, CLIENTS, FRAME]
+    return [FRAME, HISTORY, FRAME, CLIENTS, FRAME, TREE, WIDE_LEVEL]
 
 
 def client_page(client_id: str) -> list[Call]:
@@ -34,7 +35,10 @@ def pages() -> dict[str, list[Call]]:
                                            {"client_id": "slow-0", "topic": QUEUED_TOPIC})],
         "bans": [Call("Nodes/BanList")],
         "topics": [TREE],
-        "topics, the widest level": [Call(TREE.method, {**TREE.request, "prefix": "devices/"})],
+        "topics, the widest level": [WIDE_LEVEL, TREE],
+        "one topic": [Call(TREE.method, {"prefix": "devices/0/state", "limit": 1}),
+                      Call("Shards/RetainedGet", {"name": "devices/0/state"}),
+                      Call("Admin/TopicExplain", {"topic": QUEUED_TOPIC})],
         "nodes": [Call("Admin/NodeList"), Call("Admin/GroupList"), Call("Nodes/ReplicaList")],
         "connectors": [Call("Connectors/ConnectorList")],
         "users": [Call("Admin/UserList"), Call("Upkeep/RoleShow"),

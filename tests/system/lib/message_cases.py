@@ -11,7 +11,7 @@ from lib.wait import wait_until
 
 OPTIONS = {"cluster.shards": 4, "sparkplug.aware": True, "auth.cluster_users": True,
            "auth.allow_anonymous": True}
-HOSTILE = "<b>'\"$(id)\u202e\n\x1b[31m"
+HOSTILE = "<b>'\"$(id)\u202e`&"
 
 
 def call(node, method, token="", **request):
@@ -72,6 +72,7 @@ class MessageCases:
                 ({"topic": ""}, "the topic is empty"),
                 ({"topic": "a/+"}, "without + or #"),
                 ({"topic": "a\0b"}, "U+0000"),
+                ({"topic": "a\n\x1b[31m"}, "control character"),
                 ({"topic": "a" * 5000}, "topic"),
                 ({"topic": "a", "qos": 3}, "QoS of 0, 1 or 2"),
                 ({"topic": "a", "payload": "AAAA" * 43691}, "exceeds 128 KiB"),
@@ -95,7 +96,7 @@ class MessageCases:
         self.assertEqual((entry["topic"], entry["qos"], entry["bytes"]), (topics[3], 1, 5))
         self.assertGreater(entry["seconds_left"], 0)
         table = ctl(self.nodes[0], "topic", "search", "$(id)")[1]
-        self.assertIn("\\u202e\\n\\x1b[31m", table)
+        self.assertIn("$(id)\\u202e`&", table)
         for words, cause in ((("c++",), "valid topic filter"), (("a", "--after", "z"), "--after")):
             code, _, err = ctl(self.nodes[0], "topic", "search", *words)
             self.assertEqual(code, USAGE, err)
