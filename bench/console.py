@@ -19,7 +19,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
 import console_pages
 from clusters import BIN, Quorate, free_ports, running, total
@@ -32,6 +31,7 @@ PAGE_SECONDS_MAX, COST_PERCENT_MAX = 1.0, 2.0
 DURABLE_ONE_IN, QUEUED_EACH = 30, 50
 SETTLE_SECONDS = 1.5  # until a watch has started or ended on all nodes
 FOREVER = "86400"
+RECEIVED = "quorate_publish_received_total"
 
 
 class ConsoleCluster(Quorate):
@@ -122,40 +122,31 @@ def measure_pages(options: argparse.Namespace, _: ConsoleCluster, session: Sessi
     return worst <= PAGE_SECONDS_MAX
 
 
-@dataclass
-class Window:
-    cores: float  # CPU seconds of all brokers per second
-    rate: float  # messages per second
-
-
-def measure_window(cluster: ConsoleCluster, seconds: float) -> Window:
-    def counters() -> tuple[float, float, float]:
-        return (cluster.count("quorate_publish_received_total"),
-                sum(map(cpu_seconds, cluster.pids())), time.monotonic())
-
+def busy_cores(cluster: ConsoleCluster, seconds: float) -> float:
+    """CPU seconds of all brokers per second."""
     time.sleep(SETTLE_SECONDS)
-    before = counters()
+    before, began = sum(map(cpu_seconds, cluster.pids())), time.monotonic()
     time.sleep(seconds)
-    messages, cpu, elapsed = (now - then for now, then in zip(counters(), before))
-    return Window(cpu / elapsed, messages / elapsed)
+    return (sum(map(cpu_seconds, cluster.pids())) - before) / (time.monotonic() - began)
 
 
 def alternate(options: argparse.Namespace, cluster: ConsoleCluster, session: Session,
-              loaded: bool) -> dict[bool, list[Window]]:
-    """The windows by whether the console was open."""
-    windows: dict[bool, list[Window]] = {False: [], True: []}
+              loaded: bool) -> dict[bool, list[float]]:
+    """The busy cores in each run, by whether the console was open."""
+    cores: dict[bool, list[float]] = {False: [], True: []}
     for run in range(options.runs):
         for is_open in (False, True) if run % 2 == 0 else (True, False):
             with contextlib.ExitStack() as stack:
                 if is_open:
-                    stack.enter_context(session.polling(console_pages.open_tabs()))
+                    stack.enter_context(session.polling(console_pages.POLLED))
                     watched = stack.enter_context(session.streaming(console_pages.WATCH))
-                windows[is_open].append(measure_window(cluster, options.seconds))
+                cores[is_open].append(busy_cores(cluster, options.seconds))
                 if is_open and loaded and not watched:
                     raise RuntimeError("the watch has not seen the load")
             print(f"run {run + 1}: {'loaded' if loaded else 'idle'}, "
-                  f"{'open' if is_open else 'closed'}: {windows[is_open][-1]}", file=sys.stderr)
-    return windows
+                  f"{'open' if is_open else 'closed'}: {cores[is_open][-1]:.3f} cores",
+                  file=sys.stderr)
+    return cores
 
 
 def spread(values: Sequence[float]) -> str:
@@ -164,30 +155,28 @@ def spread(values: Sequence[float]) -> str:
 
 def measure_cost(options: argparse.Namespace, cluster: ConsoleCluster, session: Session) -> bool:
     idle = alternate(options, cluster, session, False)
-    received = cluster.count("quorate_publish_received_total")
+    received = cluster.count(RECEIVED)
     with generator(options, cluster, "pairs", "--qos", "1", "--rate", str(options.rate),
                    "--seconds", FOREVER):
-        cluster.until(lambda: cluster.count("quorate_publish_received_total")
-                      > received + options.rate, "the load")
+        cluster.until(lambda: cluster.count(RECEIVED) > received + options.rate, "the load")
+        # The counter moves once a second, which is too coarse for a single run.
+        received, began = cluster.count(RECEIVED), time.monotonic()
         loaded = alternate(options, cluster, session, True)
-    per_message = {is_open: [1e6 * each.cores / max(each.rate, 1) for each in windows]
-                   for is_open, windows in loaded.items()}
-    print("| Console | Loaded: CPU µs per message | Messages/s | Idle: CPU ms per second |\n"
-          "|---|---|---|---|")
+        rate = (cluster.count(RECEIVED) - received) / (time.monotonic() - began)
+    print("| Console | Loaded: CPU µs per message | Idle: CPU ms per second |\n|---|---|---|")
     for is_open, name in ((False, "closed"), (True, "open")):
-        print(f"| {name} | {spread(per_message[is_open])} | "
-              f"{spread([each.rate for each in loaded[is_open]])} | "
-              f"{spread([1000 * each.cores for each in idle[is_open]])} |")
-    change = [100 * (a / b - 1) for a, b in zip(per_message[True], per_message[False])]
-    loaded_cores = statistics.median(each.cores for each in loaded[False])
-    share = [100 * (a.cores - b.cores) / loaded_cores for a, b in zip(idle[True], idle[False])]
-    print(f"an open console changes the CPU time per message by {spread(change)} %\n"
-          f"its own CPU time is {spread(share)} % of that of the loaded brokers; "
-          f"the target is below {COST_PERCENT_MAX:g} %")
-    if statistics.median(each.rate for each in loaded[False]) < 0.9 * options.rate:
+        print(f"| {name} | {spread([1e6 * each / options.rate for each in loaded[is_open]])} | "
+              f"{spread([1000 * each for each in idle[is_open]])} |")
+    change = [100 * (a / b - 1) for a, b in zip(loaded[True], loaded[False])]
+    share = [100 * (a - b) / statistics.median(loaded[False])
+             for a, b in zip(idle[True], idle[False])]
+    print(f"at {rate:,.0f} messages a second, an open console changes the CPU time per message by "
+          f"{spread(change)} %\nits own CPU time is {spread(share)} % of that of the loaded "
+          f"brokers; the target is below {COST_PERCENT_MAX:g} %")
+    if rate < 0.95 * options.rate:
         print("the brokers did not keep the pace, so the figures do not compare; lower --rate")
         return False
-    # The change under load is noisy, so it fails the run only if every pair of windows agrees.
+    # The change under load is noisy, so it fails the run only if every run shows it.
     return statistics.median(share) < COST_PERCENT_MAX and min(change) < COST_PERCENT_MAX
 
 

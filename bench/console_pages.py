@@ -11,11 +11,8 @@ CLIENTS = Call("Clients/ClientSearch", {"limit": 50}, every=10)
 TREE = Call("Shards/TopicTree", {"limit": 100, "payloads": True}, every=5)
 WIDE_LEVEL = Call(TREE.method, {**TREE.request, "prefix": "devices/"}, TREE.every)
 WATCH = Call("Shards/TopicWatch", {"may_sample": True})
-
-
-def open_tabs() -> list[Call]:
-    """The polling of the overview, the clients and the topics, each in a visible tab."""
-    return [FRAME, HISTORY, FRAME, CLIENTS, FRAME, TREE, WIDE_LEVEL]
+# The overview, the clients and the topics together, although a tab shows only one of them.
+POLLED = (FRAME, HISTORY, CLIENTS, TREE, WIDE_LEVEL)
 
 
 def client_page(client_id: str) -> list[Call]:
