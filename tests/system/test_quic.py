@@ -15,6 +15,7 @@ from lib import sparkplug_wire as sp
 from lib.broker import ROOT
 from lib.datagrams import LossyRelay
 from lib.transport import Timeout
+from lib.users import ctl
 from lib.wait import DEADLINE, wait_until, wait_until_still
 
 NO_APPLICATION_PROTOCOL, STREAM_LIMIT_ERROR = 0x178, 4
@@ -39,6 +40,7 @@ class Mapping(QuicCase):
         first.subscribe(self.topic(), qos=1)
         second = self.durable(client_id=first.client_id, transport_name="tcp")
         self.assert_closed(first, 0x8E)
+        self.assertIn("taken over", ctl(self.broker, "client", "history", first.client_id)[1])
         second.disconnect()
         self.client().publish(self.topic(), b"queued", qos=1)
         self.assertEqual(self.durable(client_id=first.client_id).message().payload, b"queued")

@@ -77,8 +77,9 @@ class DeliveryJudge {
                     ? fmt::format("Its session is attached to node {}, which did not report the "
                                   "connection.",
                                   client_.node())
-                    : "No node that answered has its connection, and the shard of its session has "
-                      "no confirmed leader.");
+                    : "No node that answered has its connection, and the shard that holds its "
+                      "session "
+                      "did not answer.");
             conclude(Unknown, "It is not known whether the client is connected.");
             return false;
         }

@@ -180,8 +180,13 @@ Answer<ExitCode> explain_client_delivery(AdminClient& client, const Request& req
     if (auto refusal = client.call({"Clients.DeliveryExplain"}, asked, reply)) return *refusal;
     Rows out{{"CHECK", "RESULT", "DETAIL"}, {}, {reply.outcome()}};
     out.rows.push_back({"outcome", reply.outcome(), reply.summary()});
-    for (const v1::DeliveryCheck& each : reply.checks())
-        out.rows.push_back({each.name(), each.result(), each.text()});
+    for (const v1::DeliveryCheck& each : reply.checks()) {
+        // The other checks quote filters, which may contain "node 3".
+        const bool names_node = each.name() == "session" && request.output.for_people();
+        out.rows.push_back(
+            {each.name(), each.result(),
+             names_node ? with_node_names(each.text(), request.output) : each.text()});
+    }
     return tell(request, reply, std::move(out));
 }
 

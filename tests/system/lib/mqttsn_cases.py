@@ -215,6 +215,18 @@ class SharedCases:
         self.assertIsNone(sleeper.wake())
         self.assertEqual(self.mqtt(self.topic("will")).message().payload, b"silent")
 
+    def test_a_sleeper_has_a_history_and_its_queue_is_explained(self):
+        name = self.new_id()
+        device = self.device(client_id=name)
+        device.subscribe(self.topic())
+        device.go_to_sleep(600)
+        wait_until(lambda: self.ctl("client", "explain", name, self.topic())["outcome"] == "queued",
+                   "it is asleep")
+        events = self.ctl("client", "history", name)["events"]
+        self.assertEqual([each["what"] for each in events], ["disconnect", "connect"])
+        self.mqtt().publish(self.topic(), b"0")
+        self.assert_got(wait_until(device.wake, "QoS 0"), [(self.topic(), b"0")])
+
     def test_a_sleeper_gets_its_messages_before_pingresp_at_any_address(self):
         reader = self.mqtt(self.topic("will"))
         device, name = self.device(will=self.will()), self.topic("in/a")

@@ -1,0 +1,1 @@
+quorate_fuzzer(client_cursor_fuzz SOURCES client_cursor_fuzz.cpp DEPS quorate_admin quorate_wire)
