@@ -13,13 +13,11 @@ namespace {
 
 constexpr std::chrono::seconds kEventsEvery{15};
 
+// Attempts beyond limits.auth_failure_rate are refused unchecked, and counted apart.
 uint64_t refused_logins(const Metrics& metrics) {
-    const auto& labels = LabelInfo<AuthResult>::values;
-    uint64_t sum = 0;
-    for (std::size_t label = 0; label < labels.size(); ++label) {
-        if (labels[label].ends_with(",refused")) sum += metrics.value(Metric::Auth, label);
-    }
-    return sum;
+    return metrics.value<Metric::Connects>(ConnectResult::BadCredentials) +
+           metrics.value<Metric::Connects>(ConnectResult::NotAuthorized) +
+           metrics.value<Metric::Throttled>(LimitLabel::AuthFailures);
 }
 
 // Reading the certificates parses files, so the metric decides whether that is worth it.

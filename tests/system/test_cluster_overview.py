@@ -6,6 +6,7 @@ import signal
 import unittest
 
 from lib.case import quorate_only
+from lib.ctl_case import OK
 from lib.nodes import Nodes
 from lib.overview_case import OverviewCase, codes
 
@@ -28,6 +29,13 @@ class ThreeNodes(OverviewCase):
 
         self.assert_healthy(first, "All 3 nodes are healthy.")
         self.assert_tolerates(first, 1)
+        self.assertEqual(first.ctl("node", "drain", "n2")[0], OK)
+        drained = self.await_overview(first, ["node_draining"])
+        if len(drained["problems"]) == 1:
+            self.assertEqual(drained["status"], "ok")
+        self.assertEqual(first.ctl("node", "undrain", "n2")[0], OK)
+        nodes.await_ready().await_spread()
+        self.await_overview(first, [])
         self.check_that_each_thing_counts_once(nodes)
         before = self.await_reply(first, "history", lambda reply: any(
             (each["connections"], each["queued"], each["missing"]) == (3, 1213, [])
@@ -58,7 +66,8 @@ class ThreeNodes(OverviewCase):
 
     def assert_tolerates(self, node, failures):
         self.await_overview(node, failures_tolerated=failures)
-        self.assertEqual(json.loads(node.ctl("-o", "json", "check", "quorum")[1])["value"], failures)
+        check = json.loads(node.ctl("-o", "json", "check", "quorum")[1])
+        self.assertEqual(check["value"], failures)
 
     def check_that_each_thing_counts_once(self, nodes):
         writers = [self.connect(node, f"writer-{node.number}") for node in nodes]

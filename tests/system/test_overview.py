@@ -74,7 +74,7 @@ class OneNode(OverviewCase):
         self.publish_many(self.connect(broker, "writer"), "work", 8)
         definition = json.dumps({"connectors": {"out": {
             "mqtt": {"url": f"tcp://127.0.0.1:{free_port()}", "client_id": "out"},
-            "out": [{"topic": "a", "qos": 1}]}}})
+            "out": [{"topic": "a", "qos": 1}], "queue": {"bytes": "1MiB"}}}})
         code, _, err = ctl(broker, "connector", "put", "-", given=definition)
         self.assertEqual(code, OK, err)
         overview = self.await_overview(
@@ -89,6 +89,13 @@ class OneNode(OverviewCase):
         overview = self.await_overview(broker, status="critical")
         self.assertEqual(codes(overview)[0], "disk_full")
         self.assertRegex(overview["summary"], r"^The disk of .* \(and 3 more problems\)\.$")
+
+    def test_many_failed_logins_are_a_problem(self):
+        broker = self.start({"auth.allow_anonymous": False, "auth.cluster_users": True})
+        for number in range(50):
+            with broker.client() as client:
+                self.assertGreaterEqual(client.connect(f"c{number}").code, 0x80)
+        self.await_overview(broker, ["logins_fail"])
 
 
 class Advice(unittest.TestCase):
@@ -108,8 +115,9 @@ class Advice(unittest.TestCase):
         commands = re.findall(r"`(quoratectl \w+ \w+)", self.source)
         options = re.findall(r"\b(?:mqtt|limits)\.\w+", self.source)
         self.assertTrue(commands and options)
-        for command in commands:
-            self.assertTrue(f"## {command}\n" in read("docs", "reference", "quoratectl.md"), command)
+        headings = re.findall(r"\n## (quoratectl \w+ \w+)",
+                              read("docs", "reference", "quoratectl.md"))
+        self.assertEqual(set(commands) - set(headings), set())
         for option in options:
             self.assertTrue(f"`{option}`" in read("docs", "reference", "options.md"), option)
 
