@@ -14,6 +14,23 @@ namespace {
 
 constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
 
+// Compare and swap: a stale replica must not bring back an old password or a removed user.
+Result<cluster::MetaCode> replace_groups(cluster::Cluster& cluster, const std::string& name,
+                                         const std::string& groups) {
+    constexpr int kAttempts = 4;  // of two seconds each, which outlast the failure of a node
+    for (int attempt = 1;; ++attempt) {
+        const auto users = cluster.users();
+        const auto found = users->find(name);
+        if (found == users->end()) return cluster::MetaCode::NotFound;
+        const std::string entry = user_entry(found->second, "", groups);
+        auto code = cluster.replace_user({name, entry, hash64(found->second)});
+        if (code.ok() && *code != cluster::MetaCode::Stale) return code;
+        if (attempt < kAttempts) continue;
+        if (!code.ok()) return code;
+        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
+    }
+}
+
 }  // namespace
 
 Status CredentialStore::open(const CredentialState* carried) {
@@ -190,13 +207,8 @@ Result<cluster::MetaCode> CredentialStore::put_user(const UserForm& form) {
                      "user \"" + form.name + "\" does not exist, and a new user needs a password"};
     }
     if (form.dry_run) return cluster::MetaCode::Applied;
-    const std::string entry = user_entry(existing, form.password, *groups);
-    if (!form.password.empty()) return change_user({form.name, entry});
-    // This node's replica may be stale, and must not bring back an old password or a removed user.
-    auto code = parts_.cluster.replace_user({form.name, entry, hash64(existing)});
-    if (code.ok() && *code == cluster::MetaCode::Stale)
-        return Error{ErrorCode::Unavailable, "the user was changed at the same time; try again"};
-    return code;
+    if (form.password.empty()) return replace_groups(parts_.cluster, form.name, *groups);
+    return change_user({form.name, user_entry(existing, form.password, *groups)});
 }
 
 void CredentialStore::rehash(const std::string& user, std::string_view password) const {
