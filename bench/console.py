@@ -117,7 +117,7 @@ def measure_pages(options: argparse.Namespace, _: ConsoleCluster, session: Sessi
     print("| Page or search | Median, ms | Worst, ms |\n|---|---|---|")
     for name, values in seconds.items():
         print(f"| {name} | {1000 * statistics.median(values):,.0f} | {1000 * max(values):,.0f} |")
-    worst = max(map(max, seconds.values()))
+    worst = max(max(values) for values in seconds.values())
     print(f"the worst is {worst:.2f} s; the target is at most {PAGE_SECONDS_MAX:g} s")
     return worst <= PAGE_SECONDS_MAX
 

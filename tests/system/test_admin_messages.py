@@ -13,6 +13,7 @@ from lib.file_broker import FileBroker
 from lib.message_cases import OPTIONS, MessageCases, audit_lines, call
 from lib.users import CTL, ctl
 from lib.wait import wait_until
+from lib.webhook import Webhook
 
 FILES = {"acl": "rules:\n  - {deny: publish, topic: 'denied/#'}\n  - {allow: all}\n",
          "content.yaml": """rules:
@@ -73,6 +74,16 @@ class OneNode(MessageCases, unittest.TestCase):
         for noun in ("client", "session"):
             self.assertNotIn("$admin", ctl(self.broker, noun, "list")[1])
         self.assertEqual(self.broker.metric("quorate_connects_total"), connects)
+
+    def test_a_connector_forwards_it(self):
+        server = Webhook().start()
+        self.addCleanup(server.stop)
+        code, _, err = ctl(self.broker, "connector", "put", "-", given=json.dumps(
+            {"connectors": {"hook": {"from": ["hook/#"], "http": {"url": server.url}}}}))
+        self.assertEqual(code, OK, err)
+        self.reply("topic", "publish", "hook/1", "text")
+        record, = server.await_records(1)
+        self.assertEqual((record["client_id"], record["payload"]), ("$admin", "text"))
 
     def test_publishing_is_for_admins_and_audited_without_the_payload(self):
         for role, expected in (("read", DENIED), ("operate", DENIED), ("admin", OK)):

@@ -6,7 +6,7 @@ import unittest
 
 from lib.cluster_case import ClusterCase
 from lib.ctl_case import OK, PARTIAL, UNAVAILABLE
-from lib.message_cases import OPTIONS, MessageCases
+from lib.message_cases import OPTIONS, MessageCases, call
 from lib.nodes import MOVE_DEADLINE
 from lib.wait import wait_until
 
@@ -23,9 +23,12 @@ class Failing(ClusterCase):
     options = OPTIONS
     own = True
 
-    def test_both_work_without_one_node_and_say_what_is_unknown_without_two(self):
+    def test_they_work_without_one_node_and_say_what_is_unknown_without_two(self):
         node, names = self.nodes[0], [f"t/{at}" for at in range(8)]
+        self.assertEqual(call(node, "UserPut", name="ann", password="p")[0], OK)
         self.nodes[2].kill()
+        wait_until(lambda: node.ctl("user", "set-groups", "ann", "ops")[0] == OK,
+                   "the groups are set", MOVE_DEADLINE)
         for name in names:
             wait_until(lambda: node.ctl("topic", "publish", name, "v", "--retain")[0] == OK,
                        f"{name} is published", MOVE_DEADLINE)
