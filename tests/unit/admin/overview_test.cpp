@@ -1,9 +1,14 @@
+#include <atomic>
 #include <string>
 #include <vector>
 
+#include <grpcpp/grpcpp.h>
 #include <quorate/v1/connectors.pb.h>
+#include <quorate/v1/diagnostics.grpc.pb.h>
 #include <quorate/v1/inspect.pb.h>
+#include <quorate/v1/nodes.pb.h>
 
+#include "broker/admin/admin_server.h"
 #include "broker/admin/overview/cluster_overview.h"
 #include "broker/admin/overview/node_problems.h"
 #include "tests/unit/catch.h"
@@ -148,10 +153,40 @@ TEST_CASE("a shard without a leader makes the figures partial", "[overview]") {
     CHECK(scene.reply().partial());
 }
 
-TEST_CASE("a stopped replica lowers the failures tolerated", "[overview]") {
-    Scene scene(3);
-    scene.input.stopped_replicas.emplace(GroupId(2), NodeId(3));
-    CHECK(scene.reply().failures_tolerated() == 0);
+TEST_CASE("the service finds stopped replicas, and gives up on a silent node", "[overview]") {
+    Scene scene(5);
+    scene.parts[2].add_problems()->set_code("replica_stopped");
+    std::atomic<int> asked_for_replicas = 0;
+    AdminTarget target;
+    target.overview.summary = [&scene] { return scene.input.summary; };
+    target.nodes.ask = [&](NodeId node, const std::string& bytes, const cluster::BrokerReply& to) {
+        v1::NodeQuestion question;
+        if (node == NodeId(5) || !question.ParseFromString(bytes)) return;
+        if (question.has_overview()) return to(scene.parts[node.value() - 1].SerializeAsString());
+        ++asked_for_replicas;
+        v1::ReplicaListReply list;
+        list.add_replicas()->set_group_id(2);
+        list.mutable_replicas(0)->set_role("stopped");
+        to(list.SerializeAsString());
+    };
+    LogOptions quiet;
+    quiet.level = LogLevel::Error;
+    const auto logger = Logger::open(quiet);
+    REQUIRE(logger.ok());
+    AdminOptions options;
+    options.listen = "127.0.0.1:0";
+    const auto server = AdminServer::open(options, std::move(target), Log(**logger, "admin"));
+    REQUIRE(server.ok());
+
+    const auto stub = v1::Overview::NewStub(grpc::CreateChannel(
+        "127.0.0.1:" + std::to_string((*server)->port()), grpc::InsecureChannelCredentials()));
+    grpc::ClientContext context;
+    v1::OverviewReply reply;
+    REQUIRE(stub->ClusterOverview(&context, {}, &reply).ok());
+    CHECK(asked_for_replicas == 1);
+    CHECK(reply.failures_tolerated() == 1);
+    REQUIRE(reply.missing_size() == 1);
+    CHECK(reply.missing(0).node() == 5);
 }
 
 TEST_CASE("older, silent and garbling nodes are missing, but not down", "[overview]") {
