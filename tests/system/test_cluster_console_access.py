@@ -13,8 +13,9 @@ from lib.wait import wait_until
 
 PAGES = ("overview", "runbook", "clients", "bans", "topics", "explain", "trace", "nodes",
          "connectors", "users", "acl", "audit")
-# A user name has no line break or other control character.
-HOSTILE_USER = "-<img src=x onerror=alert(1)>'\"$(id)`&\u202e"
+# For a user or a filter, which have no control characters.
+HOSTILE_NAME = "-<img src=x onerror=alert(1)>'\"$(id)`&\u202e"
+HOSTILE_NAME_SHOWN = HOSTILE_NAME.replace("\u202e", "U+202E")
 NOT_AUTHORIZED = 0x87
 PLANT_RULES = """\
 # Machines use their own topics; operators read all of them.
@@ -304,18 +305,18 @@ class Access(ConsoleCase):
         self.log_in()
         self.visit("users")
         browser.click("Add user")
-        browser.fill("User name", HOSTILE_USER)
+        browser.fill("User name", HOSTILE_NAME)
         browser.fill("Groups", "$(id), it's")
         self.run_command(self.shown_command(), stdin="secret\n")
-        self.await_connect(HOSTILE_USER, "secret")
-        wait_until(lambda: self.users() == {HOSTILE_USER: "$(id),it's"}, "the user is stored")
+        self.await_connect(HOSTILE_NAME, "secret")
+        wait_until(lambda: self.users() == {HOSTILE_NAME: "$(id),it's"}, "the user is stored")
 
         self.visit("users")
-        self.assertEqual(browser.rows()[0][0], HOSTILE_USER.replace("\u202e", "U+202E"))
+        self.assertEqual(browser.rows()[0][0], HOSTILE_NAME_SHOWN)
         browser.click("Edit", "onerror")
         browser.fill("Groups", "")
         self.run_command(self.shown_command())
-        wait_until(lambda: self.users() == {HOSTILE_USER: ""}, "the groups are removed")
+        wait_until(lambda: self.users() == {HOSTILE_NAME: ""}, "the groups are removed")
         browser.click("Cancel")
         browser.click("Remove", "onerror")
         self.run_command(self.shown_command())
@@ -368,7 +369,7 @@ class Access(ConsoleCase):
         reader = self.client(self.nodes[1], "hmi-hall-2")
         reader.subscribe("plant/#", "office/#")
         hostile = self.client(self.nodes[2], HOSTILE)
-        hostile.subscribe(f"x/{HOSTILE}")
+        hostile.subscribe(HOSTILE_NAME)
         self.visit("acl")
         browser.click("Create list")
         browser.fill("Name", "plant")
@@ -377,7 +378,7 @@ class Access(ConsoleCase):
         rules = 'rules:\n  - {allow: all, topic: "plant/#"}\n  - {allow: all, topic: "lab/*"}\n'
         self.dry_run(rules, "would end 2 subscriptions of 2 connected clients")
         self.assertIn("Line 3:", browser.text("dialog .warning"))
-        self.assertEqual(browser.rows("dialog"), [[HOSTILE_SHOWN, "", f"x/{HOSTILE_SHOWN}"],
+        self.assertEqual(browser.rows("dialog"), [[HOSTILE_SHOWN, "", HOSTILE_NAME_SHOWN],
                                                   ["hmi-hall-2", "", "office/#"]])
         self.assert_presentable("acl-dry-run")
         reader.ping()
