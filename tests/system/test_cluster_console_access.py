@@ -72,19 +72,21 @@ class Access(ConsoleCase):
         self.addCleanup(self.remove_all, "user", "users")
         wait_until(lambda: groups_by_name.keys() <= self.users().keys(), "the users are listed")
 
-    def put_list(self, name, text):
-        self.run_command(f"quoratectl acl put {name}", stdin=text)
+    def put_plant_rules(self):
+        """Returns when they are in force on the console's node; removed after the test."""
+        self.run_command("quoratectl acl put plant", stdin=PLANT_RULES)
         self.addCleanup(self.remove_all, "acl", "lists")
-        self.await_list(name, text)
-
-    def await_list(self, name, text):
-        wait_until(lambda: self.nodes[0].ctl("acl", "get", name)[1] == text, f"the list {name}")
+        probe = ("acl", "test", "subscribe", "plant/#", "group=operators")
+        wait_until(lambda: "plant:5:" in self.nodes[0].ctl(*probe)[1], "the rules are in force")
 
     def remove_all(self, kind, key):
         for each in self.ctl(kind, "list")[key]:
             self.nodes[0].ctl(kind, "remove", "--", each["name"])
         wait_until(lambda: not any(self.ctl(kind, "list", node=node)[key] for node in self.nodes),
                    f"no {key} are left")
+        if kind == "acl":
+            wait_until(lambda: all("no ACL rules" in node.ctl("acl", "test", "publish", "x")[1]
+                                   for node in self.nodes), "no rules are in force")
 
     def await_connect(self, user, password):
         """A client of that user on another node than the console's."""
@@ -246,14 +248,16 @@ class Access(ConsoleCase):
         self.assertNotIn("Add user", browser.texts("button"))
         browser.screenshot("users-off")
 
-        with open(os.path.join(node.data_dir, "audit.log"), "a", encoding="utf-8") as log:
-            log.write('{"n":900,"time":"<img src=x>\n')
         self.visit("audit")
         browser.await_text("the start of each answering node's log")
+        with open(os.path.join(node.data_dir, "audit.log"), "a", encoding="utf-8") as log:
+            log.write("x" * (256 << 10) + '\n{"n":900,"time":"<img src=x>\n')
         self.ctl("token", "issue", "later", node=node)
         rows = self.await_rows(lambda rows: rows[0][5] == "later", "the log is followed")
         self.assertEqual([row[5] for row in rows if row[6] == "Unreadable"],
                          ['{"n":900,"time":"<img src=x>'])
+        self.visit("audit")  # the earlier lines are out of reach
+        browser.await_text(f"This is complete back to {rows[0][0]}")
 
     # users
 
@@ -340,7 +344,7 @@ class Access(ConsoleCase):
     def test_lower_roles_look_but_do_not_change(self):
         browser = self.browser
         self.put_users({"alice": ""})
-        self.put_list("plant", PLANT_RULES)
+        self.put_plant_rules()
         for role in ("read", "operate"):
             token = self.log_in(role)
             self.visit("users")
@@ -390,7 +394,7 @@ class Access(ConsoleCase):
 
         browser.click("Edit", "plant")
         self.assertEqual(browser.control("Rules").get_attribute("value"), rules)
-        self.put_list("plant", PLANT_RULES)
+        self.put_plant_rules()
         self.dry_run("rules: [{allow: all}]", "has changed since you opened it")
         self.confirm("Save list")
         wait_until(lambda: writer.publish("office/door", qos=1).code < 0x80, "it is allowed")
@@ -421,9 +425,9 @@ class Access(ConsoleCase):
     def test_a_request_is_tested_against_the_rules(self):
         browser = self.browser
         self.put_users({"alice": "operators"})
-        self.put_list("monitoring", 'rules:\n  - {allow: subscribe, topic: "$SYS/#", '
-                                    'address: 10.0.0.0/8}\n')
-        self.put_list("plant", PLANT_RULES)
+        self.run_command("quoratectl acl put monitoring", stdin=(
+            'rules:\n  - {allow: subscribe, topic: "$SYS/#", address: 10.0.0.0/8}\n'))
+        self.put_plant_rules()
         self.log_in()
         self.visit("acl")
         browser.fill("Topic or filter", "plant/+/recipe")
@@ -452,7 +456,7 @@ class Access(ConsoleCase):
         browser, token = self.browser, self.log_in()
         self.visit("audit")
         self.put_users({"historian": "readers"})
-        self.put_list("plant", PLANT_RULES)
+        self.put_plant_rules()
         self.nodes[1].ctl("user", "remove", "histrian")
         self.ctl("acl", "remove", "plant", "--dry-run", node=self.nodes[2])
         rows = self.await_rows(lambda rows: [(row[1], row[4], row[6].split("\n")[0])
@@ -460,7 +464,7 @@ class Access(ConsoleCase):
             ("n3", "acl remove (dry run)", "Dry run"), ("n2", "user remove", "Failed"),
             ("n1", "acl put", "Done"), ("n1", "user put", "Done")], "the newest entries first")
         self.assertEqual(rows[4][2], f"token {token['name']}")  # following has added none
-        self.assertEqual(rows[4][4], "console login")
+        self.assertEqual(rows[4][3:5], ["127.0.0.1", "console login"])
         self.assert_presentable("audit")
 
         browser.click("Details", "acl put")

@@ -80,6 +80,7 @@ class ActionDialog {
     if (edition !== this.#edition) return;
     update(this.#result, shown);
     this.confirm.disabled = !valid;
+    if (previewOnRequest) this.#result.scrollIntoView({ block: "nearest" });
   }
 
   /** @param {SubmitEvent} event */

@@ -84,7 +84,7 @@ async function storedText(name, signal) {
 /** @param {List | null} old null: a new list @param {boolean} first @returns {Action} */
 function putList(old, first) {
   const name = nameInput({ required: true, maxlength: 64, value: old?.name });
-  const rules = h("textarea", { class: "acl-editor", required: true, rows: 9, wrap: "off",
+  const rules = h("textarea", { class: "acl-editor", required: true, rows: 8,
     spellcheck: "false", autocapitalize: "off" }, old?.text ?? EXAMPLE);
   const list = () => ({ name: name.value, text: rules.value.replace(/(?<!\n)$/, "\n") });
   return {

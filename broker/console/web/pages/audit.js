@@ -26,6 +26,12 @@ function clipped(text = "") {
   return text.length > CELL_CHARACTERS ? `${text.slice(0, CELL_CHARACTERS)}…` : text;
 }
 
+/** "ipv4:10.0.0.5:40112" as "10.0.0.5"; the details have all of it. @param {string} [peer] */
+function hostOf(peer = "") {
+  const host = /^(?:ipv[46]:|console:)?([\d.]+|\[.*\]|%5B.*%5D):\d+$/.exec(peer)?.[1];
+  return host?.replace(/^(\[|%5B)|(\]|%5D)$/g, "") ?? clipped(peer);
+}
+
 /** @param {Entry} entry */
 function succeeded({ fields }) {
   return fields !== null && /^(done|changed|version .*)$/.test(fields.result ?? "done");
@@ -61,14 +67,16 @@ function showDetails(entry) {
     text && h("div", { class: "field" }, h("span", {}, title), block(text));
   const dialog = h("dialog", { "aria-labelledby": "entry-title" },
     h("form", { class: "stack", method: "dialog" },
-      h("h2", { id: "entry-title" }, `Line ${entry.number} of ${nodeName(entry.node)}`),
-      fields && facts([fact("Time", fields.time), fact("Who", fields.who),
+      h("div", { class: "row" },
+        h("h2", { id: "entry-title", class: "grow" },
+          `Line ${entry.number} of ${nodeName(entry.node)}`),
+        h("button", { class: "small" }, "Close")),
+      fields && facts([fact("Time", dateTime(entry.at)), fact("Who", fields.who),
         fact("Client ID", fields.client), fact("From", fields.from), fact("Action", fields.act),
         fact("Target", fields.on), fact("Result", fields.result)]),
       unlogged(entry).map((text) => notice("warning", text)),
       section("Before", fields?.before), section("After", fields?.after),
-      section("As logged", entry.text),
-      h("div", { class: "row end" }, h("button", { autofocus: true }, "Close"))));
+      section("As logged", entry.text)));
   dialog.onclose = () => dialog.remove();
   document.body.append(dialog);
   dialog.showModal();
@@ -82,8 +90,7 @@ function columns(clients) {
     { title: "Node", optional: true, cell: ({ node }) => literal(nodeName(node)) },
     { title: "Who", cell: ({ fields }) => [literal(clipped(fields?.who)),
       fields?.client && h("small", {}, "client ", literal(clipped(fields.client)))] },
-    { title: "From", optional: true,
-      cell: ({ fields }) => literal(clipped(fields?.from).replace(/^ipv[46]:/, "")) },
+    { title: "From", optional: true, cell: ({ fields }) => literal(hostOf(fields?.from)) },
     { title: "Action", cell: ({ fields }) => literal(clipped(fields?.act)) },
     { title: "Target", cell: ({ fields, text }) => literal(clipped(fields ? fields.on : text)) },
     { title: "Result", cell: (entry) => [resultOf(entry, clients),
