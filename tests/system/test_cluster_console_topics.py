@@ -16,6 +16,8 @@ POINTS = """const chart = Chart.getChart(document.querySelector("canvas") ?? "")
 return chart?.data.datasets[0].data.map((point) => point.y)"""
 HIDE = """Object.defineProperty(document, "hidden", {value: arguments[0], configurable: true});
 document.dispatchEvent(new Event("visibilitychange"));"""
+# Topics have no control characters.
+LEVEL, LEVEL_SHOWN = HOSTILE.partition("\n")[0], HOSTILE_SHOWN.partition("U+000A")[0]
 OVEN = "plant/line-1/oven/telemetry"
 
 
@@ -166,9 +168,9 @@ class Topics(ConsoleCase):
         self.assertEqual(self.browser.rows(".live-value"), [
             ["Tank/Level", "-9", "Int16", "1"], ["Parts", str(2**64 - 1), "UInt64", "2"],
             ["Recipe", '"Sourdough"', "String", "3"]])
+        self.assert_presentable("topics-sparkplug")
         self.click_row("$sparkplug")
         self.await_rows("certificates")
-        self.assert_presentable("topics-sparkplug")
 
     def test_the_watch_pauses_narrows_and_stops_in_a_hidden_tab(self):
         inside, outside = self.topic("in/x"), self.topic("out")
@@ -222,7 +224,7 @@ class Topics(ConsoleCase):
     def test_a_flood_is_sampled_and_the_tree_stays_small(self):
         self.log_in()
         self.watch()
-        flood = b"".join(mqtt_wire.publish(f"flood/{at}", b"1") for at in range(12_000))
+        flood = b"".join(mqtt_wire.publish(f"flood/{at}", b"1") for at in range(60_000))
         self.writer.send(flood)
         self.browser.await_text("shows a sample", ".live-notices")
         self.click_row("flood")
@@ -231,7 +233,7 @@ class Topics(ConsoleCase):
         self.assertIn("+", self.browser.text(".tree .count"))
 
     def test_a_hostile_message_is_published_shown_and_deleted(self):
-        topic = self.topic(HOSTILE)
+        topic = self.topic(LEVEL)
         reader = self.client(self.nodes[2], HOSTILE)
         reader.subscribe(topic, qos=2)
         token = self.log_in()
@@ -248,9 +250,9 @@ class Topics(ConsoleCase):
         self.assertEqual((message.topic, message.payload.decode(), message.qos),
                          (topic, HOSTILE, 2))
         self.assert_audited(token, "topic publish")
-        self.await_rows(f"{HOSTILE_SHOWN} | {HOSTILE_SHOWN.replace('U+000A', ' ')} | R | 1")
+        self.await_rows(f"{LEVEL_SHOWN} | {HOSTILE_SHOWN.replace('U+000A', ' ')} | R | 1")
         self.browser.click("Delete")
-        self.browser.await_text(HOSTILE_SHOWN, "dialog .result")
+        self.browser.await_text(LEVEL_SHOWN, "dialog .result")
         self.browser.screenshot("topics-delete")
         deletion = self.shown_command()
         self.confirm("Delete")
@@ -279,7 +281,7 @@ class Topics(ConsoleCase):
 
     def test_delivery_is_explained(self):
         self.client(self.nodes[2], "hmi-3").subscribe("plant/line-1/+", qos=1)
-        self.client(self.nodes[2], HOSTILE).subscribe(HOSTILE)
+        self.client(self.nodes[2], HOSTILE).subscribe(LEVEL)
         self.log_in("read")
         self.visit("explain")
         self.browser.tab_to("Client ID")
@@ -291,7 +293,7 @@ class Topics(ConsoleCase):
         self.browser.click("Explain")
         self.browser.wait(lambda: not self.browser.texts(".checks, .loading") and
                           self.browser.texts(".explanation .critical"), "the error")
-        self.visit("explain", client=HOSTILE, topic=HOSTILE)
+        self.visit("explain", client=HOSTILE, topic=LEVEL)
         self.browser.await_text("Delivered", ".verdict")
         self.browser.await_text(HOSTILE_SHOWN, ".explanation h2")
         self.assertIn("subscription", self.run_command(self.shown_command()))
@@ -315,8 +317,8 @@ class Topics(ConsoleCase):
         self.assertIn(["deliver", "hmi-7", "plant/line-3/oven/temperature", "QoS 1, 5 B"],
                       [row[1:5] for row in self.browser.rows()])
         self.assert_presentable("trace")
-        self.writer.publish(HOSTILE, "x")
-        self.browser.await_text(HOSTILE_SHOWN, ".trace-lines")
+        self.writer.publish(LEVEL, "x")
+        self.browser.await_text(LEVEL_SHOWN, ".trace-lines")
         self.writer.send(mqtt_wire.publish("burst", b"1") * 20_000)
         self.browser.await_text("The nodes dropped")
         self.assertEqual(len(self.browser.rows()), 500)
@@ -324,7 +326,7 @@ class Topics(ConsoleCase):
         self.browser.await_text("Stopped", ".trace-state")
         self.browser.click("Clear")
         self.assertEqual(self.browser.rows(), [])
-        self.visit("trace", client=HOSTILE, topic=HOSTILE)
+        self.visit("trace", client=HOSTILE, topic=LEVEL)
         self.run_command(self.shown_command().replace("--timeout 10m", "--timeout 1s"))
 
     # The last by its name, since the cluster is shared.

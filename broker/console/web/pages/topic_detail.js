@@ -77,7 +77,7 @@ export class TopicDetail {
     const polls = new Page("", new URLSearchParams(), signal);
     this.reload = polls.poll((each) => this.#loadRetained(each), Infinity);
     polls.poll((each) => this.#loadSubscribers(each), SUBSCRIBERS_EVERY_MS);
-    this.head = card({ title: literal(topic) }, this.#actions, this.#live);
+    this.head = card({ title: literal(topic), actions: this.#actions }, this.#live);
     this.cards = [
       card({ title: "Retained message", actions: this.#retainedActions }, this.#retained),
       card({ title: "Subscribers", actions: h("a", { href: href("explain", { topic }) },
@@ -92,7 +92,7 @@ export class TopicDetail {
     const scope = node.topic.endsWith("/") ? node.prefix : node.topic;
     update(this.#actions, h("a", { class: "button small",
       href: href("trace", { topic: node.hasChildren ? `${node.topic}/#` : node.topic }) },
-    "Trace this topic"),
+    node.hasChildren ? "Trace this subtree" : "Trace this topic"),
     hasRole("admin") && node.hasChildren && feed.scope !== scope && h("button",
       { type: "button", class: "small", onclick: () => feed.narrow(scope) },
       "Watch only this subtree"));

@@ -149,8 +149,9 @@ export class LiveFeed {
     return [
       failed && notice("warning", `${what} interrupted: ${failed.error}. The page keeps trying.`),
       this.#all.state === "live" && missingNotice(this.#missing),
-      this.#dropped > 0 && notice("warning", `The watch dropped at least ${
-        plural(this.#dropped, "message")}: it has room for 10,000 topics. ${advice}`),
+      this.#dropped > 0 && notice("warning",
+        `The watch dropped at least ${plural(this.#dropped, "message")} that came too fast or ` +
+        `exceeded its 10,000 topics. ${advice}`),
       Date.now() - this.#sampledAt < SAMPLED_SHOWN_MS && notice("info",
         "The broker is busy, so the tree shows a sample of its messages. Counts are lower " +
         "bounds, and values may be out of date. The selected topic has a watch of its own."),

@@ -4,7 +4,7 @@ import { TimeChart } from "../lib/chart.js";
 import { h, literal, update } from "../lib/dom.js";
 import { card } from "../lib/widgets.js";
 
-const SPAN_MIN_MS = 10_000;
+const SPAN_MIN_MS = 1000;
 const FIGURE = new Intl.NumberFormat("en", { maximumSignificantDigits: 10 });
 
 export class TopicPlot {

@@ -51,7 +51,7 @@ export class TopicSearch {
     this.page = page;
     this.select = select;
     this.input = h("input", { type: "search", "aria-label": "Search topics", spellcheck: "false",
-      placeholder: "Search: part of a topic, or a filter such as plant/+/state",
+      placeholder: "Search: oven, or plant/+/state",
       autocapitalize: "off", value: page.params.get("search") ?? "",
       oninput: () => this.#edited(DELAY_MS) });
     if (this.input.value) this.#edited(0);
@@ -109,8 +109,7 @@ export class TopicSearch {
     const partial = this.#next !== "" || this.#missing.length > 0;
     update(this.results,
       h("p", { class: this.#searching ? "muted loading" : "muted" }, this.#searching ? "Searching…"
-        : `${partial ? "At least " : ""}${plural(topics.length, "topic")} among the retained ` +
-          "ones and those seen live"),
+        : `${partial ? "At least " : ""}${plural(topics.length, "topic")} found, retained or live`),
       missingNotice(this.#missing),
       h("ul", { "data-key": "found" }, topics.slice(0, this.#limit).map((topic) =>
         h("li", { "data-key": topic }, h("button", { type: "button",

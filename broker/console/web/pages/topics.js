@@ -27,7 +27,7 @@ class TopicsPage {
     this.store = new TopicStore(throttled(() => this.#draw(), DRAW_EVERY_MS, page.signal),
       page.signal);
     this.feed = new LiveFeed(this.store, page);
-    this.tree = new TopicTree(this.store, this.feed, (topic) => this.#select(topic));
+    this.tree = new TopicTree(this.store, this.feed, (topic) => this.#pick(topic));
     this.search = new TopicSearch(this.store, page, (topic) => this.#reveal(topic));
     this.plot = new TopicPlot(this.feed, page.signal);
     this.browser = h("div", { class: "stack" }, this.tree.notices, this.tree.element);
@@ -59,6 +59,16 @@ class TopicsPage {
     this.#side.replaceChildren(this.#detail.head, this.plot.element, ...this.#detail.cards);
     this.#draw();
     return node;
+  }
+
+  /** @param {string} topic */
+  #pick(topic) {
+    const node = this.#select(topic);
+    // On a narrow screen the details are below the tree, which keyboard users keep in view.
+    const stacked = this.#side.offsetTop > this.browser.offsetTop;
+    if (stacked && !node.hasChildren && !this.tree.element.querySelector(":focus-visible")) {
+      this.#detail?.head.scrollIntoView({ block: "nearest" });
+    }
   }
 
   /** @param {string} topic */
