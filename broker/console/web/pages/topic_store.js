@@ -60,7 +60,9 @@ export class TopicNode {
 
   /** The latest value that is known. */
   get value() {
-    return (this.retainedIsNewer ? this.retained : this.live) ?? this.retained ?? this.certificate;
+    // On a busy topic, a listing may merely be ahead of the watch.
+    if (this.retainedIsNewer && Date.now() - this.liveAt > QUIET_MS) return this.retained;
+    return this.live ?? this.retained ?? this.certificate;
   }
 
   get sortedChildren() {
@@ -150,9 +152,7 @@ export class TopicStore {
     if (known && value && live) {
       const resized = value.bytes !== known.bytes && value.bytes !== live.bytes;
       const changed = known.preview && value.preview && value.preview !== known.preview;
-      if (resized ? Date.now() - liveAt > QUIET_MS : changed && liveAt < this.resumedAt) {
-        node.retainedIsNewer = true;
-      }
+      if (resized || (changed && liveAt < this.resumedAt)) node.retainedIsNewer = true;
     }
     node.retained = merged(known, value);
     if (!value) node.retainedIsNewer = false;
