@@ -79,7 +79,8 @@ class OneNode(MessageCases, unittest.TestCase):
         server = Webhook().start()
         self.addCleanup(server.stop)
         code, _, err = ctl(self.broker, "connector", "put", "-", given=json.dumps(
-            {"connectors": {"hook": {"from": ["hook/#"], "http": {"url": server.url}}}}))
+            {"connectors": {"hook": {"from": ["hook/#"], "queue": {"bytes": "16MiB"},
+                                     "http": {"url": server.url}}}}))
         self.assertEqual(code, OK, err)
         self.reply("topic", "publish", "hook/1", "text")
         record, = server.await_records(1)
