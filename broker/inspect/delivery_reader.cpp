@@ -102,8 +102,9 @@ struct DeliveryConnectionReader {
         ClientReader(loop, listeners).fill(client, *out.mutable_client());
         out.mutable_client()->set_user(shown_user(out.client().user()));
         out.set_window_full(client.channel().credit() == 0 && out.client().in_flight() > 0);
-        out.set_output_full(client.output_bytes() >=
-                            loop.channel_context().limits.max_output_bytes);
+        out.set_output_full(!client.reads_output() ||
+                            client.output_bytes() >=
+                                loop.channel_context().limits.max_output_bytes);
         if (!loop.access().free(client)) {
             const AccessRules token_only;
             const AccessRules* acl = loop.access().acl_of(client);

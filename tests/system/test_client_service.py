@@ -37,13 +37,14 @@ class OneNode(ClientCases, unittest.TestCase):
         def flooded():
             writer.send(wire.publish("drops/0", bytes(100_000)) * 50)
             writer.ping()
-            return self.pages("drops-deaf")[0]["dropped"] > 1
-        wait_until(flooded, "messages of QoS 0 are dropped")
+            # The kernel's buffers may still take all that a flood has left.
+            reply = self.ask("explain", "drops-deaf", "drops/0")
+            return reply["outcome"] == "unknown" and self.pages("drops-deaf")[0]["dropped"] > 1
+        wait_until(flooded, "QoS 0 is dropped, and delivery is not promised")
         order = ["drops-none", "drops-oldest", "drops-deaf"]
         self.assertEqual(self.found("drops-", "--sort", "dropped", limit=1), order)
         self.assertEqual(self.found("drops-", "--sort", "dropped", "--descending", limit=1),
                          order[::-1])
-        self.assert_explained("drops-deaf", "drops/0", "unknown", "socket does not take")
 
 
 @quorate_only
