@@ -47,6 +47,7 @@ class ClusterJudge {
         for (const NodeSummary& node : summary_.nodes) {
             if (node.state != cluster::NodeState::Gone) judge_node(node);
         }
+        judge_details();
         judge_groups();
         judge_versions();
         add_reported_problems();
@@ -185,6 +186,14 @@ class ClusterJudge {
         }
         add(ProblemKind::NodeUnresponsive,
             fmt::format("{} did not answer: {}.", node.name, missing.why()), &node);
+    }
+
+    void judge_details() {
+        for (const NodeSummary& node : summary_.nodes) {
+            if (!input_.without_details.contains(node.node)) continue;
+            add(ProblemKind::NodeUnresponsive,
+                node.name + " has not reported the state of its connectors or replicas.", &node);
+        }
     }
 
     void judge_readiness(const NodeSummary& node, const v1::NodeOverview& shown) {

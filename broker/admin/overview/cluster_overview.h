@@ -26,6 +26,7 @@ struct OverviewInput {
     bool standalone = false;
     std::vector<NodeAnswer> answers;  // each an OverviewPart
     std::set<std::pair<GroupId, NodeId>> stopped_replicas;
+    std::set<NodeId> without_details{};  // did not report its connectors or stopped replicas
 };
 
 void add_connector_problems(const v1::ConnectorShowReply& connector, v1::OverviewReply& out);

@@ -14,6 +14,7 @@
 #include "broker/admin/overview/cluster_overview.h"
 #include "broker/admin/overview/merged_history.h"
 #include "broker/admin/overview/problems.h"
+#include "broker/admin/overview/recent_answers.h"
 
 namespace quorate::broker {
 namespace {
@@ -52,7 +53,7 @@ class OverviewSource {
     }
 
   private:
-    Status gather(v1::OverviewReply& out) const {
+    Status gather(v1::OverviewReply& out) {
         const auto before = target_.overview.summary();
         if (!before.ok()) return before.error();
         v1::NodeQuestion question;
@@ -61,7 +62,7 @@ class OverviewSource {
         input.standalone = target_.overview.standalone;
         input.answers = reports_.ask(nodes_in_contact(*before), question);
         find_stopped_replicas(input);
-        judge_connectors(input.answers, out);
+        judge_connectors(input, out);
         // A node may have turned out to be unreachable meanwhile.
         auto after = target_.overview.summary();
         if (!after.ok()) return after.error();
@@ -70,7 +71,19 @@ class OverviewSource {
         return {};
     }
 
-    void find_stopped_replicas(OverviewInput& input) const {
+    [[nodiscard]] std::vector<NodeAnswer> ask_details(const std::vector<NodeId>& nodes,
+                                                      const v1::NodeQuestion& question,
+                                                      RecentAnswers& recent,
+                                                      OverviewInput& input) const {
+        std::vector<NodeAnswer> answers = details_.ask(nodes, question);
+        answers = recent.complete(std::move(answers), std::chrono::steady_clock::now());
+        for (const NodeAnswer& answer : answers) {
+            if (!answer.bytes.ok()) input.without_details.insert(answer.node);
+        }
+        return answers;
+    }
+
+    void find_stopped_replicas(OverviewInput& input) {
         std::vector<NodeId> affected;
         for (const NodeAnswer& answer : input.answers) {
             v1::OverviewPart part;
@@ -82,7 +95,7 @@ class OverviewSource {
         }
         v1::NodeQuestion question;
         question.mutable_own()->set_replicas(true);
-        for (const NodeAnswer& answer : details_.ask(affected, question)) {
+        for (const NodeAnswer& answer : ask_details(affected, question, replicas_, input)) {
             v1::ReplicaListReply list;
             if (!answer.bytes.ok() || !list.ParseFromString(*answer.bytes)) continue;
             for (const v1::Replica& each : list.replicas()) {
@@ -92,12 +105,12 @@ class OverviewSource {
         }
     }
 
-    void judge_connectors(const std::vector<NodeAnswer>& reports, v1::OverviewReply& out) const {
+    void judge_connectors(OverviewInput& input, v1::OverviewReply& out) {
         if (target_.connectors == nullptr) return;
         const std::vector<ConnectorEntry> entries = target_.connectors->all();
         if (entries.empty()) return;
         std::vector<NodeId> responsive;
-        for (const NodeAnswer& report : reports) {
+        for (const NodeAnswer& report : input.answers) {
             // An older node refuses the overview, but knows this question.
             if (report.bytes.ok() || report.bytes.error().code == ErrorCode::InvalidArgument)
                 responsive.push_back(report.node);
@@ -106,7 +119,7 @@ class OverviewSource {
         question.mutable_connector_status();
         v1::ConnectorStatusPart status;
         std::size_t answered = 0;
-        for (const NodeAnswer& answer : details_.ask(responsive, question)) {
+        for (const NodeAnswer& answer : ask_details(responsive, question, connectors_, input)) {
             v1::ConnectorStatusPart part;
             if (!answer.bytes.ok() || !part.ParseFromString(*answer.bytes)) continue;
             status.MergeFrom(part);
@@ -124,6 +137,8 @@ class OverviewSource {
     const NodeAsker reports_;
     const NodeAsker details_;
     std::mutex mutex_;  // guards what follows
+    RecentAnswers replicas_;
+    RecentAnswers connectors_;
     v1::OverviewReply shared_;
     std::chrono::steady_clock::time_point valid_until_;
 };

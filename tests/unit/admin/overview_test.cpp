@@ -11,6 +11,7 @@
 #include "broker/admin/admin_server.h"
 #include "broker/admin/overview/cluster_overview.h"
 #include "broker/admin/overview/node_problems.h"
+#include "broker/admin/overview/recent_answers.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker {
@@ -105,6 +106,23 @@ TEST_CASE("a healthy cluster has no problem, and its figures add up", "[overview
     CHECK(codes_of(reply).empty());
     CHECK(Scene(1).reply().summary() == "The node is healthy.");
     CHECK(Scene(1).reply().failures_tolerated() == 0);
+}
+
+TEST_CASE("a late report of details is bridged for a while, and then a problem", "[overview]") {
+    RecentAnswers recent;
+    const RecentAnswers::Time start;
+    const auto late = [&](std::chrono::seconds after) {
+        return recent.complete({{NodeId(2), Error{ErrorCode::Unavailable, "late"}}}, start + after);
+    };
+    CHECK_FALSE(late(0s).front().bytes.ok());
+    CHECK(recent.complete({{NodeId(2), std::string("retrying")}}, start).front().bytes.ok());
+    CHECK(late(14s).front().bytes.value() == "retrying");
+    CHECK_FALSE(late(15s).front().bytes.ok());
+
+    Scene scene(3);
+    scene.input.without_details.insert(NodeId(2));
+    CHECK(scene.reply().status() == "warning");
+    CHECK(codes_of(scene.reply()) == Codes{"node_unresponsive"});
 }
 
 TEST_CASE("a dead node is named, and the sentence says what may still fail", "[overview]") {
