@@ -36,6 +36,7 @@ void add_delivery_filter(std::string_view filter, mqtt::QoS qos, bool no_local,
 // Keeps a few that match, those that decide the outcome first; without any, a few near misses.
 void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
     constexpr int kKept = 8;
+    int comparisons_left = 1000;  // a client may have 100,000 filters
     DeliveryFilters matches;
     DeliveryFilters misses;
     for (const v1::DeliveryPart::Filter& each : filters) {
@@ -43,7 +44,7 @@ void keep_relevant_filters(const std::string& topic, DeliveryFilters& filters) {
         if (!parsed) continue;
         if (mqtt::filter_matches(parsed->filter, topic)) {
             *matches.Add() = each;
-        } else if (matches.empty() && misses.size() < kKept) {
+        } else if (matches.empty() && misses.size() < kKept && comparisons_left-- > 0) {
             const std::string_view why = near_miss(parsed->filter, topic);
             if (!why.empty()) (*misses.Add() = each).set_near_miss(std::string(why));
         }

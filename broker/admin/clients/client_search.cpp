@@ -146,7 +146,8 @@ class ClientSearchRun {
             } else if (connection.empty() && !session.empty() && session.mapped().durable() &&
                        page_.selection().offline()) {
                 v1::Client& client = *reply_.add_clients() = session.mapped();
-                client.set_node(0);
+                // Only its node can say that the connection is gone.
+                if (!nodes_.missing().contains(NodeId(client.node()))) client.set_node(0);
                 show_key(each.key, client);
             }
         }

@@ -69,6 +69,9 @@ bool has_extra_level(TopicLevels filter, TopicLevels topic, bool in_filter) {
 }  // namespace
 
 std::string_view near_miss(std::string_view filter, std::string_view topic) {
+    // Nobody mistypes a longer one, and the comparisons copy both.
+    constexpr std::size_t kComparedBytesMax = 1024;
+    if (std::max(filter.size(), topic.size()) > kComparedBytesMax) return {};
     const TopicLevels of_filter = split_levels(filter);
     const TopicLevels of_topic = split_levels(topic);
     if (levels_match(of_filter, of_topic))

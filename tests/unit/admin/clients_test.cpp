@@ -90,6 +90,7 @@ TEST_CASE("near miss: common mistakes are named, and unrelated filters are not")
     CHECK(says("b/#", "a/b/c", "level more"));
     CHECK(says("a/+/+", "a/b", "level fewer"));
     CHECK(near_miss("x/#", "a/b").empty());
+    CHECK(near_miss("A/#", "a" + std::string(65'000, '/')).empty());
     CHECK(near_miss("a/x/#", "a/b").empty());
     CHECK(near_miss("a/x", "a/b").empty());
     CHECK(near_miss("x", "a").empty());
