@@ -36,6 +36,7 @@ void MetricsCollector::supervise() {
     if (const WorkPool* passwords = credentials_->passwords())
         node_.own_metrics.set<Metric::QueueDepth>(StageLabel::Pool, passwords->waiting());
     sample_peaks();
+    node_.status.traces.supervise();
     const bool sys_enabled = node_.config.mqtt.sys_interval != kNever && node_.config.mqtt.retain;
     sys_publisher_->supervise(sys_enabled);
     if (!sys_enabled) return;

@@ -136,6 +136,12 @@ Status TraceHub::take(const v1::TraceQuestion& question, v1::TracePart& out) {
     return {};
 }
 
+void TraceHub::supervise() {
+    if (!tailing()) return;
+    const std::lock_guard lock(mutex_);
+    end_idle();
+}
+
 bool TraceHub::may_want(std::string_view topic) const {
     return TopicTail::may_want(wanted_.load(std::memory_order_relaxed), topic);
 }

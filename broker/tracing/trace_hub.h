@@ -73,6 +73,8 @@ class TraceHub {
     [[nodiscard]] bool may_want(std::string_view topic) const;
     void note_message(const mqtt::MessageView& message);
     [[nodiscard]] Status take(const v1::TopicTailQuestion& question, v1::TopicTailPart& out);
+    // Ends the tails that nobody asks for any more, which a message that they ignore does not.
+    void supervise();
 
   private:
     struct Trace;
