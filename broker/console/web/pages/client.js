@@ -63,9 +63,11 @@ function state(client, session) {
   return stateBadge(client);
 }
 
-/** @param {v1.Client} client */
-function protocol({ protocol: version, listener }) {
-  return listener.startsWith("mqttsn") ? "MQTT-SN" : `MQTT ${version}`;
+/** @param {v1.Client} client @param {v1.Session | null} session */
+function protocol(client, session) {
+  if (session?.sleep_seconds_left || client.listener.startsWith("mqttsn")) return "MQTT-SN";
+  const version = client.protocol || session?.protocol;
+  return version ? `MQTT ${version}` : muted("unknown");
 }
 
 /** @param {v1.Client} client @param {v1.Session | null} session */
@@ -88,7 +90,7 @@ function summary(client, answer) {
     ["User", userName(client.user)],
     online && ["Address", client.address],
     online && ["Listener", literal(client.listener)],
-    (sleep > 0 || client.protocol !== "") && ["Protocol", sleep ? "MQTT-SN" : protocol(client)],
+    ["Protocol", protocol(client, session)],
     online && ["Connected", dateTime(client.connected_at)],
     !online && client.away_seconds > 0 && ["Offline for", duration(client.away_seconds)],
     sleep > 0 && ["Must wake within", duration(sleep)],
@@ -115,7 +117,7 @@ function subscriptionLinks(id, filter) {
 }
 
 /** @param {v1.Client} client */
-function subscriptions({ client_id: id, subscribed, subscriptions: total }) {
+function subscriptions({ client_id: id, subscribed, subscriptions: total, queue_policy }) {
   const rows = subscribed.toSorted((a, b) => (a.filter < b.filter ? -1 : 1))
     .slice(0, SUBSCRIPTION_ROWS);
   const why = h("a", { href: href("explain", { client: id }) }, "Why does it not get a topic?");
@@ -126,7 +128,9 @@ function subscriptions({ client_id: id, subscribed, subscriptions: total }) {
         { title: "QoS", numeric: true, cell: (each) => each.qos },
         { title: "Topics", numeric: true, cell: (each) => subscriptionLinks(id, each.filter) },
       ],
-      rows, key: (each) => each.filter, empty: "This client has no subscriptions." }),
+      rows, key: (each) => each.filter,
+      // Without a policy, the shard of a durable session has not answered.
+      empty: queue_policy ? "This client has no subscriptions." : "None are known." }),
     total > rows.length && h("small", {}, `${rows.length} of ${count(total)} subscriptions. `,
       h("code", {}, "quoratectl client show"), " lists more."));
 }
@@ -179,7 +183,8 @@ function historyView({ events, missing }) {
       { title: "Time", cell: (event) => dateTime(event.at) },
       { title: "Event", cell: ({ what }) => badge(...(EVENTS.get(what) ?? ["neutral", what])) },
       { title: "Cause", cell: (event) => sentence(event.reason) },
-      { title: "User", optional: true, cell: (event) => userName(event.user) },
+      { title: "User", optional: true, cell: ({ what, user }) =>
+        (user !== "" || what !== "refused") && userName(user) },
       { title: "Address", optional: true, cell: (event) => event.address },
       { title: "Node", optional: true, cell: (event) => nodeName(event.node) },
     ],

@@ -15,7 +15,7 @@ const BAN_LENGTHS = [
   { flag: "1d", seconds: 86_400, label: "1 day" },
   { flag: "7d", seconds: 604_800, label: "7 days" },
   { flag: "30d", seconds: 2_592_000, label: "30 days" },
-  { flag: "", seconds: 0, label: "Until it is unbanned" },
+  { flag: "", seconds: 0, label: "Indefinite" },
 ];
 
 /** A sentence around a client ID. @param {string} before @param {string} id */
@@ -54,7 +54,7 @@ export function banButton(known, done) {
       confirm: "Ban",
       danger: true,
       fields: [
-        ...(known === null ? [field("Client ID", typed, "The exact ID; * is no wildcard.")] : []),
+        ...(known === null ? [field("Client ID", typed, "The exact ID; * is not a wildcard.")] : []),
         field("Length", length)],
       command: () => quoratectl("client ban", [id() || "CLIENT"], { for: length.value }),
       previewOnRequest: known === null,

@@ -33,7 +33,7 @@ export function stateBadge(client) {
 
 /** @param {v1.Ban} ban */
 export function banEnd({ until }) {
-  return until ? `until ${dateTime(until)}` : "until it is unbanned";
+  return until ? `until ${dateTime(until)}` : "indefinitely";
 }
 
 /** The connector whose queue this session is, if any. @param {string} id */

@@ -55,13 +55,14 @@ function figures(connector, partial) {
 /** @param {v1.Connector} connector */
 function summary(connector) {
   const { target, nodes, allowed_nodes: allowed, source } = connector;
-  return h("section", { class: "card connector-summary" }, facts([
+  return h("section", { class: "card" }, facts([
     ["State", connectorState(connector)],
     ["Kind", kindName(connector)],
-    ["Target", target ? literal(target) : muted("unknown")],
     ["Runs on", nodes.map(nodeName).join(", ") || muted("no node")],
     ["May run on", allowed.length ? literal(allowed.join(", ")) : "All nodes"],
     ["Defined by", source ? `The configuration file of ${source}` : "The admin API"],
+    ["Target", target ? literal(target) : muted("unknown")],
+    connector.last_error !== "" && !isFailing(connector) && ["Last error", lastError(connector)],
   ]));
 }
 

@@ -17,7 +17,8 @@ const COLUMNS = [
   { title: "Name", cell: ({ name }) =>
     h("a", { class: "connector-name", href: href("connector", { name }) }, literal(name)) },
   { title: "Kind", optional: true, cell: kindName },
-  { title: "Target", optional: true, cell: ({ target }) => literal(target) },
+  { title: "Target", optional: true, cell: ({ target }) =>
+    h("span", { class: "connector-target" }, literal(target)) },
   { title: "State", cell: connectorState },
   { title: "Nodes", optional: true, cell: ({ nodes }) => nodes.map(nodeName).join(", ") },
   { title: "Lag", numeric: true, cell: lag },
