@@ -54,7 +54,8 @@ export function banButton(known, done) {
       confirm: "Ban",
       danger: true,
       fields: [
-        ...(known === null ? [field("Client ID", typed, "The exact ID; * is not a wildcard.")] : []),
+        ...(known === null
+          ? [field("Client ID", typed, "The exact ID; * is not a wildcard.")] : []),
         field("Length", length)],
       command: () => quoratectl("client ban", [id() || "CLIENT"], { for: length.value }),
       previewOnRequest: known === null,
