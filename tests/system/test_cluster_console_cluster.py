@@ -279,7 +279,7 @@ class Changing(PagesCase):
         self.browser.script("window.sameDocument = true")
 
         third.kill()
-        self.browser.await_text("n3", ".health.warning")
+        self.browser.await_text("n3 is down", ".health.warning")
         self.browser.await_text("0 more nodes may fail", ".health")
         self.await_total("Retained messages", "at least 0")
         self.browser.await_text("no full answer from n3")
