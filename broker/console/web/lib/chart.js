@@ -56,7 +56,7 @@ export class TimeChart {
     Chart.defaults.font.family = getComputedStyle(document.body).fontFamily;
     this.#chart = new Chart(this.#canvas, {
       type: "line",
-      data: { datasets: series.map((label) => ({ label, data: [], borderWidth: 2,
+      data: { datasets: series.map((label) => ({ label, data: [], borderWidth: 2, clip: 4,
         fill: fromZero && series.length === 1,
         // A point between two gaps has no line.
         pointRadius: (/** @type {{dataIndex: number, dataset: {data: Point[]}}} */ at) =>
