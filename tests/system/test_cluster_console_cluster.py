@@ -104,7 +104,7 @@ class Healthy(PagesCase):
         self.await_total("Queued messages", "180")
         self.await_total("Retained messages", "30")
         self.await_total("Connected clients", "3")
-        self.browser.await_text("1 more node may fail", ".health")
+        self.browser.await_text("Tolerates 1 more node failure", ".health")
         self.assertEqual([row[:3] for row in sorted(self.browser.rows())],
                          [[f"n{number}", "Serving", "1"] for number in (1, 2, 3)])
 
@@ -275,12 +275,12 @@ class Changing(PagesCase):
     def test_the_open_pages_follow_the_death_and_return_of_nodes(self):
         first, second, third = self.nodes
         self.log_in("read")
-        self.browser.await_text("1 more node may fail", ".health")
+        self.browser.await_text("Tolerates 1 more node failure", ".health")
         self.browser.script("window.sameDocument = true")
 
         third.kill()
         self.browser.await_text("n3 is down", ".health.warning")
-        self.browser.await_text("0 more nodes may fail", ".health")
+        self.browser.await_text("Tolerates 0 more node failures", ".health")
         self.await_total("Retained messages", "at least 0")
         self.browser.await_text("no full answer from n3")
         self.browser.await_text("they lack the figures of n3")
@@ -302,11 +302,11 @@ class Changing(PagesCase):
         self.browser.await_text("No quorum", ".findings")
         self.await_drawn(follower=GROUPS, down=2 * GROUPS)
         self.visit("overview")
-        self.browser.await_text("0 more nodes may fail", ".health.critical")
+        self.browser.await_text("Quorum lost", ".health.critical")
         self.assert_presentable("overview-no-quorum")
         second.launch()
         third.launch()
-        self.browser.await_text("1 more node may fail", ".health")
+        self.browser.await_text("Tolerates 1 more node failure", ".health")
         self.await_total("Retained messages", "0")
 
         first.kill()
@@ -317,6 +317,15 @@ class Changing(PagesCase):
         self.browser.click("Nodes")
         self.browser.await_text("Leaders and replicas", ".outdated")
         self.assertTrue(self.browser.script("return window.sameDocument"))
+
+    def heir_of_n4(self):
+        """n2 or n3, if it is the only node to which one of the replicas of n4 can move."""
+        ids = {name: each["id"] for name, each in self.nodes[0].listed().items()}
+        groups = self.ctl("raft", "groups")["groups"]
+        if any(group["moving"] for group in groups):
+            return None
+        return next((node for node in self.nodes[1:3] for group in groups
+                     if set(ids.values()) - set(group["voters"]) == {ids[f"n{node.number}"]}), None)
 
     def test_an_administrator_removes_a_fourth_node_and_forgets_it(self):
         token = self.log_in("admin")
@@ -333,16 +342,29 @@ class Changing(PagesCase):
 
         fourth = self.nodes.add()
         self.await_card("n4", "Serving")
-        wait_until(lambda: self.nodes[0].listed()["n4"]["replicas"] > 0 and
-                   not self.ctl("cluster", "status")["groups_moving"], "n4 has replicas", 90)
+        heir = wait_until(self.heir_of_n4, "n4 has taken over a replica of n2 or n3", 90)
         self.browser.click("Remove", row="n4")
         self.browser.await_text("Dry run: n4 would", "dialog")
         self.assertNotIn("Force", self.browser.text("dialog"))
+        self.browser.click("Cancel")
+
+        # The removal stands still while the heir is down.
+        heir.kill()
+        self.nodes[0].await_down(f"n{heir.number}")
+        self.browser.click("Remove", row="n4")
+        self.browser.click("Force: accept fewer replicas")
+        command = self.shown_command()
         self.confirm("Remove node")
-        self.browser.wait(lambda: re.search(r"Leaving: \d+ replicas?, \d+ leads?",
+        self.await_card("n4", "Cancel removal")
+        self.browser.driver.refresh()
+        self.browser.wait(lambda: re.search(r"Leaving: [1-9]\d* replicas?, 0 leads, 0 clients left",
                                             self.browser.text("[data-node=n4]")), "progress")
         self.browser.screenshot("nodes-leaving")
-        self.browser.driver.refresh()
+        self.browser.click("Cancel removal")
+        self.confirm("Keep node")
+        self.await_card("n4", "Serving")
+        self.run_command(command)
+        heir.launch()
         self.browser.await_text("n4", ".removed")
         self.assertEqual(self.browser.texts("[data-node=n4]"), [])
         wait_until(lambda: not fourth.is_running(), "the process of n4 ends")

@@ -32,15 +32,15 @@ function noteField(placeholder) {
   return { input, element: field("Note", input, "Optional. It is shown with the node's state.") };
 }
 
-/** @param {Target} target */
-function load({ node, own }) {
+/** @param {v1.Node} node @param {v1.NodeOverview} [own] */
+function handOver(node, own) {
   const clients = own?.answered ? plural(own.clients, "client") : "its clients";
-  return `hand over the lead of ${plural(node.leads, "group")} and disconnect ${clients}`;
+  return `${node.name} would hand over the lead of ${plural(node.leads, "group")} and ` +
+    `disconnect ${clients}.`;
 }
 
 /** @param {Target} target @returns {Action} */
-function drain(target) {
-  const { node, operand, self, changed } = target;
+function drain({ node, own, operand, self, changed }) {
   const note = noteField("kernel upgrade");
   const send = (/** @type {boolean} */ dry_run) =>
     call("Admin/NodeDrain", { node: operand, note: note.input.value, dry_run });
@@ -48,8 +48,8 @@ function drain(target) {
     title: ["Drain ", literal(node.name)], confirm: "Drain node", fields: [note.element],
     command: () => quoratectl("node drain", [operand], { note: note.input.value }),
     preview: async () => rehearsed(
-      `${node.name} would ${load({ ...target, node: (await send(true)).node ?? node })}. It ` +
-        "keeps its replicas, and takes no clients until it is undrained.",
+      `${handOver((await send(true)).node ?? node, own)} It keeps its replicas, and takes no ` +
+        "clients until it is undrained.",
       self && "This node serves this console. The console keeps running, but a load balancer " +
         "that checks readiness will stop sending you to it."),
     run: () => send(false).then(() => `${node.name} is draining.`),
@@ -74,8 +74,7 @@ function undrain({ node, operand, changed }) {
 }
 
 /** @param {Target} target @returns {Action} */
-function remove(target) {
-  const { node, operand, self, changed } = target;
+function remove({ node, own, operand, self, changed }) {
   const note = noteField("hardware retired");
   const force = h("input", { type: "checkbox" });
   const offer = h("label", { class: "row", hidden: true }, force, "Force: accept fewer replicas");
@@ -93,8 +92,8 @@ function remove(target) {
       self && "This node serves this console, which ends with it. Follow the removal in the " +
         "console of another node."];
     return rehearsed(node.running
-      ? `${node.name} would ${load(target)}, and give up ${replicas}. Then it leaves the cluster ` +
-        "for good and its process exits."
+      ? `${handOver(reply.node ?? node, own)} When it has given up its ${replicas}, it leaves ` +
+        "the cluster for good and its process exits."
       : `${node.name} would give up ${replicas}, which other nodes rebuild. It cannot rejoin ` +
         "with its present data.", warnings.filter(Boolean).join(" "));
   };

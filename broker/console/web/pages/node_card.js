@@ -57,20 +57,21 @@ export function nodeCard(target, { overview, chosen }) {
   const { node, own, self } = target;
   const figures = ownFigures(node.running ? own : undefined);
   const classes = ["card node", !node.running && "lost", chosen && "chosen"].filter(Boolean);
-  const about = [`ID ${node.id}`, node.address, self && "serves this console"].filter(Boolean);
+  const about = [`ID ${node.id}`, node.address].filter(Boolean);
   return h("section", { class: classes.join(" "), "data-key": node.id, "data-node": node.name },
     h("div", {}, h("header", {}, h("h2", {}, literal(node.name)), stateBadges(node, own)),
       h("small", {}, sentence(about.join(" · ")))),
-    trouble(target, overview.missing.find((each) => each.node === node.id)?.why),
-    progress(target),
-    node.note && h("p", {}, h("span", { class: "muted" }, "Note: "), literal(node.note)),
     facts([["Clients", figures.clients], ["Leads", count(node.leads)],
       ["Replicas", count(node.replicas)], ["Memory", figures.memory], ["Uptime", figures.uptime],
       ["Version", figures.version], ["Disk", [figures.disk,
         node.running && own?.answered && h("progress", { "aria-label": "Disk used",
           max: own.disk_bytes, value: own.disk_used_bytes })]]]),
+    trouble(target, overview.missing.find((each) => each.node === node.id)?.why),
+    progress(target),
+    node.note && h("p", {}, h("span", { class: "muted" }, "Note: "), literal(node.note)),
     overview.standalone
       ? h("p", { class: "muted" }, "This node is standalone, so it cannot be drained or removed. " +
         "To add nodes, set cluster.listen; docs/cluster.md in the manual has the steps.")
-      : h("div", { class: "row actions" }, nodeActions(target)));
+      : h("footer", { class: "row actions" }, nodeActions(target),
+        self && h("small", {}, "serves this console")));
 }

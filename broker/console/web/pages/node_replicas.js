@@ -9,7 +9,7 @@
 
 /** @type {Record<State, string>} */
 export const STATE_NAMES = { leader: "Leader", follower: "Follower", learner: "Learner",
-  lagging: "Lagging", stopped: "Stopped", down: "Node down", unknown: "No answer",
+  lagging: "Lagging", stopped: "Stopped", down: "Node down", unknown: "Not reported",
   planned: "Planned", none: "No replica" };
 
 const LAG_AFTER_MS = 1500;

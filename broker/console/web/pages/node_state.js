@@ -5,7 +5,7 @@ import { bytes, count, duration } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { badge } from "../lib/widgets.js";
 
-export const UNKNOWN = "–";
+const UNKNOWN = "–";
 
 /** @param {string} alert the heading of a section */
 export function runbookLink(alert) {

@@ -15,8 +15,17 @@ function toneOf(status) {
   return status === "ok" || status === "warning" ? status : "critical";
 }
 
+/** @param {v1.OverviewReply} overview */
+function tolerance({ failures_tolerated: tolerated, standalone, problems }) {
+  if (standalone) return "Standalone: no other node takes over if it fails";
+  if (problems.some(({ code }) => code === "no_quorum")) return h("strong", {}, "Quorum lost");
+  return ["Tolerates ", h("strong", {}, tolerated),
+    ` more node ${tolerated === 1 ? "failure" : "failures"}`];
+}
+
 /** @param {v1.OverviewReply} overview @param {boolean} stale */
-function health({ status, summary, failures_tolerated: tolerated, standalone }, stale) {
+function health(overview, stale) {
+  const { status, summary } = overview;
   const tone = stale ? "neutral" : toneOf(status);
   return h("section", { class: `health ${tone}`, "aria-label": "Health" },
     h("span", { class: "sign", "aria-hidden": "true" }, SIGNS[tone]),
@@ -24,15 +33,15 @@ function health({ status, summary, failures_tolerated: tolerated, standalone }, 
       h("p", { class: "summary", role: "status" },
         stale ? "The cluster's state is not known." : sentence(summary)),
       stale && h("p", { class: "muted" }, "Last known: ", sentence(summary))),
-    !stale && h("p", { class: "tolerance" }, standalone
-      ? "Standalone: no other node takes over if it fails"
-      : [h("strong", {}, tolerated), ` more ${tolerated === 1 ? "node" : "nodes"} may fail`]));
+    !stale && h("p", { class: "tolerance" }, tolerance(overview)));
 }
 
 /** @param {v1.Problem} problem */
 function problemItem({ code, severity, text, advice, runbook, node, connector, client_id: id }) {
   return h("li", { "data-key": JSON.stringify([code, node, connector, id]) },
-    badge(toneOf(severity), severity === "warning" ? "Warning" : "Critical"),
+    // A drain is intended, and leaves the cluster healthy.
+    code === "node_draining" ? badge("info", "Notice")
+      : badge(toneOf(severity), severity === "warning" ? "Warning" : "Critical"),
     h("div", { class: "grow" }, h("h3", {}, sentence(text)),
       h("p", { class: "muted" }, adviceWithCode(advice)),
       h("div", { class: "row links" },

@@ -1,11 +1,11 @@
 // The charts of the overview, and the choice of their range.
 
+import { ApiError } from "../lib/api.js";
 import { TimeChart } from "../lib/chart.js";
 import { nodeName } from "../lib/cluster.js";
 import { h, sentence, update } from "../lib/dom.js";
-import { bytes, count, decimal, duration } from "../lib/format.js";
+import { count, decimal, duration } from "../lib/format.js";
 import { card, region } from "../lib/widgets.js";
-import { UNKNOWN } from "./node_state.js";
 import { History } from "./overview_history.js";
 
 /**
@@ -21,6 +21,13 @@ const POLL_MS = 5000;
 const HOUR = 3600;
 const RANGES = [300, 900, HOUR];
 const rate = (/** @type {number} */ value) => `${decimal(value)}/s`;
+
+/** In powers of 1000, so that the round steps of an axis stay round. @param {number} value */
+function byteRate(value) {
+  const power = Math.min(3, Math.floor(Math.log10(Math.max(1, value)) / 3));
+  return `${decimal(value / 1000 ** power)} ${["B", "kB", "MB", "GB"][power]}/s`;
+}
+
 /** @type {Plot[]} */
 const PLOTS = [
   { title: "Messages", format: rate,
@@ -33,7 +40,7 @@ const PLOTS = [
   { title: "Backlog", format: count, whole: true,
     series: { Queued: (each) => Number(each.queued) } },
   { title: "Dropped messages", format: rate, series: { Dropped: (each) => each.dropped } },
-  { title: "Traffic", format: (value) => `${bytes(value)}/s`,
+  { title: "Traffic", format: byteRate,
     series: { In: (each) => each.bytes_received, Out: (each) => each.bytes_sent } },
 ];
 
@@ -61,12 +68,12 @@ class Panel {
       const { y = null, partial = false } = lines[at].at(-1) ?? {};
       const bound = partial && !quantiles ? "≥ " : "";
       return h("li", {}, h("span", { class: `swatch series-${at + 1}` }), `${label} `,
-        h("strong", {}, y === null ? UNKNOWN : `${bound}${format(y)}`));
+        y === null ? h("em", {}, "no data") : h("strong", {}, `${bound}${format(y)}`));
     }));
     const drawn = lines[0].some(({ y }) => y !== null);
     this.#chart.element.classList.toggle("blank", !drawn);
     update(this.#empty,
-      !drawn && (samples.length ? "No QoS 1 or 2 publishes in this range" : "No samples yet"));
+      !drawn && (samples.length ? "No acknowledgements in this range" : "No samples yet"));
     if (!drawn) return;
     const to = Number(samples.at(-1)?.at_ms);
     this.#chart.set(lines, Math.min(Number(samples[0].at_ms), to - history.intervalMs), to);
@@ -87,10 +94,15 @@ export class HistoryCharts {
     this.#panels = PLOTS.map((plot) => new Panel(plot, page.signal));
     this.#grid = h("div", { class: "charts", hidden: true },
       this.#panels.map((panel) => panel.element));
-    this.element = h("div", { class: "stack" }, this.#grid, this.#note);
+    this.element = h("div", { class: "stack" }, this.#note, this.#grid);
     page.poll(async (signal) => {
-      await this.#history.load(signal);
-      this.#show();
+      try {
+        await this.#history.load(signal);
+        this.#show();
+      } catch (error) {
+        // The banner and the health already say that.
+        if (!(error instanceof ApiError && error.code === "OFFLINE")) throw error;
+      }
     }, POLL_MS);
   }
 
@@ -110,7 +122,7 @@ export class HistoryCharts {
 
     const samples = this.#history.latest(range);
     for (const panel of this.#panels) panel.show(this.#history, samples);
-    const lacking = [...new Set(samples.flatMap((sample) => sample.missing))].map(nodeName);
+    const lacking = [...new Set(samples.flatMap((sample) => sample.missing))].map(nodeName).sort();
     update(this.#note, lacking.length > 0 &&
       sentence(`Dashed stretches are partial: they lack the figures of ${lacking.join(", ")}.`));
   }

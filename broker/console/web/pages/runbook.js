@@ -53,9 +53,9 @@ function content(markdown, alert) {
     h("div", { class: "stack prose" }, blocks(text, linker(sections)));
   const section = find(sections, alert);
   const about = card({ title: "How to use this runbook" },
-    notice("info", "Outside Kubernetes, run the quoratectl commands directly. POD is then the " +
-      "node's name, options have no “config.” in front, and your service manager takes the " +
-      "place of kubectl."),
+    h("div", { class: "prose" }, notice("info",
+      "Outside Kubernetes, run the quoratectl commands directly. POD is then the node's name, " +
+      "options have no “config.” in front, and your service manager takes the place of kubectl.")),
     prose(introduction));
   if (section) return [card({ title: section.heading }, prose(section.text)), about];
   return [alert && notice("warning", "The runbook has no section ", literal(alert), "."),
@@ -67,7 +67,7 @@ export function render(page) {
   const alert = page.params.get("alert") ?? "";
   const current = h("div", { class: "stack" });
   const text = region();
-  page.show({ title: "Runbook", lead: "What an alert means, what to check and how to fix it.",
+  page.show({ title: "Runbook", lead: "What each problem means, and how to fix it.",
     actions: alert && h("a", { class: "button", href: href("runbook") }, "All alerts") },
   current, text);
   page.poll(async (signal) => {
