@@ -12,6 +12,7 @@ import { notice, toast } from "./widgets.js";
  * @property {string} confirm the text of the button
  * @property {boolean} [danger]
  * @property {HTMLElement[]} [fields]
+ * @property {EventTarget[]} [notPreviewed] inputs that do not affect the dry run, which is audited
  * @property {() => string} command
  * @property {() => Promise<import("./dom.js").Content>} [preview] a dry run, which has to succeed
  * @property {boolean} [previewOnRequest] by a button instead of while typing, as each is audited
@@ -35,7 +36,7 @@ class ActionDialog {
       onclick: () => { this.dialog.close(); } }, "Cancel");
     const dryRun = action.previewOnRequest && h("button", { type: "button",
       onclick: () => { if (this.form.reportValidity()) this.#preview(); } }, "Dry run");
-    this.form = h("form", { class: "stack", oninput: () => this.#edited(PREVIEW_DELAY_MS),
+    this.form = h("form", { class: "stack", oninput: (event) => this.#input(event),
       onsubmit: (event) => this.#submit(event) },
     h("h2", { id: "action-title" }, action.title), action.fields, this.#result,
     h("div", { class: "field" }, h("span", {}, "Equivalent command"), this.#command),
@@ -48,6 +49,13 @@ class ActionDialog {
     document.body.append(this.dialog);
     this.dialog.showModal();
     this.#edited(0);
+  }
+
+  /** @param {{target: EventTarget}} event */
+  #input({ target }) {
+    const { command, notPreviewed } = this.action;
+    if (notPreviewed?.includes(target)) update(this.#command, commandLine(command()));
+    else this.#edited(PREVIEW_DELAY_MS);
   }
 
   /** @param {number} delayMs */
@@ -113,7 +121,8 @@ class ActionDialog {
  */
 export function actionButton({ label, role, class: className }, make) {
   const allowed = hasRole(role);
+  // With its key, a refresh cannot turn the focused button into another action.
   return h("button", { type: "button", class: className, "aria-disabled": !allowed && "true",
-    title: !allowed && `Needs the role ${role}`,
+    title: !allowed && `Needs the role ${role}`, "data-key": `action ${label}`,
     onclick: () => allowed && new ActionDialog(make()) }, label);
 }

@@ -1,5 +1,7 @@
 // Builds and updates elements. Strings only ever become text nodes.
 
+import { shortened } from "./format.js";
+
 /** @typedef {Node | string | number | false | null | undefined} Leaf */
 /** @typedef {Leaf | Leaf[] | (Leaf | Leaf[])[]} Content */
 /** @typedef {Record<string, string | number | boolean | undefined | ((e: any) => unknown)>} Props */
@@ -8,6 +10,9 @@ const HANDLERS = /** @type {const} */ (["onclick", "onkeydown", "oninput", "onch
 // Control and format characters, which would hide text or make different names look alike.
 const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}]|(?! )\p{Zs})/u;
 const INVISIBLE_IN_BLOCK = /((?![\n\t]|\r\n)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}])/u;
+// Further ones are escaped as plain text, since a payload may consist of them.
+const ESCAPE_SPANS_MAX = 200;
+const SHORT_LENGTH = 200;
 
 /** @param {Content[]} content @returns {(Node | string)[]} */
 function nodes(content) {
@@ -41,16 +46,20 @@ export function h(tag, props = {}, ...content) {
 
 /** @param {string} text @param {RegExp} invisible @returns {Leaf[]} */
 function escaped(text, invisible) {
-  return text.split(invisible).map((part, at) => {
-    if (at % 2 === 0) return part;
-    const code = (part.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0");
-    return h("span", { class: "escape" }, `U+${code}`);
-  });
+  const parts = text.split(invisible).map((part, at) => (at % 2 === 0 ? part
+    : `U+${(part.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`));
+  const rest = parts.splice(2 * ESCAPE_SPANS_MAX).join("");
+  return [...parts.map((part, at) => (at % 2 ? h("span", { class: "escape" }, part) : part)), rest];
 }
 
 /** A name that a device or user chose, such as a client ID or a topic. @param {string} text */
 export function literal(text) {
   return h("bdi", { class: "literal" }, escaped(text, INVISIBLE));
+}
+
+/** Such a name in a link or a title, where a very long one is cut. @param {string} text */
+export function shortLiteral(text) {
+  return literal(shortened(text, SHORT_LENGTH));
 }
 
 /** A sentence of the server, which may quote such names. @param {string} text */

@@ -56,3 +56,8 @@ export function fromBase64(base64) {
 export function toBase64(data) {
   return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
 }
+
+/** Shortens a text without splitting a character. @param {string} text @param {number} length */
+export function shortened(text, length) {
+  return text.length <= length ? text : `${text.slice(0, length).replace(/\p{Cs}$/u, "")}…`;
+}

@@ -8,7 +8,7 @@ import { bytes, count, dateTime, duration } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { badge, card, facts, missingNotice, notice, region, table } from "../lib/widgets.js";
 import { banButton, deleteButton, kickButton, purgeButton, unbanButton } from "./client_actions.js";
-import { banEnd, connectorOf, muted, stateBadge, userName } from "./client_parts.js";
+import { banEnd, connectorOf, muted, stateBadge, traceLink, userName } from "./client_parts.js";
 import { flowNotices, queueCard } from "./client_queue.js";
 import { ifFound, liveRegion } from "./live_region.js";
 
@@ -135,22 +135,13 @@ function subscriptions({ client_id: id, subscribed, subscriptions: total, queue_
       h("code", {}, "quoratectl client show"), " lists more."));
 }
 
-/** @param {string} id */
-function traceLink(id) {
-  if (!id.includes("*")) {
-    return h("a", { class: "button", href: href("trace", { client: id }) }, "Trace");
-  }
-  return h("button", { type: "button", "aria-disabled": "true",
-    title: "A trace treats * as a wildcard, so it would show other clients too" }, "Trace");
-}
-
 /** @param {string} id @param {Details} details @param {() => void} done */
 function actions(id, { client: answer, session, ban }, done) {
   if (connectorOf(id)) return null;
   const client = answer instanceof Error ? null : answer;
   const hasWill = !(session instanceof Error) && Boolean(session?.will);
   return [
-    traceLink(id),
+    traceLink("Trace", "", { client: id }),
     client && client.node > 0 && kickButton(client, done),
     ban ? unbanButton(id, done) : banButton(id, done),
     client && deleteButton(client, hasWill, done),

@@ -4,7 +4,7 @@ import { actionButton } from "../lib/action.js";
 import { call } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
 import { quoratectl } from "../lib/command.js";
-import { h, literal } from "../lib/dom.js";
+import { h, shortLiteral } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { field, notice } from "../lib/widgets.js";
 import { banEnd } from "./client_parts.js";
@@ -20,7 +20,7 @@ const BAN_LENGTHS = [
 
 /** A sentence around a client ID. @param {string} before @param {string} id */
 function about(before, id, after = "") {
-  return h("span", {}, before, literal(id), after);
+  return h("span", {}, before, shortLiteral(id), after);
 }
 
 /** @param {v1.Client} client @param {() => void} done */

@@ -1,6 +1,6 @@
 // What the pages of clients and bans share.
 
-import { h, literal } from "../lib/dom.js";
+import { h, literal, shortLiteral } from "../lib/dom.js";
 import { dateTime } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { badge, tabs } from "../lib/widgets.js";
@@ -12,7 +12,19 @@ export function clientTabs(current) {
 
 /** @param {string} id */
 export function clientLink(id) {
-  return h("a", { class: "client-id", href: href("client", { id }) }, literal(id));
+  return h("a", { class: "client-id", href: href("client", { id }) }, shortLiteral(id));
+}
+
+/**
+ * @param {string} label @param {string} className
+ * @param {{client: string, topic?: string}} filter of exactly one client
+ */
+export function traceLink(label, className, filter) {
+  if (!filter.client.includes("*")) {
+    return h("a", { class: `button ${className}`, href: href("trace", filter) }, label);
+  }
+  return h("button", { type: "button", class: className, "aria-disabled": "true",
+    title: "A trace treats * as a wildcard, so it would show other clients too" }, label);
 }
 
 /** @param {string} text */

@@ -2,10 +2,11 @@
 
 import { call, messageOf } from "../lib/api.js";
 import { commandLine, quoratectl } from "../lib/command.js";
-import { h, literal, sentence, update } from "../lib/dom.js";
+import { h, sentence, shortLiteral, update } from "../lib/dom.js";
 import { time } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { badge, card, field, missingNotice, notice } from "../lib/widgets.js";
+import { traceLink } from "./client_parts.js";
 import { NameInput, topicTabs } from "./topic_parts.js";
 
 /** @typedef {Record<string, [import("../lib/widgets.js").Tone, string]>} Labels */
@@ -23,10 +24,10 @@ const CHECKS = { session: "Session", subscription: "Subscription", acl: "ACL", q
 function answer(client, topic, { outcome, summary, checks, missing }) {
   const [tone, verdict] = OUTCOMES[outcome] ?? OUTCOMES.unknown;
   return card({
-    title: [h("a", { href: href("client", { id: client }) }, literal(client)), " and ",
-      h("a", { href: href("topics", { topic }) }, literal(topic))],
+    title: [h("a", { href: href("client", { id: client }) }, shortLiteral(client)), " and ",
+      h("a", { href: href("topics", { topic }) }, shortLiteral(topic))],
     actions: [h("small", {}, `Checked at ${time(Date.now())}`),
-      h("a", { class: "button small", href: href("trace", { client, topic }) }, "Trace it")],
+      traceLink("Trace it", "small", { client, topic })],
   },
   notice(tone, h("strong", { class: "verdict" }, verdict), sentence(summary)),
   missingNotice(missing),

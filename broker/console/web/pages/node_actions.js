@@ -46,6 +46,7 @@ function drain({ node, own, operand, self, changed }) {
     call("Admin/NodeDrain", { node: operand, note: note.input.value, dry_run });
   return {
     title: ["Drain ", literal(node.name)], confirm: "Drain node", fields: [note.element],
+    notPreviewed: [note.input],
     command: () => quoratectl("node drain", [operand], { note: note.input.value }),
     preview: async () => rehearsed(
       `${handOver((await send(true)).node ?? node, own)} It keeps its replicas, and takes no ` +
@@ -99,7 +100,7 @@ function remove({ node, own, operand, self, changed }) {
   };
   return {
     title: ["Remove ", literal(node.name)], confirm: "Remove node", danger: true,
-    fields: [note.element, offer], preview,
+    fields: [note.element, offer], notPreviewed: [note.input], preview,
     command: () => quoratectl("node remove", [operand],
       { note: note.input.value, force: force.checked, yes: true }),
     run: () => send(false).then(() => `${node.name} is leaving the cluster.`),

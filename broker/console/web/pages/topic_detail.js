@@ -2,7 +2,7 @@
 
 import { ApiError, call, hasRole, messageOf } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
-import { h, literal, update } from "../lib/dom.js";
+import { h, literal, shortLiteral, update } from "../lib/dom.js";
 import { count, dateTime, plural, time } from "../lib/format.js";
 import { Page, href } from "../lib/page.js";
 import { badge, card, missingNotice, notice, region, table } from "../lib/widgets.js";
@@ -19,7 +19,7 @@ function subscribersView({ topic, subscribers, subscribers_more: more, groups, m
     (subscribers.length > 0 || groups.length === 0) && table({
       columns: [
         { title: "Client", cell: ({ client_id: id }) =>
-          h("a", { href: href("client", { id }) }, literal(id)) },
+          h("a", { href: href("client", { id }) }, shortLiteral(id)) },
         { title: "Filter", cell: ({ filter }) => literal(filter) },
         { title: "QoS", numeric: true, optional: true, cell: ({ qos }) => qos },
         { title: "Node", optional: true,
@@ -86,7 +86,8 @@ export class TopicDetail {
 
   draw() {
     const { node, feed } = this;
-    const state = [node.live, node.messages, node.hasChildren, feed.following, feed.scope];
+    const state = [node.live, node.messages, node.hasChildren, feed.following, feed.scope,
+      feed.incomplete];
     if (state.every((each, at) => each === this.#drawn[at])) return;
     this.#drawn = state;
     const scope = node.topic.endsWith("/") ? node.prefix : node.topic;

@@ -23,12 +23,14 @@ export class LiveFeed {
   controls = h("div", { class: "row live-controls" });
   notices = h("div", { class: "stack live-notices" });
   paused = false;
+  /** Stays set, as the counts outlive a watch. */
+  #missedMessages = false;
   #dropped = 0;
   #sampledAt = 0;
   /** @type {v1.MissingPart[]} */
   #missing = [];
-  /** The counts of the running watch, which start anew with each. @type {Map<TopicNode, number>} */
-  #counts = new Map();
+  /** The running watch's counts; each starts anew. @type {WeakMap<TopicNode, number>} */
+  #counts = new WeakMap();
   /** The selected topic, if it needs a watch of its own. @type {TopicNode | null} */
   #followed = null;
   #followedHasValue = false;
@@ -45,15 +47,15 @@ export class LiveFeed {
     /** The subtree that is watched; empty: all topics. */
     this.scope = page.params.get("scope") ?? "";
     const { changed } = store;
-    this.#all = new Watch({ changed, began: () => this.#began(),
+    this.#all = new Watch({ changed: () => this.#stateChanged(), began: () => this.#began(),
       reply: (reply) => this.#takeAll(reply) }, page.signal);
     this.#exact = new Watch({ changed, began: () => (this.#followedHasValue = false),
       reply: (reply) => this.#takeExact(reply) }, page.signal);
   }
 
-  /** Some messages were not counted. */
+  /** Some messages may not have been counted. */
   get incomplete() {
-    return this.#dropped > 0 || this.#sampledAt > 0;
+    return this.#missedMessages || this.store.evicted;
   }
 
   /** Whether the next message of the selected topic comes with a long preview. */
@@ -65,12 +67,27 @@ export class LiveFeed {
   narrow(scope) {
     this.scope = scope;
     this.#dropped = 0;
+    this.#missedMessages = true;
+    for (const node of this.store.liveNodes) {
+      if (!this.#inScope(node.topic)) this.store.forgetLive(node);
+    }
     this.page.remember({ scope });
     this.store.changed();
   }
 
+  /** @param {string} topic */
+  #inScope(topic) {
+    const below = this.scope.endsWith("/") ? this.scope : `${this.scope}/`;
+    return !this.scope || topic === this.scope || topic.startsWith(below);
+  }
+
+  #stateChanged() {
+    if (this.#all.state === "off" || this.#all.state === "failed") this.#missedMessages = true;
+    this.store.changed();
+  }
+
   #began() {
-    this.#counts.clear();
+    this.#counts = new WeakMap();
     if (this.gaps.length > 0) this.store.resumedAt = Date.now();
     this.gaps = [...this.gaps.slice(-GAPS_MAX), Date.now()];
   }
@@ -82,13 +99,13 @@ export class LiveFeed {
     this.#dropped += Number(dropped);
     this.#missing = missing;
     if (sampled) this.#sampledAt = Date.now();
+    if (sampled || this.#dropped > 0 || missing.length > 0) this.#missedMessages = true;
     for (const { topic, live } of entries) {
+      // The watch of the previous scope runs until the next draw.
+      if (!live || !this.#inScope(topic)) continue;
       const node = this.store.liveNode(topic);
-      if (!node || !live) {
-        this.#dropped += 1;
-        continue;
-      }
-      const fresh = Number(live.messages) - (this.#counts.get(node) ?? 0);
+      // A topic that was forgotten has lost its count too.
+      const fresh = Number(live.messages) - (node.live ? this.#counts.get(node) ?? 0 : 0);
       this.#counts.set(node, Number(live.messages));
       this.store.count(node, fresh);
       if (node === this.#followed && this.following && this.#followedHasValue) continue;
@@ -113,9 +130,8 @@ export class LiveFeed {
   /** A node allows few watches, so a second one is used only where the first falls short.
    * @param {TopicNode} node */
   #needsOwnWatch({ topic, live, retained }) {
-    const below = this.scope.endsWith("/") ? this.scope : `${this.scope}/`;
-    const inScope = !this.scope || topic === this.scope || topic.startsWith(below);
-    return !inScope || this.incomplete || Boolean(live && isCut(live)) ||
+    const overloaded = this.#dropped > 0 || this.#sampledAt > 0;
+    return !this.#inScope(topic) || overloaded || Boolean(live && isCut(live)) ||
       Number(retained?.bytes) > 256;
   }
 
@@ -152,6 +168,8 @@ export class LiveFeed {
       this.#dropped > 0 && notice("warning",
         `The watch dropped at least ${plural(this.#dropped, "message")} that came too fast or ` +
         `exceeded its 10,000 topics. ${advice}`),
+      this.store.evicted && notice("info",
+        "The tree ran out of room and forgot the live topics that had been silent longest."),
       Date.now() - this.#sampledAt < SAMPLED_SHOWN_MS && notice("info",
         "The broker is busy, so the tree shows a sample of its messages. Counts are lower " +
         "bounds, and values may be out of date. The selected topic has a watch of its own."),

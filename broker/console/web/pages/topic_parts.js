@@ -43,8 +43,3 @@ export function throttled(draw, everyMs, signal) {
     }, Math.max(0, drawnAt + everyMs - performance.now()));
   };
 }
-
-/** Shortens a text without splitting a character. @param {string} text @param {number} length */
-export function shortened(text, length) {
-  return text.length <= length ? text : `${text.slice(0, length).replace(/\p{Cs}$/u, "")}…`;
-}

@@ -1,7 +1,6 @@
 // Decodes payloads for people, and finds the numbers in them.
 
-import { fromBase64 } from "../lib/format.js";
-import { shortened } from "./topic_parts.js";
+import { fromBase64, shortened } from "../lib/format.js";
 
 const TEXT_BYTES_MAX = 256 * 1024;
 const HEX_BYTES_MAX = 4096;
@@ -35,7 +34,9 @@ function indented(json) {
 
 /** null for binary data. @param {Uint8Array} data @param {boolean} cut within a character, maybe */
 function textOf(data, cut) {
-  const controls = data.filter((byte) => byte < 9 || (byte > 13 && byte < 32)).length;
+  // Some devices end their lines with one CR.
+  const controls = data.filter((byte, at) => (byte === 13 ? data[at + 1] === 13
+    : byte === 127 || (byte < 32 && byte !== 9 && byte !== 10))).length;
   if (controls * 10 > data.length) return null;
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data, { stream: cut });

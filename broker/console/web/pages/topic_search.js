@@ -3,9 +3,8 @@
 import { call, messageOf } from "../lib/api.js";
 import { commandLine, quoratectl } from "../lib/command.js";
 import { h, literal, update } from "../lib/dom.js";
-import { plural } from "../lib/format.js";
+import { plural, shortened } from "../lib/format.js";
 import { missingNotice, notice } from "../lib/widgets.js";
-import { shortened } from "./topic_parts.js";
 import { retainedMark } from "./topic_tree.js";
 
 const DELAY_MS = 300;

@@ -6,8 +6,9 @@ export const PAGE_SIZE = 100;
 const PAGE_SIZE_MAX = 500;
 // The last node of a deeper topic has all of its remaining levels as its name.
 const DEPTH_MAX = 64;
-// Live topics are added up to this weight: about 40,000 nodes with short names.
+// Above this weight, about 45,000 nodes with short names, the oldest live topics are forgotten.
 const WEIGHT_MAX = 12_000_000;
+const WEIGHT_AFTER_EVICTION = 0.9 * WEIGHT_MAX;
 const NODE_WEIGHT = 250;
 const LEVELS_PER_REFRESH = 4;
 const REREAD_EVERY_MS = 60_000;
@@ -94,8 +95,10 @@ export class TopicStore {
   root = new TopicNode(null, "");
   /** @type {TopicNode | null} */
   selected = null;
-  /** Those with a live value. @type {Set<TopicNode>} */
+  /** Those with a live value, the oldest first. @type {Set<TopicNode>} */
   liveNodes = new Set();
+  /** Live topics were forgotten for lack of room. */
+  evicted = false;
   /** When the watch resumed last: what was read before may be out of date. */
   resumedAt = 0;
   #weight = 0;
@@ -118,25 +121,38 @@ export class TopicStore {
       if (!child) {
         child = new TopicNode(node, name);
         node.setChild(name, child);
-        this.#weight += NODE_WEIGHT + child.topic.length;
+        this.#weight += NODE_WEIGHT + name.length;
       }
       node = child;
     }
     return node;
   }
 
-  /** Like node(), but null for a new topic if the store is full. @param {string} topic */
+  /** Like node(), but makes room first if the store is full. @param {string} topic */
   liveNode(topic) {
-    if (this.#weight < WEIGHT_MAX) return this.node(topic);
-    /** @type {TopicNode | undefined} */
-    let node = this.root;
-    for (const name of topic.split("/", DEPTH_MAX)) node = node?.children.get(name);
-    return node?.topic === topic ? node : null;
+    if (this.#weight >= WEIGHT_MAX) {
+      this.evicted = true;
+      for (const node of this.liveNodes) {
+        if (this.#weight <= WEIGHT_AFTER_EVICTION) break;
+        this.forgetLive(node);
+      }
+    }
+    return this.node(topic);
+  }
+
+  /** Drops a live value and its count, unless the topic is selected. @param {TopicNode} node */
+  forgetLive(node) {
+    if (node === this.selected) return;
+    this.count(node, -node.messages);
+    node.live = undefined;
+    this.liveNodes.delete(node);
+    for (const each of node.path.reverse()) this.#prune(each);
   }
 
   /** @param {TopicNode} node @param {v1.TopicValue} value */
   setLive(node, value) {
     Object.assign(node, { live: value, liveAt: Date.now(), retainedIsNewer: false });
+    this.liveNodes.delete(node);
     this.liveNodes.add(node);
   }
 
@@ -259,7 +275,8 @@ export class TopicStore {
   /** Removes a node that stands for nothing. @param {TopicNode} node */
   #prune(node) {
     if (node.value || node.hasChildren || node === this.selected) return;
-    node.parent?.setChild(node.name, null);
-    this.#weight -= NODE_WEIGHT + node.topic.length;
+    if (node.parent?.children.get(node.name) !== node) return;
+    node.parent.setChild(node.name, null);
+    this.#weight -= NODE_WEIGHT + node.name.length;
   }
 }

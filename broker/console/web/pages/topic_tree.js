@@ -1,9 +1,8 @@
 // The tree of topics, after the ARIA tree pattern. Rows are redrawn only when they change.
 
 import { h, literal, sentence, update } from "../lib/dom.js";
-import { bytes, count, plural } from "../lib/format.js";
+import { bytes, count, plural, shortened } from "../lib/format.js";
 import { missingNotice, notice } from "../lib/widgets.js";
-import { shortened } from "./topic_parts.js";
 import { summary } from "./topic_payload.js";
 
 /** @typedef {import("./topic_store.js").TopicNode} TopicNode */

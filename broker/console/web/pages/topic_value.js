@@ -1,9 +1,8 @@
 // One message: its figures, and its payload or Sparkplug metrics.
 
 import { block, h, literal } from "../lib/dom.js";
-import { bytes, count, plural } from "../lib/format.js";
+import { bytes, count, plural, shortened } from "../lib/format.js";
 import { facts, notice, table } from "../lib/widgets.js";
-import { shortened } from "./topic_parts.js";
 import { decode, metricName } from "./topic_payload.js";
 
 const METRICS_MAX = 500;

@@ -3,11 +3,11 @@
 import { messageOf, stream } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
 import { commandLine, quoratectl } from "../lib/command.js";
-import { h, literal, sentence, update } from "../lib/dom.js";
-import { bytes, count, plural, time } from "../lib/format.js";
+import { h, sentence, shortLiteral, update } from "../lib/dom.js";
+import { bytes, count, plural, shortened, time } from "../lib/format.js";
 import { href } from "../lib/page.js";
 import { badge, card, field, missingNotice, notice, table } from "../lib/widgets.js";
-import { NameInput, shortened, throttled, topicTabs } from "./topic_parts.js";
+import { NameInput, throttled, topicTabs } from "./topic_parts.js";
 
 /** @typedef {v1.TraceLine & {serial: number}} Line */
 
@@ -45,9 +45,9 @@ const COLUMNS = [
   { title: "Event", cell: ({ what, reason_code: code }) =>
     badge(code >= 0x80 && what !== "disconnect" ? "critical" : TONES[what] ?? "neutral", what) },
   { title: "Client", cell: ({ client_id: id }) =>
-    h("a", { href: href("client", { id }) }, literal(shortened(id, 200))) },
+    h("a", { href: href("client", { id }) }, shortLiteral(id)) },
   { title: "Topic", cell: (line) => {
-    const shown = literal(shortened(line.topic, 200));
+    const shown = shortLiteral(line.topic);
     return isMessage(line) ? h("a", { href: href("topics", { topic: line.topic }) }, shown) : shown;
   } },
   { title: "Details", cell: details },
@@ -80,6 +80,8 @@ class TracePage {
     this.topic = new NameInput(page.params.get("topic"), { placeholder: "All, or plant/#" });
     this.address = new NameInput(page.params.get("address"), { placeholder: "All, or 10.0.4.*" });
     this.changed = throttled(() => this.#draw(), DRAW_EVERY_MS, page.signal);
+    document.addEventListener("visibilitychange", () => this.#stopIfHidden(),
+      { signal: page.signal });
   }
 
   get #filter() {
@@ -112,6 +114,15 @@ class TracePage {
       this.page.remember(this.#filter);
       this.#read(AbortSignal.any([this.page.signal, this.#run.signal]));
     }
+    this.#draw();
+  }
+
+  #stopIfHidden() {
+    if (!document.hidden || !this.#run) return;
+    this.#run.abort();
+    this.#run = null;
+    this.#ending = ["info",
+      "The trace stopped because this tab was hidden. Start it again to see more."];
     this.#draw();
   }
 

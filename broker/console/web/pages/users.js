@@ -4,7 +4,7 @@ import { actionButton } from "../lib/action.js";
 import { call, collect, hasRole } from "../lib/api.js";
 import { nodeName } from "../lib/cluster.js";
 import { quoratectl, quote } from "../lib/command.js";
-import { h, literal, update } from "../lib/dom.js";
+import { h, literal, shortLiteral, update } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { badge, card, field, missingNotice, notice, region, table } from "../lib/widgets.js";
 import { Pager, accessTabs, nameInput, reloadTwice, splitGroups } from "./access.js";
@@ -59,7 +59,7 @@ function editUser({ name, groups: before }) {
   const groups = nameInput({ value: splitGroups(before).join(", ") });
   const groupList = () => splitGroups(groups.value).join(",");
   return {
-    title: ["Edit the user ", literal(name)],
+    title: ["Edit the user ", shortLiteral(name)],
     confirm: "Save",
     fields: [field("Groups", groups, GROUPS_HINT),
       field("New password", password.input,
@@ -77,7 +77,7 @@ function editUser({ name, groups: before }) {
 /** @param {string} name @returns {Action} */
 function removeUser(name) {
   return {
-    title: ["Remove the user ", literal(name), "?"],
+    title: ["Remove the user ", shortLiteral(name), "?"],
     confirm: "Remove user",
     danger: true,
     command: () => quoratectl("user remove", [name]),
@@ -85,10 +85,13 @@ function removeUser(name) {
       await call("Admin/UserRemove", { name, dry_run: true });
       const replies = await collect("Admin/ClientList",
         { only: { user: name }, limit: CLIENTS_COUNTED });
-      const clients = replies.flatMap((reply) => reply.clients).length;
+      const listed = replies.flatMap((reply) => reply.clients);
+      // The filter treats * as a wildcard.
+      const clients = listed.filter(({ user }) => user === name).length;
       const missing = replies.flatMap((reply) => reply.missing);
-      const partial = clients >= CLIENTS_COUNTED || missing.length > 0;
-      return [notice(clients > 0 ? "warning" : "info", "Dry run: the user can be removed. " +
+      const partial = listed.length >= CLIENTS_COUNTED || missing.length > 0;
+      return [notice(clients > 0 || partial ? "warning" : "info",
+        "Dry run: the user can be removed. " +
         `This would disconnect ${partial ? "at least " : ""}${plural(clients, "client")}.`),
       missingNotice(missing)];
     },
