@@ -97,7 +97,8 @@ class Access(ConsoleCase):
         return wait_until(attempt, f"{user} can connect")
 
     def await_rows(self, condition, what):
-        return self.browser.wait(lambda: condition(rows := self.browser.rows()) and rows, what)
+        return self.browser.wait(lambda: (rows := self.browser.rows()) and condition(rows) and rows,
+                                 what)
 
     def await_login_form(self):
         self.browser.control("Admin token")
@@ -114,6 +115,7 @@ class Access(ConsoleCase):
         browser.script("localStorage.clear()")
         browser.driver.get(f"{self.url()}?again#/users")
         self.await_login_form()
+        browser.wait(lambda: browser.focused().startswith("Admin token"), "the focus in the field")
         browser.press("wrong", "ENTER")
         browser.await_text("the token is unknown", "[role=alert]")
         self.assert_presentable("login")
@@ -302,6 +304,15 @@ class Access(ConsoleCase):
         after.wait_closed()
         browser.await_text("There are no cluster users yet")
         self.assertNotIn("secret", self.nodes[0].ctl("audit", "tail", "--lines", "0")[1])
+
+    def test_a_star_in_a_user_name_is_no_pattern(self):
+        self.put_users({"plant*": "", "plant-1": ""})
+        for name in ("plant*", "plant-1"):
+            self.await_connect(name, "secret")
+        self.log_in()
+        self.visit("users")
+        self.browser.click("Remove", "plant*")
+        self.browser.await_text("This would disconnect 1 client.", "dialog")
 
     def test_the_commands_for_a_user_with_a_hostile_name_work(self):
         browser = self.browser

@@ -86,8 +86,8 @@ class Pages(ConsoleCase):
         self.assert_presentable("clients")
         browser = self.browser
         browser.click("Queued")
-        browser.wait(lambda: browser.rows()[0][:3] == ["agv-12", "Offline", "plant"], "the longest")
-        self.assertEqual(browser.rows()[0][7], "12")
+        browser.wait(lambda: [row[:3] + row[7:8] for row in browser.rows()[:1]] ==
+                     [["agv-12", "Offline", "plant", "12"]], "the longest queue first")
         browser.click("Client ID")
         browser.fill("Search", "METER")
         self.await_ids(names[:50])
@@ -183,11 +183,11 @@ class Pages(ConsoleCase):
         act("Kick", "Its connection to n1 will be closed")
         self.assertEqual(client.expect(wire.DISCONNECT).code, KICKED)
         self.await_facts({"State": "Offline"})
+        self.assertNotEqual(browser.focused(), "Ban")  # which has taken the place of Kick
         act("Ban", "refused on all nodes until 2")
         browser.await_text("This client ID is banned until 2")
-        refused = self.raw(self.nodes[2])
-        refused.connect("pump-7")
-        self.assertEqual(refused.connack.code, BANNED)
+        wait_until(lambda: self.raw(self.nodes[2]).connect("pump-7", clean=False, props={
+            "session_expiry": 3600}).code == BANNED, "another node knows the ban")
         self.visit("client", id="pump-7")
         browser.await_text("Refused", "table")
         self.assert_presentable("client-banned")
@@ -268,6 +268,16 @@ class Pages(ConsoleCase):
         browser.await_text("has no session")
         bystander.ping()
         self.assertEqual(self.ctl("session", "show", "bystander")["queued"], 1)
+
+    def test_a_long_id_is_shortened_in_links_and_titles(self):
+        name = "long" * 60
+        self.client(self.nodes[0], name)
+        self.log_in()
+        self.visit("clients", text="longlong")
+        self.browser.click(f"{name[:200]}…")
+        self.browser.click("Kick")
+        self.assertEqual(self.browser.text("dialog h2"), f"Kick {name[:200]}…")
+        self.assertEqual(self.shown_command(), f"quoratectl client kick {name}")
 
     def test_eviction_drops_sleep_and_a_clean_session_are_explained_to_a_reader(self):
         hung = self.session("dashboard", "plant/oven", props={"receive_maximum": 10})
@@ -360,7 +370,8 @@ class Pages(ConsoleCase):
         browser.click("Edit")
         browser.fill("Definition", text.replace("plant/+/alarm", "EOF/$(id)"))
         self.run_command(self.shown_command())
-        self.assertIn("EOF/$(id)", self.ctl("connector", "show", "alarms")["definition"])
+        wait_until(lambda: "EOF/$(id)" in self.ctl("connector", "show", "alarms")["definition"],
+                   "the definition is replaced")
         browser.fill("Definition", text.replace("256MiB", "2MiB"))
         browser.click("Dry run")
         self.await_dialog("will be replaced")
@@ -410,9 +421,9 @@ class Pages(ConsoleCase):
         self.log_in("read")
         self.visit("connectors")
         browser = self.browser
-        self.assertEqual([(row[0], row[1], row[3], row[5]) for row in browser.rows()], [
+        browser.wait(lambda: [(row[0], row[1], row[3], row[5]) for row in browser.rows()] == [
             ("erp-orders", "HTTP", "Retrying", "7"), ("historian", "HTTP", "Running", "0"),
-            ("site-b", "HTTP", "Stopped", "unknown")])
+            ("site-b", "HTTP", "Stopped", "unknown")], "the states and lags")
         self.assertIn(MARKUP, browser.text(".last-error.critical"))
         self.assertRegex(browser.text(".last-error.muted"), r"(?s)is starting.*\d\d:\d\d:\d\d")
         self.assert_needs_role("Add connector", "admin")

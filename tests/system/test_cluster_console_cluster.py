@@ -186,8 +186,8 @@ class Healthy(PagesCase):
 
         note = HOSTILE.replace("\n", "")
         self.browser.click("Drain", row="n2")
-        self.browser.fill("Note", note)
         self.browser.await_text("Dry run: n2 would hand over", "dialog")
+        self.browser.fill("Note", note)
         self.assertEqual(self.nodes[0].listed()["n2"]["state"], "active")
         command = self.shown_command()
         self.browser.screenshot("nodes-drain")
@@ -196,6 +196,8 @@ class Healthy(PagesCase):
         self.await_card("n2", "Drained: it leads no groups and has no clients")
         self.await_card("n2", HOSTILE_SHOWN.replace("U+000A", ""))
         self.assert_audited(token, "node drain")
+        audited = self.nodes[0].ctl("audit", "tail", "--lines", "200")[1]
+        self.assertEqual(audited.count("node drain (dry run)"), 2)  # none for typing the note
 
         self.browser.click("Undrain", row="n2")
         undo = self.shown_command()
@@ -284,10 +286,11 @@ class Changing(PagesCase):
         self.await_total("Retained messages", "at least 0")
         self.browser.await_text("no full answer from n3")
         self.browser.await_text("they lack the figures of n3")
-        self.assertEqual(self.browser.script(LINES, "Connections")[0][-1], [0, True])
+        self.browser.wait(lambda: self.browser.script(LINES, "Connections")[0][-1:] == [[0, True]],
+                          "a partial sample")
         self.assert_presentable("overview-node-down")
-        self.assertIn("#/runbook?alert=QuorateNodeDown", self.browser.script(
-            "return [...document.querySelectorAll('.problems a')].map((each) => each.hash)"))
+        self.browser.wait(lambda: self.browser.texts(
+            ".problems a[href='#/runbook?alert=QuorateNodeDown']"), "a link to the runbook")
         self.browser.click("Node n3")
         self.browser.await_text("Down", "[data-node=n3].chosen")
         self.await_drawn(leader=GROUPS, follower=GROUPS, down=GROUPS)
@@ -312,7 +315,7 @@ class Changing(PagesCase):
         first.kill()
         self.browser.await_text("The cluster's state is not known", ".health")
         self.browser.await_text("(n1) does not answer", ".banner")
-        self.assertIn("Retained messages", self.browser.text(".outdated"))
+        self.browser.await_text("Retained messages", ".outdated")
         self.assert_presentable("overview-stale")
         self.browser.click("Nodes")
         self.browser.await_text("Leaders and replicas", ".outdated")
@@ -365,9 +368,9 @@ class Changing(PagesCase):
         self.await_card("n4", "Serving")
         self.run_command(command)
         heir.launch()
+        wait_until(lambda: not fourth.is_running(), "the process of n4 ends", 90)
         self.browser.await_text("n4", ".removed")
         self.assertEqual(self.browser.texts("[data-node=n4]"), [])
-        wait_until(lambda: not fourth.is_running(), "the process of n4 ends")
         self.assert_audited(token, "node remove")
 
         self.browser.click("Forget")

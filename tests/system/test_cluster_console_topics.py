@@ -16,6 +16,20 @@ POINTS = """const chart = Chart.getChart(document.querySelector("canvas") ?? "")
 return chart?.data.datasets[0].data.map((point) => point.y)"""
 HIDE = """Object.defineProperty(document, "hidden", {value: arguments[0], configurable: true});
 document.dispatchEvent(new Event("visibilitychange"));"""
+# Topics of 64 levels and 4 KiB. Returns what is left of them after 100 and after 1,000.
+DEEP_TOPICS = """
+const { TopicStore } = await import(new URL("pages/topic_store.js", location.href));
+const store = new TopicStore(() => {}, new AbortController().signal);
+const add = (at) => store.setLive(store.liveNode(at + `/${"x".repeat(63)}`.repeat(63)), {});
+const left = [];
+for (let at = 1; at <= 1000; ++at) {
+  add(at);
+  add(1);
+  if (at === 100 || at === 1000) {
+    left.push([store.evicted, ...[1, 2, at].map((name) => store.root.children.has(`${name}`))]);
+  }
+}
+return left;"""
 # Topics have no control characters.
 LEVEL, LEVEL_SHOWN = HOSTILE.partition("\n")[0], HOSTILE_SHOWN.partition("U+000A")[0]
 OVEN = "plant/line-1/oven/telemetry"
@@ -45,9 +59,11 @@ class Topics(ConsoleCase):
         self.browser.wait(lambda: self.browser.focused().split("\n")[0] == name, f"{name} focused")
 
     def click_row(self, name):
+        """In one step, since rows move while their levels load."""
         self.browser.wait(lambda: self.browser.script(
-            "return [...document.querySelectorAll('.tree .name, .tree .more')]"
-            ".find((each) => each.textContent === arguments[0])", name), f"the row {name}").click()
+            "const row = [...document.querySelectorAll('.tree .name, .tree .more')]"
+            ".find((each) => each.textContent === arguments[0]);"
+            "row?.click(); return Boolean(row)", name), f"the row {name}")
 
     def await_points(self, wanted):
         self.browser.wait(lambda: self.browser.script(POINTS) == wanted, f"a plot of {wanted}")
@@ -89,7 +105,8 @@ class Topics(ConsoleCase):
         for at in range(230):
             self.writer.publish(f"zone/{at:03}", "v", retain=True)
         self.retain("/a//b", "deep")
-        self.browser.wait(lambda: "zone/229" in self.nodes[0].ctl("retained", "list")[1], "stored")
+        self.browser.wait(lambda: self.nodes[0].ctl("retained", "list")[1].count("zone/") == 230,
+                          "all are stored")
         self.log_in()
         self.watch()
         self.browser.control("Search topics").click()
@@ -148,6 +165,23 @@ class Topics(ConsoleCase):
         self.browser.await_text("0010  10 11 12", ".retained-value")
         self.browser.await_text("Cut: the first 4,096 of 5,120 bytes", ".retained-value")
 
+    def test_a_payload_of_invisible_characters_is_shown_and_can_be_deleted(self):
+        self.log_in()
+        for name, payload, shown, spans in (("del", b"\x7f" * (256 << 10), "7f 7f", 0),
+                                            ("cr", b"\r" * 1000, "0d 0d", 0),
+                                            ("line", b"OK\r", "OKU+000D", 1),
+                                            ("hyphens", "\xad" * 70_000, "U+00AD" * 300, 200)):
+            self.retain(self.topic(name), payload)
+            self.visit("topics", topic=self.topic(name))
+            self.browser.await_text(shown, ".retained-value")
+            self.assertEqual(len(self.browser.texts(".retained-value .escape")), spans)
+            self.browser.control("Delete")
+
+    def test_a_full_tree_forgets_the_topics_that_were_silent_longest(self):
+        self.log_in("read")
+        self.assertEqual(self.browser.script(DEEP_TOPICS),
+                         [[False, True, True, True], [True, True, False, True]])
+
     def test_sparkplug_metrics_have_their_names_and_a_plot(self):
         birth, data = "spBv1.0/plant/NBIRTH/line-1", "spBv1.0/plant/NDATA/line-1"
         self.writer.publish(birth, spb.payload(
@@ -179,7 +213,8 @@ class Topics(ConsoleCase):
         self.watch(topic=self.topic("in"))
         self.click_row("in")
         self.writer.publish(inside, "2")
-        self.await_rows("x | 2 | R | 1")
+        self.writer.publish(outside, "0")
+        self.await_rows("x | 2 | R | 1", "out | 0 | 1")
         for stop, resume in ((lambda: self.browser.click("Pause"),
                               lambda: self.browser.click("Resume")),
                              (lambda: self.browser.script(HIDE, True),
@@ -189,13 +224,14 @@ class Topics(ConsoleCase):
             self.writer.publish(inside, "unseen", qos=1)
             resume()
             self.browser.await_text("Live", ".live-controls")
+            self.await_rows("x | 2 | R | 1+")
         self.browser.click("Watch only this subtree")
         self.browser.wait(lambda: "Watching only" in (text := self.browser.text(".topics")) and
                           "Connecting" not in text, "the narrow watch")
         self.writer.publish(outside, "3", qos=1)
         self.writer.publish(inside, "4")
-        self.await_rows("x | 4 | R | 2")
-        self.assertNotIn("out | 3 | 1", self.rows())
+        self.await_rows("x | 4 | R | 2+")
+        self.assertEqual([row for row in self.rows() if row.startswith("out")], [])
 
     def test_the_watch_resumes_after_an_error(self):
         def block(*urls):
@@ -209,7 +245,7 @@ class Topics(ConsoleCase):
         block()
         self.browser.await_text("Live", ".live-controls")
         self.writer.publish(self.topic(), "1")
-        self.await_rows("t | 1 | 1")
+        self.await_rows("t | 1 | 1+")
 
     def test_a_retained_will_replaces_the_live_value(self):
         topic = self.topic()
@@ -231,6 +267,7 @@ class Topics(ConsoleCase):
         self.await_rows("Show more")
         self.assertLess(len(self.rows()), 120)
         self.assertIn("+", self.browser.text(".tree .count"))
+        self.writer.ping()  # the rest of the flood must not reach the next test's watch
 
     def test_a_hostile_message_is_published_shown_and_deleted(self):
         topic = self.topic(LEVEL)
@@ -297,6 +334,9 @@ class Topics(ConsoleCase):
         self.browser.await_text("Delivered", ".verdict")
         self.browser.await_text(HOSTILE_SHOWN, ".explanation h2")
         self.assertIn("subscription", self.run_command(self.shown_command()))
+        self.assertIn("#/trace?", self.browser.control("Trace it").get_attribute("href"))
+        self.visit("explain", client="hmi-*", topic=OVEN)
+        self.assertEqual(self.browser.control("Trace it").get_attribute("aria-disabled"), "true")
 
     def test_a_trace_starts_stops_and_stays_bounded(self):
         self.log_in("read")
@@ -319,22 +359,35 @@ class Topics(ConsoleCase):
         self.assert_presentable("trace")
         self.writer.publish(LEVEL, "x")
         self.browser.await_text(LEVEL_SHOWN, ".trace-lines")
-        self.writer.send(mqtt_wire.publish("burst", b"1") * 20_000)
-        self.browser.await_text("The nodes dropped")
+
+        def overflows():
+            self.writer.send(mqtt_wire.publish("burst", b"1") * 20_000)
+            self.writer.ping()
+            return "The nodes dropped" in self.browser.text() and len(self.browser.rows()) >= 500
+        self.browser.wait(overflows, "dropped events")
         self.assertEqual(len(self.browser.rows()), 500)
         self.browser.click("Stop")
         self.browser.await_text("Stopped", ".trace-state")
         self.browser.click("Clear")
         self.assertEqual(self.browser.rows(), [])
+        self.browser.click("Start")
+        self.browser.await_text("Tracing", ".trace-state")
+        self.browser.script(HIDE, True)
+        self.browser.script(HIDE, False)
+        self.browser.await_text("stopped because this tab was hidden")
+        self.browser.await_text("Stopped", ".trace-state")
         self.visit("trace", client=HOSTILE, topic=LEVEL)
         self.run_command(self.shown_command().replace("--timeout 10m", "--timeout 1s"))
 
     # The last by its name, since the cluster is shared.
     def test_with_a_dead_node_the_watch_and_the_trace_name_it(self):
         self.log_in()
-        self.watch()
+        self.watch(topic=self.topic())
+        self.writer.publish(self.topic(), "1")
+        self.await_rows("t | 1 | 1")
         self.nodes[2].kill()
         self.browser.await_text("no full answer from", ".live-notices")
+        self.browser.await_text("at least 1", ".live-value")
         self.browser.screenshot("topics-missing")
         self.visit("trace")
         self.browser.click("Start")

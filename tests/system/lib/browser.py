@@ -28,7 +28,7 @@ const named = (each) => (each.labels?.[0]?.querySelector("span") ?? each.labels?
   .textContent.trim() === text || each.getAttribute("aria-label") === text;
 return [...(document.querySelector("dialog[open]") ?? document).querySelectorAll(selector)].find(
   (each) => each.checkVisibility() && !each.disabled && named(each) &&
-    (row === null || each.closest("[data-key]")?.textContent.includes(row))) ?? null;
+    (row === null || each.parentElement.closest("[data-key]")?.textContent.includes(row))) ?? null;
 """
 
 

@@ -11,7 +11,7 @@ from lib.cluster_case import ClusterCase
 from lib.nodes import CTL
 from lib.wait import wait_until
 
-# Valid as a client ID and as a topic level, and how a page has to show it.
+# A valid client ID, and how a page has to show it. A topic cannot have its control characters.
 HOSTILE = "-<img src=x onerror=alert(1)>'\"$(id)`&\u202e\n\x1b[31m"
 HOSTILE_SHOWN = "-<img src=x onerror=alert(1)>'\"$(id)`&U+202EU+000AU+001B[31m"
 UNNAMED = """return [...document.querySelectorAll("button, a, input, select, textarea, canvas")]
