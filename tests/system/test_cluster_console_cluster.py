@@ -285,7 +285,9 @@ class Changing(PagesCase):
         self.browser.await_text("Tolerates 0 more node failures", ".health")
         self.await_total("Retained messages", "at least 0")
         self.browser.await_text("no full answer from n3")
-        self.browser.await_text("they lack the figures of n3")
+        # A sample taken while the cluster was starting may lack other nodes too.
+        self.browser.wait(lambda: re.search("they lack the figures of .*n3", self.browser.text()),
+                          "the charts name n3")
         self.browser.wait(lambda: self.browser.script(LINES, "Connections")[0][-1:] == [[0, True]],
                           "a partial sample")
         self.assert_presentable("overview-node-down")
