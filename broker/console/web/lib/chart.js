@@ -12,9 +12,9 @@ function colour(name) {
   return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }
 
-/** Round times, about one per 90 pixels. @param {{min: number, max: number, width: number}} axis */
+/** Round times, about one per 65 pixels. @param {{min: number, max: number, width: number}} axis */
 function timeTicks({ min, max, width }) {
-  const least = (max - min) / 1000 / Math.max(2, width / 90);
+  const least = (max - min) / 1000 / Math.max(2, width / 65);
   const step = 1000 * (TICK_SECONDS.find((seconds) => seconds >= least) ?? least);
   const ticks = [];
   for (let value = Math.ceil(min / step) * step; value <= max; value += step) ticks.push({ value });
