@@ -53,13 +53,13 @@ THREADED_SYSTEM = ("test_guarantees", "test_conformance_retained", "test_conform
                    "test_conformance_shared", "test_conformance_wills", "test_configuration",
                    "test_durability", "test_random_kills", "test_threads", "test_transports",
                    "test_cluster_messages", "test_cluster_main_job", "test_mqttsn",
-                   "test_quic_tls")
+                   "test_quic_tls", "test_console_http", "test_overview")
 # The same for the address sanitizer: whatever reads bytes of others. Not those that bound memory,
 # of which the sanitizer takes its own.
 PARSING_SYSTEM = ("test_access", "test_auth", "test_conformance_encoding",
                   "test_conformance_publish", "test_conformance_websocket", "test_configuration",
                   "test_durability", "test_random_kills", "test_threads", "test_transports",
-                  "test_mqttsn", "test_quic_tls", "test_sparkplug")
+                  "test_mqttsn", "test_quic_tls", "test_sparkplug", "test_console_http")
 CLOSING_LINE = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$", re.MULTILINE)
 CATCH_ALL = re.compile(r"^All tests passed \(\d+ assertions? in (\d+) test cases?\)", re.MULTILINE)
 CATCH_SOME = re.compile(r"^test cases:.*$", re.MULTILINE)
