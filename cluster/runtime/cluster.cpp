@@ -47,6 +47,7 @@ class Cluster::Impl {
     [[nodiscard]] std::string not_ready() const;
     void hook_turns();
     void on_each_worker(const std::function<void(WorkerId)>& work);
+    void hold_shards(WorkerId worker, bool held);
     Status start();
     void stop();
     void report(WorkerId worker);
@@ -100,11 +101,8 @@ Status Cluster::Impl::open() {
     make_threads();
     if (Status status = make_groups(); !status.ok()) return status;
     hook_turns();
-    cuts = std::make_unique<StateCuts>(*host, [this](WorkerId worker, bool held) {
-        for (const auto& shard : shards) {
-            if (shard->services().id() == worker) shard->hold(held);
-        }
-    });
+    cuts = std::make_unique<StateCuts>(
+        *host, [this](WorkerId worker, bool held) { hold_shards(worker, held); });
     nodes->answer_backups(*cuts);
     look = std::make_unique<NodeLook>(*host, shards, options.layout);
     return {};
@@ -195,11 +193,23 @@ Status Cluster::Impl::start() {
     if (!allotted.ok()) return allotted.error();
     incarnation = *allotted;
     on_each_worker([this](WorkerId w) { routers[w.value()]->set_incarnation(incarnation); });
+    // A shard that does not serve yet answers nothing, and a standalone node sends nothing twice.
+    // So no shard hands over its outbox until those of all workers serve.
     on_each_worker([this](WorkerId w) {
+        hold_shards(w, true);
         routers[w.value()]->start_serving();
+    });
+    on_each_worker([this](WorkerId w) {
+        hold_shards(w, false);
         report(w);
     });
     return {};
+}
+
+void Cluster::Impl::hold_shards(WorkerId worker, bool held) {
+    for (const auto& shard : shards) {
+        if (shard->services().id() == worker) shard->hold(held);
+    }
 }
 
 void Cluster::Impl::on_each_worker(const std::function<void(WorkerId)>& work) {

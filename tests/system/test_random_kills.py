@@ -28,10 +28,13 @@ class RandomKills(load.LoadCase):
     def test_the_same_holds_for_a_broker_that_is_asked_to_stop(self):
         self.run_load(lambda broker: self.assertEqual(broker.terminate(), 0, broker.output()))
 
-    def run_load(self, end):
+    def test_what_a_shard_owes_at_the_start_reaches_the_shards_of_workers_that_start_later(self):
+        self.run_load(lambda broker: broker.kill(), {"node.workers": 32, "node.loops": 1})
+
+    def run_load(self, end, options=None):
         rng = random.Random(load.SEED)
         # Nothing is refused, however long a busy disk takes.
-        broker = self.broker_type({**load.ROOM, "mqtt.publish_timeout": "10m"})
+        broker = self.broker_type({**load.ROOM, "mqtt.publish_timeout": "10m", **(options or {})})
         self.addCleanup(broker.stop)
         broker.start()
         self.begin(lambda: broker, rng, KILLS)
