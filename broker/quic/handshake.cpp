@@ -12,6 +12,7 @@
 #include <openssl/x509.h>
 
 #include "broker/net/stages/tls_peer.h"
+#include "broker/quic/ngtcp2_adapter.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker::quic {
@@ -87,8 +88,10 @@ struct Handshake::State {
     }
 
     // GnuTLS lets a client pass that offers no protocol at all.
-    static int require_alpn(gnutls_session_t session, unsigned, unsigned, unsigned,
-                            const gnutls_datum_t*) noexcept {
+    static int check_client_hello(gnutls_session_t session, unsigned, unsigned, unsigned,
+                                  const gnutls_datum_t*) noexcept {
+        // RFC 9001 §8.2. ngtcp2 0.12 goes on without them, and then aborts the process.
+        if (!has_peer_parameters(session)) return GNUTLS_E_MISSING_EXTENSION;
         gnutls_datum_t selected{};
         if (gnutls_alpn_get_selected_protocol(session, &selected) == 0) return 0;
         return GNUTLS_E_NO_APPLICATION_PROTOCOL;
@@ -161,7 +164,7 @@ Handshake::Handshake(std::shared_ptr<const Credentials> credentials,
     gnutls_db_set_ptr(tls, state_.get());
     gnutls_handshake_set_timeout(tls, 0);  // limits.connect_timeout applies
     gnutls_handshake_set_hook_function(tls, GNUTLS_HANDSHAKE_CLIENT_HELLO, GNUTLS_HOOK_POST,
-                                       State::require_alpn);
+                                       State::check_client_hello);
     const ClientCertificate wanted = state_->trust->options().verify_client;
     if (wanted == ClientCertificate::None) return;
     gnutls_certificate_server_set_request(

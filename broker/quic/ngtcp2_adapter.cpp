@@ -595,4 +595,9 @@ Time Engine::pacing_interval(std::size_t bytes) const {
     return time_of(statistics.smoothed_rtt * bytes / (statistics.cwnd + statistics.cwnd / 4 + 1));
 }
 
+bool has_peer_parameters(gnutls_session_int* tls) {
+    auto* const reference = static_cast<ngtcp2_crypto_conn_ref*>(gnutls_session_get_ptr(tls));
+    return ngtcp2_conn_get_remote_transport_params(reference->get_conn(reference)) != nullptr;
+}
+
 }  // namespace quorate::broker::quic
