@@ -597,6 +597,7 @@ Time Engine::pacing_interval(std::size_t bytes) const {
 
 bool has_peer_parameters(gnutls_session_int* tls) {
     auto* const reference = static_cast<ngtcp2_crypto_conn_ref*>(gnutls_session_get_ptr(tls));
+    if (reference == nullptr) return true;
     return ngtcp2_conn_get_remote_transport_params(reference->get_conn(reference)) != nullptr;
 }
 

@@ -152,7 +152,7 @@ class Engine {
     std::unique_ptr<State> state_;
 };
 
-// Whether the ClientHello had transport parameters. Requires: the session belongs to an Engine.
+// Whether the ClientHello had transport parameters. True for a session without an Engine.
 [[nodiscard]] bool has_peer_parameters(gnutls_session_int* tls);
 
 }  // namespace quorate::broker::quic
