@@ -30,7 +30,7 @@ build_requirements=(
     libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js
 )
 test_requirements=(
-    catch2 cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
+    catch2 mold cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
     postgresql influxdb kcat python3-pymodbus python3-serial-asyncio
     iproute2 nftables python3-yaml python3-scapy tshark

@@ -20,7 +20,9 @@ endif()
 
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${CCACHE_PROGRAM}")
+    # With these settings, all checkouts share one cache, and precompiled headers are cached too.
+    set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
+                                    CCACHE_SLOPPINESS=pch_defines,time_macros "${CCACHE_PROGRAM}")
 endif()
 
 add_library(quorate_flags INTERFACE)
@@ -109,12 +111,22 @@ function(quorate_executable name)
     quorate_unity(${name})
 endfunction()
 
+# Compiles a target of tests at the level QUORATE_TEST_LEVEL of its folder, with the precompiled
+# headers of that level (tests/CMakeLists.txt).
+function(quorate_test_headers name)
+    target_compile_options(${name} PRIVATE -O${QUORATE_TEST_LEVEL})
+    if(TARGET quorate_test_headers_${QUORATE_TEST_LEVEL})
+        target_precompile_headers(${name} REUSE_FROM quorate_test_headers_${QUORATE_TEST_LEVEL})
+    endif()
+endfunction()
+
 # quorate_test(name SOURCES a.cpp ... DEPS lib ...): a Catch2 program, run by ctest under its name.
 function(quorate_test name)
     cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS} quorate_catch)
     quorate_unity(${name})
+    quorate_test_headers(${name})
     # gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug
     # 105651); tests concatenate freely.
     target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
@@ -135,8 +147,9 @@ function(quorate_fuzzer name)
         add_executable(${name} ${ARG_SOURCES})
         target_link_options(${name} PRIVATE -fsanitize=fuzzer)
     else()
-        add_executable(${name} ${ARG_SOURCES} "${PROJECT_SOURCE_DIR}/tests/fuzz/replay_main.cpp")
-        target_compile_options(${name} PRIVATE -O0)
+        add_executable(${name} ${ARG_SOURCES})
+        target_link_libraries(${name} PRIVATE quorate_fuzz_replay)
+        quorate_test_headers(${name})
     endif()
     target_link_libraries(${name} PRIVATE quorate_flags ${ARG_DEPS})
 endfunction()

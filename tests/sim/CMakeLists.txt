@@ -1,6 +1,8 @@
 # The simulator. The disk layer runs log, groups and a state machine through crashes in one thread,
 # the shard layer the real shard with its clients; quorate_faulty_files is a RocksDB file system that
 # loses what was not synced.
+# The simulations spend their time in libraries, which keep the build's optimization level.
+set(QUORATE_TEST_LEVEL 1)
 set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/commit.cpp")
 add_custom_target(quorate_sim_commit_source BYPRODUCTS "${commit_source}"
                   COMMAND "${CMAKE_COMMAND}" "-DROOT=${PROJECT_SOURCE_DIR}" "-DOUT=${commit_source}"

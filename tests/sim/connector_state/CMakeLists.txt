@@ -1,8 +1,4 @@
-# What connectors keep in shards and in `meta`, through the crashes of the disk layer. It links the
-# state machines with their mutants, which sanitizer builds do not compile.
-if(NOT TARGET quorate_rules_mutants)
-    return()
-endif()
+# What connectors keep in shards and in `meta`, through the crashes of the disk layer.
 get_target_property(sources quorate_meta SOURCES)
 list(TRANSFORM sources PREPEND "${PROJECT_SOURCE_DIR}/cluster/meta/")
 quorate_library(quorate_meta_mutants SOURCES ${sources}
