@@ -4,7 +4,7 @@ file(READ status.html QUORATE_STATUS_HTML)
 configure_file(status_html.cpp.in status_html.cpp @ONLY)
 
 quorate_library(quorate_admin
-    SOURCES admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp http_endpoint.cpp metrics_text.cpp node_asker.cpp node_views.cpp
+    SOURCES admin_access.cpp admin_answers.cpp admin_gate.cpp admin_server.cpp client_views.cpp metrics_text.cpp node_asker.cpp node_views.cpp
             services/hash_samples.cpp services/leader_moves.cpp services/node_service.cpp
             services/call_meter.cpp services/gathering.cpp services/health_service.cpp services/upkeep_service.cpp
             clients/client_search.cpp clients/client_selection.cpp clients/delivery_verdict.cpp
@@ -18,6 +18,6 @@ quorate_library(quorate_admin
             overview/cluster_overview.cpp overview/history_ring.cpp overview/merged_history.cpp
             overview/node_problems.cpp overview/problems.cpp services/overview_service.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/status_html.cpp"
-    DEPS quorate_runtime quorate_link quorate_auth quorate_base
-    PRIVATE_DEPS fmt::fmt prometheus-cpp::core quorate_beast nlohmann_json::nlohmann_json
+    DEPS quorate_metrics quorate_runtime quorate_link quorate_auth quorate_base
+    PRIVATE_DEPS fmt::fmt prometheus-cpp::core nlohmann_json::nlohmann_json
                  quorate_pem quorate_mqtt quorate_sparkplug_payload quorate_wire OpenSSL::Crypto)

@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/admin_types/security.h"
 #include "proto/base/result.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"
@@ -43,13 +44,6 @@ enum class AdminRole : uint8_t {
 
 [[nodiscard]] std::string_view to_string(AdminRole role);
 
-// A token that the cluster keeps.
-struct IssuedToken {
-    std::string name;
-    std::string role;
-    std::string hash;  // SHA-256, in hexadecimal digits
-    std::chrono::milliseconds until = std::chrono::milliseconds::max();  // since the Unix epoch
-};
 using IssuedTokens = std::function<std::vector<IssuedToken>()>;
 // A random token, whose hash is put into `record`. InvalidArgument for its name or role.
 [[nodiscard]] Result<std::string> make_token(IssuedToken& record);

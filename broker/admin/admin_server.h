@@ -14,7 +14,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,7 +25,8 @@
 #include "broker/admin/console_channel.h"
 #include "broker/admin/node_asker.h"
 #include "broker/admin/services/health_service.h"
-#include "broker/admin/test_message.h"
+#include "broker/admin_types/security.h"
+#include "broker/admin_types/test_message.h"
 #include "cluster/runtime/cluster.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
@@ -47,52 +47,6 @@ struct AdminOptions {
     std::optional<AdminTls> tls;
     std::string tokens_file;  // empty: none
     ConsoleShare console{};
-};
-
-// A user of the cluster as he is to be; no `text`: he is to go.
-struct UserOrder {
-    std::string name;
-    std::optional<std::string> text;  // "HASH" or "HASH:group,group"
-    bool dry_run = false;
-};
-
-// A user given as fields. The views live as long as the call.
-struct UserForm {
-    std::string name;
-    std::string_view password;  // empty: keep the existing one
-    std::string_view groups;    // with commas between
-    bool dry_run = false;
-};
-
-// As UserOrder, for a list of access rules.
-struct RulesOrder {
-    std::string name;
-    std::optional<std::string> text;  // YAML
-    bool dry_run = false;
-};
-struct CheckedRules {
-    std::string text;  // as it is to be stored
-    std::vector<std::string> warnings;
-};
-struct RulesVerdict {
-    bool allowed = false;
-    std::string text;  // with the reason, for people
-};
-
-// Until when, since the Unix epoch, by Client Identifier; max(): until it is taken back.
-using ClusterBans = std::map<std::string, std::chrono::milliseconds>;
-
-// What an administrator asked for, and what came of it: for the audit log. Views live as long as
-// the call.
-struct AdminAct {
-    std::string_view who;  // empty: nobody in particular
-    std::string_view peer;
-    std::string_view act;
-    std::string_view on;
-    std::string_view answer;
-    std::string_view before{};  // of what was changed; never a secret
-    std::string_view after{};
-    bool admitted = true;  // he may ask for it
 };
 
 // What the service Overview needs besides the nodes' answers.

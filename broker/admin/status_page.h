@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/admin/http_endpoint.h"
+#include "broker/metrics/http_endpoint.h"
 #include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {

@@ -11,7 +11,7 @@
 #include <thread>
 #include <unordered_map>
 
-#include "broker/admin/http_endpoint.h"
+#include "broker/metrics/http_endpoint.h"
 #include "broker/net/connection.h"
 #include "broker/net/event_loop.h"
 #include "broker/net/listener.h"

@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "broker/admin/test_message.h"
+#include "broker/admin_types/test_message.h"
 
 namespace quorate::broker {
 class FrontEnd;

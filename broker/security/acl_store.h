@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin_types/security.h"
 #include "broker/security/access_file.h"
 
 namespace quorate::broker {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin_types/security.h"
 #include "broker/audit/audit_log.h"
 #include "broker/config/config.h"
 

@@ -10,7 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin_types/security.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 

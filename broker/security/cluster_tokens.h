@@ -7,7 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/admin/admin_server.h"
+#include "broker/admin_types/security.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 

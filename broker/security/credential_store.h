@@ -15,6 +15,7 @@
 #include "broker/hook/auth_hook.h"
 #include "broker/security/audit_trail.h"
 #include "broker/security/settings_auth.h"
+#include "cluster/runtime/cluster.h"
 
 namespace quorate::broker {
 

@@ -1,6 +1,7 @@
 // Connects the administration service to the cluster and to the security state of this node.
 #pragma once
 
+#include "broker/admin/admin_server.h"
 #include "broker/security/acl_store.h"
 #include "broker/security/credential_store.h"
 #include "broker/server/node_context.h"

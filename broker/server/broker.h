@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/admin/admin_server.h"
 #include "broker/console/console_server.h"
 #include "broker/inspect/inspector.h"
 #include "broker/metrics/http_server.h"

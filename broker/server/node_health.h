@@ -7,7 +7,8 @@
 #include <mutex>
 #include <string>
 
-#include "broker/admin/http_endpoint.h"
+#include "broker/admin/services/health_service.h"
+#include "broker/metrics/http_endpoint.h"
 #include "broker/server/loop_group.h"
 #include "broker/server/watchdog.h"
 

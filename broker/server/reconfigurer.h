@@ -9,6 +9,7 @@
 #include <mutex>
 #include <vector>
 
+#include "broker/admin/admin_server.h"
 #include "broker/config/yaml_loader.h"
 #include "broker/connector/runtime/manager.h"
 #include "broker/security/will_rights.h"

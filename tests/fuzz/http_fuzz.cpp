@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/admin/http_endpoint.h"
+#include "broker/metrics/http_endpoint.h"
 
 namespace quorate::broker {
 namespace {

@@ -24,9 +24,10 @@ CLUSTER_CORE = ("proto/mqtt", "storage", "cluster/sessions", "cluster/topics", "
                 "cluster/node", "cluster/backup", "cluster/lease", "cluster/stream",
                 "cluster/mutants.h")
 BELOW_WORKER = (*CLUSTER_CORE, "cluster/routes", "cluster/exchange")
-BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin", "broker/audit",
-                "broker/auth", "broker/config", "broker/content", "broker/hook", "broker/mqtt",
-                "broker/net", "broker/queues", "broker/tracing")
+# Without broker/admin: the path of a message does not depend on the admin API.
+BROKER_PARTS = (*CLUSTER_PUBLIC, "proto/mqtt", "broker/access", "broker/admin_types",
+                "broker/audit", "broker/auth", "broker/config", "broker/content", "broker/hook",
+                "broker/mqtt", "broker/net", "broker/queues", "broker/tracing")
 # What each folder may include besides itself; `name.h` allows one header of a folder. Everything
 # may include proto/base. The longest folder that fits a file decides.
 MAY_INCLUDE = {
@@ -96,8 +97,10 @@ MAY_INCLUDE = {
                       "cluster/sessions/queue_limits.h"),
     "broker/tracing": ("proto/mqtt", "proto/sparkplug/topic.h",
                        "broker/hook/service_channel.h", "broker/net/address.h"),
+    "broker/admin_types": ("proto/mqtt/types.h",),
     "broker/admin": (*CLUSTER_PUBLIC, "proto/pem", "broker/auth/secret.h", "proto/mqtt",
-                     "proto/sparkplug", "broker/tracing/topic_tail.h"),
+                     "proto/sparkplug", "broker/tracing/topic_tail.h", "broker/admin_types",
+                     "broker/metrics/http_endpoint.h"),
     "broker/security": BROKER_PARTS,
     "broker/metrics": BROKER_PARTS,
     "broker/frontend": (*BROKER_PARTS, "proto/sparkplug",
@@ -115,11 +118,11 @@ MAY_INCLUDE = {
     "broker/import": (*BROKER_PARTS, "broker/security"),
     "broker/inspect": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                        "broker/connector", "storage/disk_watch.h", "proto/pem",
-                       "proto/sparkplug/topic.h"),
+                       "proto/sparkplug/topic.h", "broker/admin"),
     "broker/server": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                       "broker/connector", "broker/import", "broker/inspect", "broker/publish",
                       "broker/udp", "broker/mqttsn/gateway.h", "broker/quic/server.h", "storage",
-                      "broker/console/console_server.h"),
+                      "broker/console/console_server.h", "broker/admin"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem",
                    "broker/config/units.h", "broker/config/yaml_document.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),

@@ -1,4 +1,4 @@
-#include "broker/admin/http_endpoint.h"
+#include "broker/metrics/http_endpoint.h"
 
 #include <algorithm>
 #include <utility>

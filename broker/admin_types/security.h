@@ -1,0 +1,69 @@
+// What the admin API and broker/security pass to each other.
+//
+// Thread: any; plain values.
+#pragma once
+
+#include <chrono>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::broker {
+
+// A user of the cluster as he is to be; no `text`: he is to go.
+struct UserOrder {
+    std::string name;
+    std::optional<std::string> text;  // "HASH" or "HASH:group,group"
+    bool dry_run = false;
+};
+
+// A user given as fields. The views live as long as the call.
+struct UserForm {
+    std::string name;
+    std::string_view password;  // empty: keep the existing one
+    std::string_view groups;    // with commas between
+    bool dry_run = false;
+};
+
+// As UserOrder, for a list of access rules.
+struct RulesOrder {
+    std::string name;
+    std::optional<std::string> text;  // YAML
+    bool dry_run = false;
+};
+struct CheckedRules {
+    std::string text;  // as it is to be stored
+    std::vector<std::string> warnings;
+};
+struct RulesVerdict {
+    bool allowed = false;
+    std::string text;  // with the reason, for people
+};
+
+// Until when, since the Unix epoch, by Client Identifier; max(): until it is taken back.
+using ClusterBans = std::map<std::string, std::chrono::milliseconds>;
+
+// What an administrator asked for, and what came of it: for the audit log. Views live as long as
+// the call.
+struct AdminAct {
+    std::string_view who;  // empty: nobody in particular
+    std::string_view peer;
+    std::string_view act;
+    std::string_view on;
+    std::string_view answer;
+    std::string_view before{};  // of what was changed; never a secret
+    std::string_view after{};
+    bool admitted = true;  // he may ask for it
+};
+
+// A token that the cluster keeps.
+struct IssuedToken {
+    std::string name;
+    std::string role;
+    std::string hash;  // SHA-256, in hexadecimal digits
+    std::chrono::milliseconds until = std::chrono::milliseconds::max();  // since the Unix epoch
+};
+
+}  // namespace quorate::broker
