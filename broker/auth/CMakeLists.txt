@@ -1,5 +1,5 @@
 quorate_library(quorate_auth
-    SOURCES auth_chain.cpp base64.cpp jwks_download.cpp key_url.cpp
+    SOURCES auth_chain.cpp jwks_download.cpp key_url.cpp
             password_file.cpp password_hash.cpp password_prompt.cpp
             scram.cpp secret.cpp token_keys.cpp token_verifier.cpp user_form.cpp
             verified_passwords.cpp work_pool.cpp

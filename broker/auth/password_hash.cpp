@@ -9,9 +9,9 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 #include "proto/base/hash.h"
 
 namespace quorate::broker {

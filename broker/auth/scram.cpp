@@ -8,9 +8,9 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 
 namespace quorate::broker {
 namespace {

@@ -16,8 +16,8 @@
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
+#include "proto/base/base64.h"
 #include "proto/base/hash.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"

@@ -10,7 +10,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 #include "proto/base/hash.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text.h"

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 
 namespace quorate::broker::publish {
 namespace {

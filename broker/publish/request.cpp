@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/secret.h"
+#include "proto/base/base64.h"
 
 namespace quorate::broker::publish {
 

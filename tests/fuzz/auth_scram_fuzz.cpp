@@ -5,11 +5,12 @@
 #include <string>
 #include <string_view>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/scram.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+    using namespace quorate;
     using namespace quorate::broker;
     static const ScramSecret secret =
         ScramSecret::of(ScramHash::Sha256, "pencil", "0123456789abcdef", 1);

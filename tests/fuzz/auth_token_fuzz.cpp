@@ -9,9 +9,9 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include "broker/auth/base64.h"
 #include "broker/auth/token_verifier.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 
 namespace {
 

@@ -1,6 +1,6 @@
 #include "broker/auth/scram.h"
 
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::test {

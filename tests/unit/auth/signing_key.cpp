@@ -10,7 +10,7 @@
 #include <openssl/pem.h>
 #include <openssl/rsa.h>
 
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::test {

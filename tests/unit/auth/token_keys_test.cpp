@@ -1,6 +1,6 @@
 #include "broker/auth/token_keys.h"
 
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 #include "tests/unit/auth/signing_key.h"
 #include "tests/unit/catch.h"
 

@@ -1,6 +1,6 @@
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 
-namespace quorate::broker {
+namespace quorate {
 namespace {
 
 constexpr std::string_view kStandard =
@@ -59,4 +59,4 @@ std::string encode_base64(std::string_view bytes, Base64 form) {
     return text;
 }
 
-}  // namespace quorate::broker
+}  // namespace quorate

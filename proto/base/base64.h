@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace quorate::broker {
+namespace quorate {
 
 enum class Base64 : uint8_t {
     Padded,    // + and /, with = at the end
@@ -20,4 +20,4 @@ enum class Base64 : uint8_t {
 [[nodiscard]] std::optional<std::string> decode_base64(std::string_view text, Base64 form);
 [[nodiscard]] std::string encode_base64(std::string_view bytes, Base64 form);
 
-}  // namespace quorate::broker
+}  // namespace quorate

@@ -1,10 +1,10 @@
-#include "broker/auth/base64.h"
+#include "proto/base/base64.h"
 
 #include "tests/unit/catch.h"
 
-namespace quorate::broker::test {
+namespace quorate::test {
 
-TEST_CASE("Base64 gives back what it was made from, in each form", "[auth]") {
+TEST_CASE("Base64 gives back what it was made from, in each form", "[base]") {
     std::string bytes;
     for (int i = 0; i < 300; ++i) {
         for (const Base64 form : {Base64::Padded, Base64::Unpadded, Base64::Url}) {
@@ -17,7 +17,7 @@ TEST_CASE("Base64 gives back what it was made from, in each form", "[auth]") {
     CHECK(encode_base64("\xfb\xff", Base64::Url) == "-_8");
 }
 
-TEST_CASE("Base64 that is not the one text of its bytes is refused", "[auth]") {
+TEST_CASE("Base64 that is not the one text of its bytes is refused", "[base]") {
     for (const char* text : {"Zm8", "Zm8==", "Zm8=x", "Zm9=", "Z", "Zm 8", "====", "Zm8=\n"}) {
         INFO(text);
         CHECK_FALSE(decode_base64(text, Base64::Padded));
@@ -28,4 +28,4 @@ TEST_CASE("Base64 that is not the one text of its bytes is refused", "[auth]") {
     CHECK_FALSE(decode_base64("ZmZmZ", Base64::Unpadded));
 }
 
-}  // namespace quorate::broker::test
+}  // namespace quorate::test
