@@ -13,7 +13,8 @@ add_subdirectory(broker)
 add_subdirectory(bench)
 quorate_optimize(-O1 quorate_wire quorate_backup quorate_control quorate_config quorate_admin
                  quorate_inspect quorate_security quorate_server quorate_metrics quorate_import
-                 quorate_hook)
+                 quorate_hook quorate_console quorate_console_router quorate_connector_definition
+                 quorate_connector_kinds quorate_mosquitto_db)
 # Not for the server: the linker may pick any library's copy of an inline function.
 quorate_optimize(-Og quorate_ctl quoratectl)
 if(QUORATE_TESTS)

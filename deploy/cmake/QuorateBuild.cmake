@@ -85,10 +85,12 @@ function(quorate_unity name)
 endfunction()
 
 # quorate_optimize(level name ...): for code that no message passes through, where -O3 only makes
-# the build longer.
+# the build longer. Under a sanitizer it is not optimized at all, which halves its time to compile.
 function(quorate_optimize level)
     foreach(name IN LISTS ARGN)
-        if(TARGET ${name} AND NOT QUORATE_SANITIZE)
+        if(TARGET ${name} AND QUORATE_SANITIZE)
+            target_compile_options(${name} PRIVATE -O0)
+        elseif(TARGET ${name})
             target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:${level}>)
         endif()
     endforeach()
@@ -130,12 +132,7 @@ function(quorate_test name)
     # gcc 12 sees overlapping copies in inlined std::string concatenation that are none (GCC bug
     # 105651); tests concatenate freely.
     target_compile_options(${name} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
-    # Cases tagged [mutants] break the code on purpose: that is about the law, not about memory.
-    set(without)
-    if(QUORATE_SANITIZE)
-        set(without "~[mutants]~[.]")
-    endif()
-    add_test(NAME ${name} COMMAND ${name} ${without})
+    add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES TIMEOUT 600)
 endfunction()
 
