@@ -32,6 +32,9 @@ def unit_of(entry):
     compiler, *words = shlex.split(entry["command"])
     output = words.index("-o")
     del words[output:output + 2]
+    # clang cannot read gcc's precompiled headers, and without them a missing include shows.
+    for at in (at for at, word in enumerate(words) if word.endswith("/cmake_pch.hxx")):
+        del words[at - 1:at + 1]
     file = entry["file"]
     sources = [file]
     if os.path.basename(os.path.dirname(file)) == "Unity":
@@ -59,4 +62,4 @@ def load(build):
     if generated:
         run_ninja(build, *generated)
     entries = json.loads(read_text(os.path.join(build, "compile_commands.json")))
-    return [unit_of(entry) for entry in entries]
+    return [unit_of(entry) for entry in entries if "/cmake_pch." not in entry["file"]]

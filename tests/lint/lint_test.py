@@ -2,6 +2,7 @@
 """Bad samples for every linter, in a small project with a unity build and the real settings."""
 
 import os
+import pathlib
 import shutil
 import subprocess
 import sys
@@ -27,6 +28,10 @@ def bad_cpp(name):
 
 
 class Sample(unittest.TestCase):
+    def setUp(self):
+        self.cache = tempfile.mkdtemp(prefix="quorate-lint-cache-")
+        self.addCleanup(shutil.rmtree, self.cache)
+
     def project(self, files, exempt=()):
         self.root = os.path.realpath(tempfile.mkdtemp(prefix="quorate-lint-"))
         self.addCleanup(shutil.rmtree, self.root)
@@ -45,7 +50,8 @@ class Sample(unittest.TestCase):
 
     def run_script(self, script, *arguments):
         return subprocess.run([sys.executable, os.path.join(HERE, script), *arguments],
-                              cwd=self.root, capture_output=True, text=True, check=False)
+                              cwd=self.root, capture_output=True, text=True, check=False,
+                              env={**os.environ, "XDG_CACHE_HOME": self.cache})
 
     def lint(self, failed, *files):
         """Requires that exactly the files `failed` fail; returns the output."""
@@ -72,6 +78,25 @@ class Cpp(Sample):
         output = self.lint(["src/a.cpp", "stray/b.cpp"])
         self.assertIn("unknown type name", output)
         self.assertIn("no CMake target", output)
+
+    def test_another_checkout_reuses_the_findings_until_an_included_file_changes(self):
+        files = {"src/a.cpp": '#include "src/old.h"\ndouble half(Number a) { return a / 2; }\n',
+                 "src/old.h": "using Number = int;\n"}
+        self.project(files, ["src/old.h"])
+        first = self.lint(["src/a.cpp"])
+        entry, = pathlib.Path(self.cache).rglob("*.json")
+        stored = entry.stat().st_ino
+        self.project(files, ["src/old.h"])
+        self.assertEqual(self.lint(["src/a.cpp"]), first)
+        self.assertEqual(entry.stat().st_ino, stored)
+        pathlib.Path(self.root, "src/old.h").write_text("using Number = double;\n")
+        self.lint([])
+
+    def test_a_changed_configuration_is_not_answered_from_the_cache(self):
+        self.project({"src/a.cpp": bad_cpp("a")})
+        self.lint(["src/a.cpp"])
+        pathlib.Path(self.root, ".clang-tidy").write_text("Checks: -*,performance-*\n")
+        self.lint([])
 
     def test_the_syntax_pass_compiles_what_a_batch_includes(self):
         self.project({"src/a.cpp": GOOD_CPP, "src/b.cpp": "int two() { return unknown; }\n"})

@@ -7,9 +7,12 @@ import subprocess
 import tempfile
 
 import compile_commands
+import tidy_cache
 
 PROGRAMS = ("clang-tidy-16", "clang-tidy-19", "clang-tidy-18")
+ERROR = "[clang-diagnostic-error"
 FINDING = re.compile(r"^(.+?):(\d+:\d+): (?:warning|error): (.*)$", re.MULTILINE)
+INCLUDED = re.compile(r"^\.+ (.+)\n", re.MULTILINE)  # what -H prints
 
 
 def shared_depth(one, other):
@@ -41,26 +44,42 @@ def plan(root, paths, units):
     return groups
 
 
-def check_group(program, root, unit, group, paths):
-    """(path, message) of each finding in any of `paths`."""
+def run_group(program, root, unit, group):
+    """(path, place, text) of each finding, and the files that were read; None if there is an
+    error, because a file that is missing now may turn up."""
     with tempfile.NamedTemporaryFile("w", suffix=".cpp") as batch:
         batch.writelines(f'#include "{path}"\n' for path in group)
         batch.flush()
         # Warnings are the build's job, and the flags may be gcc's.
         done = subprocess.run(
             [program, "--quiet", f"--config-file={root}/.clang-tidy", "--header-filter=.*",
-             batch.name, "--", *unit.flags, "-w"],
+             batch.name, "--", *unit.flags, "-w", "-H"],
             cwd=unit.directory, capture_output=True, text=True, errors="replace", check=False)
-    found = FINDING.findall(done.stdout)
+    found = [(os.path.realpath(os.path.join(unit.directory, name)), place, text)
+             for name, place, text in FINDING.findall(done.stdout)]
     if done.returncode < 0 or (done.returncode and not found):
-        return [(group[0], f"{program} failed: {done.stdout}{done.stderr}")]
+        errors = INCLUDED.sub("", done.stderr)
+        return [(group[0], "1:1", f"{program} failed: {done.stdout}{errors}")], None
+    if any(ERROR in text for _, _, text in found):
+        return found, None
+    return found, {os.path.realpath(os.path.join(unit.directory, name))
+                   for name in INCLUDED.findall(done.stderr)}
+
+
+def check_group(program, cache, root, unit, group, paths):
+    """(path, message) of each finding in any of `paths`."""
+    key = cache.key([*unit.flags, *group])
+    found = cache.find(key)
+    if found is None:
+        found, inputs = run_group(program, root, unit, group)
+        if inputs:
+            cache.store(key, inputs, found)
     findings = []
-    for name, place, text in found:
-        path = os.path.realpath(os.path.join(unit.directory, name))
+    for path, place, text in found:
         message = f"{os.path.relpath(path, root)}:{place}: {text}"
         if path in paths:
             findings.append((path, message))
-        elif "[clang-diagnostic-error" in text:
+        elif ERROR in text:
             findings.append((group[0], message))
     return findings
 
@@ -73,7 +92,9 @@ def check(root, build, paths, pool):
                 for path in paths]
     groups = plan(root, paths, compile_commands.load(build))
     findings = [(path, "no CMake target lists this source") for path in groups.pop(None, [])]
-    for found in pool.map(lambda unit: check_group(program, root, unit, groups[unit], paths),
+    cache = tidy_cache.Cache(root, [shutil.which(program), os.path.join(root, ".clang-tidy"),
+                                    __file__])
+    for found in pool.map(lambda unit: check_group(program, cache, root, unit, groups[unit], paths),
                           groups):
         findings += found
     return findings
