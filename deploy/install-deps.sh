@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the Debian packages Quorate needs, on Debian 12 or 13.
 #
-#   deploy/install-deps.sh            what a build and a first try need
-#   deploy/install-deps.sh --tests    also what tests/run.sh needs
+#   deploy/install-deps.sh                  what a build and a first try need
+#   deploy/install-deps.sh --quick-tests    also what tests/run.sh needs without arguments
+#   deploy/install-deps.sh --tests          also what every other suite needs
 #
 # valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
 #
@@ -29,18 +30,21 @@ build_requirements=(
     libpq-dev librdkafka-dev libmodbus-dev libnghttp2-dev
     libngtcp2-dev libngtcp2-crypto-gnutls-dev libgnutls28-dev libjs-chart.js
 )
-test_requirements=(
+quick_requirements=(
     catch2 mold cmd:python3=python3 cmd:openssl=openssl mosquitto python3-paho-mqtt libpaho-mqtt-dev
     python3-grpcio python3-protobuf
     postgresql influxdb kcat python3-pymodbus python3-serial-asyncio
-    iproute2 nftables python3-yaml python3-scapy tshark
-    llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-format-@ llvm:clang-tidy-@
+    iproute2 nftables python3-yaml python3-scapy tshark llvm:clang-format-@
+)
+test_requirements=(
+    llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-tidy-@
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
-# What a test is skipped without: a large browser, a bare root, Prometheus' promtool.
+# What a test is skipped without: Prometheus' promtool, a large browser, a bare root.
+quick_optional_requirements=(cmd:promtool=prometheus haproxy curl)
 optional_requirements=(
-    cmd:promtool=prometheus cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
-    chromium-driver python3-selenium logrotate haproxy curl cmd:systemd-nspawn=systemd-container
+    cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
+    chromium-driver python3-selenium logrotate cmd:systemd-nspawn=systemd-container
 )
 
 # For the suite `kubernetes`, which is skipped without them.
@@ -150,9 +154,13 @@ install_aioquic() (
 tools=()
 case "${1:-}" in
     '') required=("${build_requirements[@]}") optional=() ;;
+    --quick-tests)
+        required=("${build_requirements[@]}" "${quick_requirements[@]}")
+        optional=("${quick_optional_requirements[@]}")
+        ;;
     --tests)
-        required=("${build_requirements[@]}" "${test_requirements[@]}")
-        optional=("${optional_requirements[@]}")
+        required=("${build_requirements[@]}" "${quick_requirements[@]}" "${test_requirements[@]}")
+        optional=("${quick_optional_requirements[@]}" "${optional_requirements[@]}")
         if command -v micromamba >/dev/null; then
             optional+=("${kubernetes_requirements[@]}")
             has_kubernetes_tools || tools=(kubernetes)
@@ -163,7 +171,7 @@ case "${1:-}" in
             say "could not install aioquic into $aioquic_tools; tests that need it are skipped"
         fi
         ;;
-    *) say "expected no argument or --tests, got $1"; exit 2 ;;
+    *) say "expected no argument, --quick-tests or --tests, got $1"; exit 2 ;;
 esac
 
 command -v dpkg-query >/dev/null || { say "expected a Debian system"; exit 1; }
@@ -189,9 +197,11 @@ if ! has_valijson && ! unpack_valijson >&2; then
     say "could not unpack libvalijson-dev into $project/build-tools"
     exit 1
 fi
-for package in ${wanted[@]+"${wanted[@]}"}; do
-    apt_install "$package" || say "could not install $package; tests that need it are skipped"
-done
+if [ ${#wanted[@]} -gt 0 ] && ! apt_install "${wanted[@]}"; then
+    for package in "${wanted[@]}"; do
+        apt_install "$package" || say "could not install $package; tests that need it are skipped"
+    done
+fi
 if [ ${#tools[@]} -gt 0 ] && ! install_kubernetes_tools >&2; then
     say "could not install Kubernetes into $kubernetes_tools; tests that need it are skipped"
 fi

@@ -81,8 +81,8 @@ from_source() {
     if [ "$suite" = bookworm ] && [ ${#tests[@]} -gt 0 ]; then
         say "tests/run.sh ${tests[*]}"
         inside "$root" /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
-            { tail -n 40 "$work/log" "$root"/srv/quorate/build/test-logs/*.log; return 1; }
-        tail -n $((${#tests[@]} + 1)) "$work/log"
+            { tail -n 200 "$work/log"; return 1; }
+        tail -n 2 "$work/log"
     fi
 }
 

@@ -122,6 +122,7 @@ def run_suite(name, broker):
     except Skip as reason:
         totals["skipped"] += 1
         note = f" [{reason}]"
+        print(f"SKIPPED {name}: {reason}")
     print("interop {}: {passed} passed, {failed} failed, {skipped} skipped ({:.1f} s){}".format(
         name, time.monotonic() - started, note, **totals), flush=True)
     return totals

@@ -10,6 +10,7 @@ import argparse
 import concurrent.futures
 import json
 import os
+import random
 import subprocess
 import sys
 import time
@@ -23,11 +24,19 @@ FILE_DEADLINE = 600 + 60 * float(os.environ.get("QUORATE_ATTACK_SECONDS", "0"))
 PYTHON = "/usr/bin/python3" if os.access("/usr/bin/python3", os.X_OK) else sys.executable
 
 
-def run_one(name, folder):
+def tests_of(suite):
+    for each in suite:
+        yield from tests_of(each) if isinstance(each, unittest.TestSuite) else [each]
+
+
+def run_one(name, folder, excluded):
     """In the child: runs one file and prints its figures as the last line, in JSON."""
     sys.path[:0] = [folder, HERE]
     started = time.monotonic()
-    suite = unittest.defaultTestLoader.loadTestsFromName(name)
+    random.seed(os.environ.get("QUORATE_SEED"))
+    suite = unittest.TestSuite(
+        test for test in tests_of(unittest.defaultTestLoader.loadTestsFromName(name))
+        if test.id().partition(".")[2] not in excluded)
     result = unittest.TextTestRunner(verbosity=1, buffer=True).run(suite)
     broken = {test.id() if hasattr(test, "id") else str(test)
               for test, _ in result.failures + result.errors}
@@ -62,12 +71,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("-j", type=int, default=os.cpu_count() or 2, metavar="N")
     parser.add_argument("--one", metavar="FILE", help=argparse.SUPPRESS)
+    parser.add_argument("--exclude", action="append", default=[], help=argparse.SUPPRESS)
     parser.add_argument("--folder", default=HERE, type=os.path.abspath)
     parser.add_argument("--without", metavar="PATTERN", help="leave these files out")
     parser.add_argument("pattern", nargs="*")
     arguments = parser.parse_args()
     if arguments.one:
-        sys.exit(run_one(arguments.one, arguments.folder))
+        sys.exit(run_one(arguments.one, arguments.folder, arguments.exclude))
     names = sorted(name[:-3] for name in os.listdir(arguments.folder)
                    if name.startswith("test_") and name.endswith(".py"))
     if arguments.pattern:

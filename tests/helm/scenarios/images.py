@@ -5,12 +5,12 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import tempfile
 
 import yaml
 
+import releases
 from chart import CHART, HERE, ROOT
 from lib.broker import BINARY
 
@@ -76,21 +76,8 @@ def install(lab, tree, programs, name):
 def prepare_previous():
     """Unpacks the previous release from git and builds it, unless that is done or its programs
     are named. Leaves no tree if this clone lacks the commit."""
-    if not os.path.exists(PREVIOUS_TREE):
-        archive = subprocess.run(["git", "archive", PREVIOUS], cwd=ROOT, capture_output=True,
-                                 check=False)
-        if archive.returncode:
-            return
-        partial = PREVIOUS_TREE + ".partial"
-        shutil.rmtree(partial, ignore_errors=True)
-        os.makedirs(partial)
-        subprocess.run(["tar", "-x", "-C", partial], input=archive.stdout, check=True)
-        os.rename(partial, PREVIOUS_TREE)
-    if not os.environ.get("QUORATE_PREVIOUS_BIN_DIR"):
+    tree = releases.unpack(PREVIOUS)
+    if tree and not os.environ.get("QUORATE_PREVIOUS_BIN_DIR"):
         print(f"building {PREVIOUS}; QUORATE_PREVIOUS_BIN_DIR names programs to use instead",
               flush=True)
-        jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 2))
-        for arguments in (["-S", ".", "-B", "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                           "-DQUORATE_TESTS=OFF"],
-                          ["--build", "build", "-j", jobs, "--target", "quorate", "quoratectl"]):
-            subprocess.run(["cmake", *arguments], cwd=PREVIOUS_TREE, check=True)
+        releases.build(tree, "quorate", "quoratectl")

@@ -29,6 +29,8 @@ BINARY = os.environ.get("QUORATE_BIN") or os.path.join(ROOT, "build", "bin", "qu
 BACKEND = os.environ.get("QUORATE_TEST_BACKEND", "quorate")
 MOSQUITTO = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
 START_DEADLINE = 60.0
+# A sanitizer's own memory hides the server's, so memory reads as 0 and the rest of a test still runs.
+SANITIZED = bool(os.environ.get("QUORATE_SANITIZED"))
 # How the reports of a server begin that was built with a sanitizer.
 REPORT = re.compile(r"ERROR: \w+Sanitizer|WARNING: \w+Sanitizer|: runtime error: ")
 
@@ -263,11 +265,15 @@ class Broker:
                    if sample.split("{")[0] == name and all(w in sample for w in wanted))
 
     def resident_bytes(self):
+        if SANITIZED:
+            return 0
         with open(f"/proc/{self.process.pid}/statm", encoding="ascii") as statm:
             return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def peak_bytes(self):
         """The most resident memory this process has had."""
+        if SANITIZED:
+            return 0
         with open(f"/proc/{self.process.pid}/status", encoding="ascii") as status:
             for line in status:
                 if line.startswith("VmHWM:"):

@@ -1,0 +1,136 @@
+"""Builds what the chosen tests need, runs them and adds up the results. See tests/run.sh."""
+
+import argparse
+import concurrent.futures as futures
+import os
+import random
+import signal
+import sys
+from pathlib import Path
+
+import plans
+from builds import ConfigureError, with_builds
+from jobs import CORES, HERE, LOGS, Cost, Costs, Job, Kind, matches, read_list
+from process import GRACE_SECONDS, Outcome, Process
+from report import PROGRESS_SECONDS, Report, minutes
+from schedule import Schedule
+from suites import FIXED_SEED
+from tally import Tally
+
+NO_COST = Cost(0, 0)
+
+
+def run(schedule: Schedule, report: Report, logs: Path) -> None:
+    processes: dict[futures.Future[Outcome], Process] = {}
+    with futures.ThreadPoolExecutor(max(1, len(schedule.waiting))) as pool:
+        try:
+            while schedule.waiting or schedule.running:
+                for job in schedule.start():
+                    process = Process(job, logs)
+                    processes[pool.submit(process.wait)] = process
+                done, _ = futures.wait(processes, PROGRESS_SECONDS / 3, futures.FIRST_COMPLETED)
+                for future in done:
+                    del processes[future]
+                    outcome = future.result()
+                    report.add(outcome)
+                    for job in schedule.finish(outcome.job, not outcome.tally.failed):
+                        report.add(Outcome(job, Tally(failed=1), NO_COST, None))
+                report.progress(schedule.running, schedule.seconds_left())
+        finally:
+            for number in (signal.SIGTERM, signal.SIGKILL):
+                for process in processes.values():
+                    process.signal(number)
+                futures.wait(processes, GRACE_SECONDS)
+
+
+def unlisted_skips(outcomes: list[Outcome], listed: list[str]) -> list[str]:
+    """Each as JOB:TEST, the form of skips.txt."""
+    names = [f"{each.job.name}:{skip.partition(': ')[0].replace(' ', '_')}"
+             for each in outcomes for skip in each.tally.skips]
+    return [name for name in names if not matches(name, listed)]
+
+
+def announce(title: str, jobs: list[Job], costs: Costs) -> None:
+    tests = [job for job in jobs if job.kind is not Kind.BUILD]
+    built, cold = (minutes(Schedule(each, costs, CORES).seconds_left()) for each in (tests, jobs))
+    print(f"{title}: {len(tests)} jobs on {CORES} cores; this takes about {built}"
+          + (f", or up to {cold} if nothing is compiled yet" if cold != built else ""), flush=True)
+
+
+def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespace) -> Tally:
+    chosen = plans.select(plan, seed)
+    left_out = [job for job in chosen if matches(job.name, os.getenv("QUORATE_SKIP", "").split())]
+    for job in chosen:
+        if job not in left_out and any(each.name in job.after for each in left_out):
+            left_out.append(job)
+    jobs = with_builds([job for job in chosen if job not in left_out])
+    costs = Costs(HERE / "times.txt")
+    announce(title, jobs, costs)
+    if options.list:
+        print(*(f"  {job.name}" for job in jobs), sep="\n")
+        return Tally()
+    report = Report(jobs + left_out)
+    for job in left_out:
+        report.add(Outcome(job, Tally(skips=("all: left out by QUORATE_SKIP",)), NO_COST, None))
+    run(Schedule(jobs, costs, CORES), report, LOGS)
+    report.close()
+    total = sum((each.tally for each in report.outcomes), Tally())
+    if options.strict:
+        for name in unlisted_skips(report.outcomes, list(read_list(HERE / "skips.txt"))):
+            print(f"FAILED: {name} was skipped, and tests/runner/skips.txt does not list it")
+            total += Tally(failed=1)
+    if options.record_times:
+        # Those of builds are for a cold cache, and are set by hand.
+        costs.record({each.job.name: each.cost for each in report.outcomes
+                      if each.tally.passed and each.job.kind is not Kind.BUILD})
+    return total
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="tests/run.sh", add_help=False)
+    for flag in ("--list", "--strict", "--record-times"):
+        parser.add_argument(flag, action="store_true")
+    parser.add_argument("--seed", type=int, default=os.environ.get("QUORATE_SEED"))
+    parser.add_argument("names", nargs="*")
+    options = parser.parse_intermixed_args()
+    if options.seed is not None and not 0 <= options.seed < 2 ** 32:
+        parser.error(f"the seed is {options.seed}; expected 0 to {2 ** 32 - 1}")
+    for part in options.names[1:] if options.names[:1] == ["all"] else ():
+        if part not in plans.PARTS:
+            parser.error(f"{part} is not a part of all; the parts are {' '.join(plans.PARTS)}")
+    return options
+
+
+def main() -> int:
+    options = parse_arguments()
+    # In unit tests the variable means "only this seed", so each job gets the seed in its own way.
+    os.environ.pop("QUORATE_SEED", None)
+    names, seed = options.names, FIXED_SEED if options.seed is None else options.seed
+    if names[:1] == ["all"]:
+        chosen = {f"all {name}": plans.PARTS[name] for name in names[1:] or plans.PARTS}
+        if options.seed is None:
+            seed = random.SystemRandom().randrange(FIXED_SEED + 1, 10 ** 6)
+        print(f"the seed is {seed}; --seed {seed} repeats this run", flush=True)
+    elif names == ["ci"]:
+        chosen = {"the rest of CI": plans.CI}
+    else:
+        chosen = {"tests": plans.Plan(tuple(names)) if names else plans.QUICK}
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, _frame: sys.exit(128 + received))
+    total = Tally()
+    for title, plan in chosen.items():
+        try:
+            total += run_plan(title, plan, seed, options)
+        except plans.UnknownName as error:
+            print(error, file=sys.stderr)
+            return 2
+        except ConfigureError as error:
+            print(error)
+            total += Tally(failed=1)
+    if not options.list:
+        print(total, flush=True)
+    return 1 if total.failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

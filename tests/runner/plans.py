@@ -1,0 +1,74 @@
+"""Which jobs each command runs."""
+
+import dataclasses
+from collections.abc import Iterable
+
+from jobs import HERE, Job, matches, read_list
+from suites import SUITES, Suites
+
+
+class UnknownName(Exception):
+    """A pattern selects no job."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    """The jobs that match a pattern of `take` and none of `leave`."""
+
+    take: tuple[str, ...]
+    leave: tuple[str, ...] = ()
+
+    def has(self, name: str) -> bool:
+        return matches(name, self.take) and not matches(name, self.leave)
+
+
+def plan(take: str, leave: str = "") -> Plan:
+    return Plan(tuple(take.split()), tuple(leave.split()))
+
+
+QUICK_SUITES = ("style", "unit", "sim", "system", "cluster")
+CI_ONLY = tuple(read_list(HERE / "ci_only.txt"))
+QUICK = Plan(QUICK_SUITES, CI_ONLY)
+# What .ci/run runs after QUICK.
+CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "seeds", "compile",
+           "cluster-conformance", "quic-conformance", "interop", "helm", "kubernetes/smoke",
+           "asan/seeds", "chaos/selftest", "chaos/kill", "chaos/cut-links", "upgrade"))
+
+PARTS = {
+    "system": plan("style lint unit seeds compile system interop helm upgrade"),
+    "cluster": plan("cluster cluster-conformance quic-conformance"),
+    "simulation": plan("sim search"),
+    "asan-unit": plan("asan/unit asan/sim asan/seeds"),
+    "asan-system": plan("asan/system asan/quic-conformance asan/interop"),
+    "asan-cluster": plan("asan/cluster asan/cluster-conformance"),
+    "tsan-system": plan("tsan", "tsan/cluster*"),
+    "tsan-cluster": plan("tsan/cluster*"),
+    "fuzz": plan("fuzz"),
+    "chaos-network": plan("chaos/cut-* chaos/relay-* chaos/dns-*"),
+    "chaos-nodes": plan("chaos", "chaos/cut-* chaos/relay-* chaos/dns-*"),
+    "kubernetes-changes": plan("kubernetes/smoke kubernetes/restarts kubernetes/scaling"),
+    "kubernetes-installs": plan("kubernetes",
+                                "kubernetes/smoke kubernetes/restarts kubernetes/scaling"),
+    "attacks-load": plan("attacks/test_hostile_load"),
+    "attacks-connect": plan("attacks/test_hostile_connect attacks/test_hostile_strangers"),
+    "attacks-packets": plan("attacks", "attacks/*_load attacks/*_connect attacks/*_strangers"),
+    "debian-12": plan("clean-root/bookworm"),
+    "debian-13": plan("clean-root", "clean-root/bookworm"),
+}
+
+
+def select(chosen: Plan, seed: int) -> list[Job]:
+    """The jobs of a plan, and those that they come after."""
+    suites = Suites(seed)
+    wanted = [pattern.split("/")[0] for pattern in chosen.take]
+    known = [job for name, suite in SUITES.items() if matches(name, wanted)
+             for job in suite(suites)]
+    require_matches(chosen.take, known)
+    needed = {name for job in known if chosen.has(job.name) for name in (job.name, *job.after)}
+    return [job for job in known if job.name in needed]
+
+
+def require_matches(patterns: Iterable[str], jobs: list[Job]) -> None:
+    for pattern in patterns:
+        if not any(matches(job.name, [pattern]) for job in jobs):
+            raise UnknownName(f"{pattern} names no suite or job; the suites are {' '.join(SUITES)}")

@@ -1,0 +1,177 @@
+#!/usr/bin/python3
+"""Tests of the runner: what it counts, what it starts together, and that no job is forgotten."""
+
+import contextlib
+import io
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import main as runner
+import plans
+import suites
+import tally
+from jobs import HERE, ROOT, Cost, Costs, Job, Kind, matches, read_list
+from process import Outcome, Process
+from report import Report
+from schedule import Schedule
+from tally import Tally
+
+PART_SECONDS_MAX = 30 * 60
+
+
+def shell(name, script, **fields):
+    return Job(name, ("sh", "-c", script), **{"read": tally.from_exit_code, **fields})
+
+
+def kind_of(name):
+    if matches(name, ["chaos", "kubernetes", "attacks"]):
+        return Kind.ALONE
+    batch = ["*sim", "*seeds", "search", "fuzz", "lint", "compile"]
+    return Kind.BATCH if matches(name, batch) else Kind.TIMED
+
+
+class WithFolder(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def costs(self, text=""):
+        (self.folder / "times.txt").write_text(text)
+        return Costs(self.folder / "times.txt")
+
+
+class Counting(unittest.TestCase):
+    def test_an_exit_code_overrules_a_closing_line_without_failures(self):
+        self.assertEqual(tally.from_closing_line(1, "3 passed, 0 failed, 0 skipped\n"), Tally(3, 1))
+
+    def test_a_program_that_ran_nothing_or_gave_no_result_has_failed(self):
+        self.assertEqual(tally.from_closing_line(0, "0 passed, 0 failed, 0 skipped\n").failed, 1)
+        for read in (tally.from_closing_line, tally.from_unittest, tally.from_catch):
+            self.assertEqual(read(0, "No tests ran\n").failed, 1)
+
+    def test_catch_counts_cases(self):
+        self.assertEqual(tally.from_catch(0, "All tests passed (9 assertions in 4 test cases)\n"),
+                         Tally(4))
+        self.assertEqual(tally.from_catch(2, "test cases: 5 | 3 passed | 2 failed\n"), Tally(3, 2))
+
+    def test_every_form_of_skip_is_unlisted_until_its_own_line_lists_it(self):
+        read = [tally.from_unittest(0, 'SKIPPED f.C.t: slow\nRESULT {"passed": 1, "failed": 0, '
+                                       '"skipped": 1}\n'),
+                tally.from_closing_line(0, "0 passed, 0 failed, 1 skipped\n"),
+                tally.from_catch(0, "  skipped: no IPv6\nAll tests passed (1 assertion in 1 test "
+                                    "case)\n"),
+                tally.from_exit_code(77, "needs root\n")]
+        outcomes = [Outcome(shell(f"s/{n}", ""), each, Cost(0, 0), None)
+                    for n, each in enumerate(read)]
+        self.assertEqual(runner.unlisted_skips(outcomes, ["s/0:f.C.other"]),
+                         ["s/0:f.C.t", "s/1:unnamed", "s/2:case", "s/3:all"])
+        self.assertEqual(runner.unlisted_skips(outcomes[:1], ["s/0:f.C.t"]), [])
+
+
+class Processes(WithFolder):
+    def test_a_job_that_takes_too_long_fails_and_its_children_end(self):
+        fifo = self.folder / "held"
+        job = shell("s/late", f"mkfifo {fifo}; cat {fifo} & echo $!; wait", seconds_max=1)
+        outcome = Process(job, self.folder).wait()
+        self.assertEqual(outcome.tally.failed, 1)
+        self.assertIn("took more than 1 s", outcome.log.read_text())
+        child = Path("/proc", outcome.log.read_text().splitlines()[1], "cmdline")
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            self.assertEqual(child.read_text(), "")
+
+    def test_a_report_of_a_sanitizer_fails_a_job_that_exits_with_0(self):
+        script = 'eval "$ASAN_OPTIONS"; echo "SUMMARY: AddressSanitizer: leak" > "$log_path.7"'
+        outcome = Process(shell("s/a", script, env={"ASAN_OPTIONS": ""}), self.folder).wait()
+        self.assertEqual(outcome.tally.failed, 1)
+        self.assertEqual(Process(shell("s/a", "true"), self.folder).wait().tally, Tally(1))
+
+    def test_a_failed_build_fails_what_needs_it_and_the_rest_runs(self):
+        jobs = [shell("build/x", "exit 1", kind=Kind.BUILD, read=tally.from_build),
+                shell("s/direct", "true", after=("build/x",)),
+                shell("s/indirect", "true", after=("s/direct",)),
+                shell("s/free", "true"), Job("s/missing", ("no-such-program",))]
+        report = Report(jobs)
+        with contextlib.redirect_stdout(io.StringIO()):
+            runner.run(Schedule(jobs, self.costs(), 2), report, self.folder)
+        self.assertEqual({each.job.name: each.tally.failed for each in report.outcomes},
+                         {"build/x": 1, "s/direct": 1, "s/indirect": 1, "s/free": 0,
+                          "s/missing": 1})
+
+
+class Scheduling(WithFolder):
+    def started(self, times, *jobs):
+        self.schedule = Schedule([shell(name, "", kind=kind) for name, kind in jobs],
+                                 self.costs(times), 2)
+        return [job.name for job in self.schedule.start()]
+
+    def test_jobs_that_wait_overlap_and_jobs_that_compute_do_not(self):
+        jobs = [(name, Kind.TIMED) for name in "abc"]
+        self.assertEqual(self.started("a 10 1\nb 30 3\nc 20 2", *jobs), ["b", "c", "a"])
+        self.assertEqual(self.started("a 10 10\nb 30 30\nc 20 20", *jobs), ["b"])
+
+    def test_only_idle_work_runs_beside_an_exclusive_job(self):
+        self.assertEqual(self.started("", ("timed", Kind.TIMED), ("batch", Kind.BATCH),
+                                      ("exclusive", Kind.EXCLUSIVE)), ["exclusive", "batch"])
+
+    def test_builds_run_one_at_a_time_and_before_other_idle_work(self):
+        self.assertEqual(self.started("", ("batch", Kind.BATCH), ("one", Kind.BUILD),
+                                      ("two", Kind.BUILD)), ["one"])
+
+    def test_a_job_that_must_be_alone_waits_for_all_others(self):
+        self.assertEqual(self.started("", ("alone", Kind.ALONE), ("batch", Kind.BATCH)), ["batch"])
+        self.schedule.finish(self.schedule.running[0], True)
+        self.assertEqual([job.name for job in self.schedule.start()], ["alone"])
+
+
+class Plans(unittest.TestCase):
+    """On the names in times.txt and on the files, because listing all jobs takes three builds."""
+
+    def setUp(self):
+        self.names = set(read_list(HERE / "times.txt"))
+
+    def test_each_job_of_each_suite_is_in_one_part_of_all(self):
+        new = {f"{suite}/new" for suite in suites.SUITES if suite not in ("asan", "kubernetes")}
+        sanitized = {f"{prefix}/{name}" for prefix in ("asan", "tsan") for name in self.names
+                     if matches(name, "unit sim seeds system *cluster* quic-* interop".split())
+                     and name.count("/") == 1 and not matches(name, ["helm", "chaos"])}
+        for name in self.names | new | sanitized:
+            self.assertEqual(sum(part.has(name) for part in plans.PARTS.values()), 1, name)
+
+    def test_no_part_takes_more_than_30_minutes_on_two_cores(self):
+        costs = Costs(HERE / "times.txt")
+        for title, part in plans.PARTS.items():
+            jobs = [shell(name, "", kind=kind_of(name)) for name in self.names
+                    if part.has(name) and not matches(name, ["clean-root", "*/build-*"])]
+            self.assertLess(Schedule(jobs, costs, 2).seconds_left(), PART_SECONDS_MAX, title)
+
+    def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
+        for name in self.names:
+            if matches(name, plans.QUICK_SUITES):
+                self.assertNotEqual(plans.QUICK.has(name), plans.CI.has(name), name)
+
+    def test_the_lists_name_python_files_and_tests_that_exist(self):
+        for listing in ("ci_only", "ci_sanitized", "exclusive", "sanitizer_exclusions"):
+            for entry in read_list(HERE / f"{listing}.txt"):
+                name, _, test = entry.rpartition("/")[2].partition(".")
+                if name.startswith("test_"):
+                    self.assertTrue(list(ROOT.glob(f"tests/*/{name}.py")), entry)
+
+    def test_a_new_seed_changes_the_simulations_except_the_counted_range(self):
+        def commands(seed):
+            return {job.name: job.command for job in suites.simulations(seed)}
+        fixed, other = commands(suites.FIXED_SEED), commands(5)
+        self.assertEqual(fixed, commands(suites.FIXED_SEED))
+        self.assertEqual({name for name in fixed if fixed[name] == other[name]},
+                         {name for name in fixed if "--count" in fixed[name]})
+
+
+def main():
+    result = unittest.main(exit=False).result
+    failed = len(result.failures) + len(result.errors)
+    print(f"{result.testsRun - failed} passed, {failed} failed, 0 skipped")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,86 @@
+"""Decides which jobs run at the same time. It starts no process and reads no clock.
+
+Most system tests wait for the product's timers, so several run at once. Builds and other work
+without deadlines take the processor time that is left, at idle priority.
+"""
+
+from collections.abc import Iterable
+
+from jobs import Costs, Job, Kind
+
+# The share of the cores that jobs with deadlines may use on average; the rest absorbs their bursts.
+TIMED_SHARE = 0.8
+# What a job counts for at least, in cores: even one that mostly waits must start its servers.
+LOAD_MIN = 0.3
+
+
+class Schedule:
+    def __init__(self, jobs: Iterable[Job], costs: Costs, cores: int) -> None:
+        self._costs, self._cores = costs, cores
+        self.waiting = sorted(jobs, key=self._rank)
+        self.running: list[Job] = []
+        self._passed: set[str] = set()
+
+    def start(self) -> list[Job]:
+        """The jobs to start now."""
+        started = []
+        for job in list(self.waiting):
+            if self._passed.issuperset(job.after) and self._fits(job):
+                self.waiting.remove(job)
+                self.running.append(job)
+                started.append(job)
+        return started
+
+    def finish(self, job: Job, passed: bool) -> list[Job]:
+        """Returns the jobs that cannot run because this one failed."""
+        self.running.remove(job)
+        if passed:
+            self._passed.add(job.name)
+            return []
+        dropped = [job]
+        for failed in dropped:
+            dropped += [each for each in self.waiting if failed.name in each.after]
+            self.waiting = [each for each in self.waiting if each not in dropped]
+        return dropped[1:]
+
+    def seconds_left(self) -> float:
+        """An estimate, which takes running jobs for half done."""
+        timed = shared = alone = 0.0
+        for share, jobs in ((1.0, self.waiting), (0.5, self.running)):
+            for job in jobs:
+                cost = self._costs.of(job)
+                if job.kind is Kind.ALONE:
+                    alone += share * cost.seconds
+                else:
+                    timed += share * cost.seconds * self._load(job) / (TIMED_SHARE * self._cores)
+                    shared += share * cost.cpu_seconds / self._cores
+        return alone + max(timed, shared)
+
+    def _rank(self, job: Job) -> tuple[int, float]:
+        """Builds in their order, then the longest first, so that short jobs fill the end."""
+        cost = self._costs.of(job)
+        if job.kind is Kind.BUILD:
+            return 0, 0
+        if job.kind is Kind.BATCH:
+            return 2, -cost.cpu_seconds
+        return {Kind.EXCLUSIVE: 1, Kind.TIMED: 2, Kind.ALONE: 3}[job.kind], -cost.seconds
+
+    def _load(self, job: Job) -> float:
+        """The cores that a job with deadlines takes from the others."""
+        if job.kind in (Kind.BUILD, Kind.BATCH):
+            return 0
+        if job.kind is not Kind.TIMED:
+            return TIMED_SHARE * self._cores
+        cost = self._costs.of(job)
+        return min(max(cost.cpu_seconds / max(cost.seconds, 1), LOAD_MIN),
+                   TIMED_SHARE * self._cores)
+
+    def _fits(self, job: Job) -> bool:
+        kinds = [each.kind for each in self.running]
+        if Kind.ALONE in (job.kind, *kinds):
+            return not kinds
+        if job.kind is Kind.BUILD:
+            return Kind.BUILD not in kinds
+        if job.kind is Kind.BATCH:
+            return Kind.BUILD not in kinds and kinds.count(Kind.BATCH) < self._cores
+        return sum(map(self._load, (job, *self.running))) <= TIMED_SHARE * self._cores + 1e-9

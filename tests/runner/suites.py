@@ -1,0 +1,298 @@
+"""The jobs of each suite. A suite finds its files and programs itself, so a new test is in it."""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator, Mapping
+
+from builds import ASAN, BUILD_SECONDS_MAX, DIRECTORY, PROGRAMS, RELEASE, TSAN
+from builds import configure, test_programs
+from jobs import BUILD, CORES, HERE, LOGS, PYTHON, ROOT, Configuration, Job, Kind
+from jobs import matches, read_list
+from tally import from_build, from_catch, from_exit_code, from_unittest
+
+FIXED_SEED = 1
+PREVIOUS_RELEASE = "46a31caa"
+# Work at idle priority can wait long for a processor.
+BATCH_SECONDS_MAX = 3600
+# By layer: its arguments, its seeds, the seeds of one job, and the variable that sets the former.
+SIMULATIONS = {"s1": (("--shrink",), 2000, 500, "QUORATE_SIM_SEEDS"),
+               "s2": (("--shrink",), 6000, 1000, "QUORATE_SIM_REPLICATED_SEEDS"),
+               "s3": (("--seconds", "20"), 1500, 300, "QUORATE_SIM_WHOLE_SEEDS")}
+KUBERNETES_SMOKE = ["install", "helm-test", "pod-deletion"]
+# Where the list of the other scenarios is cut into jobs.
+KUBERNETES_CUTS = {"scaling": "scale", "installs": "restore", "upgrade": "upgrade-from-previous"}
+FUZZ_SECONDS = os.environ.get("FUZZ_SECONDS", "60")
+SANITIZER_EXCLUSIONS = read_list(HERE / "sanitizer_exclusions.txt")
+EXCLUSIVE = read_list(HERE / "exclusive.txt")
+
+
+def output_of(*command: str) -> list[str]:
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True,
+                          check=True).stdout.splitlines()
+
+
+def files(folder: str, pattern: str) -> list[str]:
+    return sorted(path.stem for path in (ROOT / folder).glob(pattern))
+
+
+def environment(configuration: Configuration) -> dict[str, str]:
+    """For the programs of a build directory."""
+    if configuration is TSAN:
+        # gRPC is not instrumented: what it orders by atomics looks unordered.
+        return {"TSAN_OPTIONS": "halt_on_error=1 ignore_noninstrumented_modules=1 "
+                                f"suppressions='{ROOT}/tests/tsan.supp'"}
+    if configuration is RELEASE:
+        return {}
+    names = ("llvm-symbolizer-16", "llvm-symbolizer-19", "llvm-symbolizer", "addr2line")
+    symbolizer = next(filter(None, map(shutil.which, names)), "")
+    return {"ASAN_OPTIONS": "handle_abort=1", "UBSAN_OPTIONS": "print_stacktrace=1",
+            "LSAN_OPTIONS": f"print_suppressions=0 suppressions='{ROOT}/tests/lsan.supp'",
+            "ASAN_SYMBOLIZER_PATH": symbolizer}
+
+
+def script(name: str, *arguments: str, configuration: Configuration | None = None,
+           targets: tuple[str, ...] = (DIRECTORY,)) -> Job:
+    """A Python program that computes, and ends with the closing line."""
+    return Job(name, (PYTHON, *arguments), Kind.BATCH, configuration=configuration,
+               targets=targets, seconds_max=BATCH_SECONDS_MAX)
+
+
+def simulations(seed: int) -> Iterator[Job]:
+    """The seeds of quorate-sim, in shares."""
+    for layer, (arguments, seeds, share, variable) in SIMULATIONS.items():
+        seeds = int(os.environ.get(variable, seeds))
+        for done in range(0, seeds, share):
+            count = min(share, seeds - done)
+            # Rare situations are sure to occur only in a fixed range of seeds.
+            fixed = done == 0 or seed == FIXED_SEED
+            first = done + 1 + (0 if fixed else seed * 1_000_000)
+            command = [RELEASE.program("quorate-sim"), "--layer", layer, *arguments,
+                       "--seed", str(first), "--seeds", str(count)]
+            if done == 0:
+                command += ["--regressions", "tests/sim/regressions.txt"]
+                command += ["--count", "1"] if count == share else []
+            yield Job(f"sim/{layer}/{done // share + 1}", tuple(command), Kind.BATCH,
+                      from_exit_code, configuration=RELEASE, targets=("quorate-sim",),
+                      seconds_max=BATCH_SECONDS_MAX)
+
+
+class Suites:
+    """Each public method is a suite, named with - for _."""
+
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+
+    def style(self) -> Iterator[Job]:
+        yield script("style/rules", "tests/style/check.py")
+        yield script("style/rules_test", "tests/style/check_test.py")
+        yield Job("style/runner_test", (PYTHON, "tests/runner/runner_test.py"))
+
+    def lint(self) -> Iterator[Job]:
+        yield script("lint/files", "tests/lint/lint.py", "-j", str(CORES), "--build", str(BUILD),
+                     configuration=RELEASE)
+        yield script("lint/lint_test", "tests/lint/lint_test.py")
+
+    def unit(self) -> Iterator[Job]:
+        return self._programs("unit", RELEASE, "unit", Kind.TIMED)
+
+    def seeds(self) -> Iterator[Job]:
+        return self._corpora("seeds", RELEASE)
+
+    def sim(self) -> Iterator[Job]:
+        yield from self._programs("sim", RELEASE, "sim", Kind.BATCH)
+        yield from simulations(self._seed)
+
+    def search(self) -> Iterator[Job]:
+        yield Job("search/raft", (RELEASE.program("raft_search_test"),), Kind.BATCH, from_catch,
+                  {"QUORATE_SEARCH_WIDE": "1"}, configuration=RELEASE,
+                  targets=("raft_search_test",), seconds_max=BATCH_SECONDS_MAX)
+
+    def compile(self) -> Iterator[Job]:
+        """That every target builds, and that the sanitizers' configurations would."""
+        yield Job("compile/release", ("true",), Kind.BATCH, from_exit_code, configuration=RELEASE,
+                  targets=("all",))
+        syntax = ("tests/lint/syntax.py", "-j", str(CORES))
+        yield script("compile/asan", *syntax, str(ASAN.directory), configuration=ASAN)
+        # The rest of this configuration is what the release build compiles with the same compiler.
+        yield script("compile/tsan", *syntax, "--containing", "__SANITIZE_THREAD__|DASSERT",
+                     str(TSAN.directory), configuration=TSAN)
+
+    def system(self) -> Iterator[Job]:
+        return self._system("system", RELEASE)
+
+    def cluster(self) -> Iterator[Job]:
+        return self._cluster("cluster", RELEASE)
+
+    def cluster_conformance(self) -> Iterator[Job]:
+        return self._cluster_conformance("cluster-conformance", RELEASE)
+
+    def quic_conformance(self) -> Iterator[Job]:
+        return self._quic_conformance("quic-conformance", RELEASE)
+
+    def attacks(self) -> Iterator[Job]:
+        """Each attack for a minute, with bounds of latency."""
+        for name in files("tests/system", "test_hostile*.py"):
+            yield self._file("attacks", name, RELEASE, {"QUORATE_ATTACK_SECONDS": "60"},
+                             Kind.ALONE, seconds_max=3600)
+
+    def interop(self) -> Iterator[Job]:
+        return self._interop("interop", RELEASE)
+
+    def helm(self) -> Iterator[Job]:
+        tools = Job("helm/tools", ("tests/helm/tools.sh", str(BUILD / "tools")), read=from_build)
+        yield tools
+        path = f"{os.environ['PATH']}:{BUILD}/tools/bin"
+        for name in files("tests/helm", "test_*.py"):
+            yield self._file("helm", name, RELEASE, {"PATH": path}, folder="tests/helm",
+                             after=(tools.name,))
+
+    def kubernetes(self) -> Iterator[Job]:
+        runner = (PYTHON, "tests/helm/scenarios/run.py")
+        groups = {"chosen": os.environ.get("QUORATE_SCENARIOS", "").split()}
+        if not groups["chosen"]:
+            groups, group = {"smoke": KUBERNETES_SMOKE}, "restarts"
+            starts = {first: name for name, first in KUBERNETES_CUTS.items()}
+            for scenario in output_of(*runner, "--list"):
+                group = starts.get(scenario, group)
+                if scenario not in KUBERNETES_SMOKE:
+                    groups.setdefault(group, []).append(scenario)
+        server = os.environ.get("QUORATE_BIN", RELEASE.program("quorate"))
+        # Pods have cgroups of their own, which work at idle priority does not yield to.
+        for group, scenarios in groups.items():
+            yield Job(f"kubernetes/{group}", (*runner, *scenarios), Kind.ALONE,
+                      env={"QUORATE_BIN": server},
+                      configuration=None if "QUORATE_BIN" in os.environ else RELEASE,
+                      targets=("quorate", "quoratectl"), seconds_max=2 * 3600)
+
+    def chaos(self) -> Iterator[Job]:
+        runner = (PYTHON, "tests/chaos/run.py")
+        yield Job("chaos/selftest", (PYTHON, "tests/chaos/selftest.py"))
+        faults = os.environ.get("QUORATE_CHAOS", "all").split()
+        if faults == ["all"]:
+            faults = [line.split()[0] for line in output_of(*runner, "list")]
+        for fault in faults:
+            yield Job(f"chaos/{fault}", (*runner, "--seed", str(self._seed), fault), Kind.EXCLUSIVE,
+                      env=self._server(RELEASE), configuration=RELEASE, targets=PROGRAMS)
+
+    def upgrade(self) -> Iterator[Job]:
+        configure(RELEASE)
+        previous = Job(f"upgrade/build-{PREVIOUS_RELEASE}",
+                       (PYTHON, "tests/upgrade/releases.py", PREVIOUS_RELEASE), Kind.BUILD,
+                       from_build, seconds_max=BUILD_SECONDS_MAX)
+        yield previous
+        yield Job(f"upgrade/from-{PREVIOUS_RELEASE}",
+                  (PYTHON, "tests/upgrade/run.py", f"{BUILD}/previous/{PREVIOUS_RELEASE}/build/bin",
+                   f"{BUILD}/bin"), Kind.EXCLUSIVE, from_exit_code, configuration=RELEASE,
+                  targets=("quorate", "quoratectl"), after=(previous.name,))
+
+    def asan(self) -> Iterator[Job]:
+        return self._sanitized(ASAN)
+
+    def tsan(self) -> Iterator[Job]:
+        return self._sanitized(TSAN)
+
+    def fuzz(self) -> Iterator[Job]:
+        for name in self._fuzz_targets():
+            yield Job(f"fuzz/{name}",
+                      (PYTHON, "tests/fuzz/run.py", "--build", str(ASAN.directory), "--artifacts",
+                       str(LOGS / "fuzz"), "--seconds", FUZZ_SECONDS, "--seed", str(self._seed),
+                       name), Kind.BATCH, from_exit_code, environment(ASAN), configuration=ASAN,
+                      targets=(f"{name}_fuzz",),
+                      seconds_max=BATCH_SECONDS_MAX + 10 * int(FUZZ_SECONDS))
+
+    def clean_root(self) -> Iterator[Job]:
+        for system in os.environ.get("CLEAN_ROOT_SUITE", "bookworm trixie").split():
+            yield Job(f"clean-root/{system}", ("bash", "tests/install/clean_root.sh"), Kind.ALONE,
+                      from_exit_code, {"CLEAN_ROOT_SUITE": system}, seconds_max=2 * 3600)
+
+    def _sanitized(self, configuration: Configuration) -> Iterator[Job]:
+        prefix = configuration.name
+        jobs = [*self._programs(f"{prefix}/unit", configuration, "unit", Kind.TIMED),
+                *self._programs(f"{prefix}/sim", configuration, "sim", Kind.BATCH),
+                *self._corpora(f"{prefix}/seeds", configuration),
+                *self._system(f"{prefix}/system", configuration),
+                *self._cluster(f"{prefix}/cluster", configuration),
+                *self._cluster_conformance(f"{prefix}/cluster-conformance", configuration),
+                *self._quic_conformance(f"{prefix}/quic-conformance", configuration),
+                *self._interop(f"{prefix}/interop", configuration)]
+        return (job for job in jobs if not matches(job.name, SANITIZER_EXCLUSIONS))
+
+    def _programs(self, suite: str, configuration: Configuration, folder: str,
+                  kind: Kind) -> Iterator[Job]:
+        # Cases tagged [mutants] break the code on purpose, to test a checker.
+        cases = () if configuration is RELEASE else ("~[mutants]~[.]",)
+        for name in test_programs(configuration, folder):
+            job = f"{suite}/{name}"
+            yield Job(job, (configuration.program(name), "--order", "decl", "--rng-seed",
+                            str(self._seed), *cases), self._kind(job, kind), from_catch,
+                      environment(configuration), configuration=configuration, targets=(name,),
+                      seconds_max=BATCH_SECONDS_MAX if kind is Kind.BATCH else Job.seconds_max)
+
+    def _fuzz_targets(self) -> list[str]:
+        """Also corpora without a source, which then fail to build."""
+        sources = {name.removesuffix("_fuzz") for name in files("tests/fuzz", "*_fuzz.cpp")}
+        return sorted(sources.union(files("tests/fuzz/corpus", "*")))
+
+    def _corpora(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        for name in self._fuzz_targets():
+            yield Job(f"{suite}/{name}", (configuration.program(f"{name}_fuzz"), "-runs=0",
+                                          f"tests/fuzz/corpus/{name}"),
+                      Kind.BATCH, from_exit_code, environment(configuration),
+                      configuration=configuration, targets=(f"{name}_fuzz",),
+                      seconds_max=BATCH_SECONDS_MAX)
+
+    def _system(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        return (self._file(suite, name, configuration)
+                for name in files("tests/system", "test_*.py")
+                if not name.startswith("test_cluster"))
+
+    def _cluster(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        return (self._file(suite, name, configuration)
+                for name in files("tests/system", "test_cluster*.py"))
+
+    def _cluster_conformance(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        return (self._file(suite, name, configuration, {"QUORATE_TEST_NODES": "3"})
+                for name in files("tests/system", "test_conformance*.py"))
+
+    def _quic_conformance(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        """Without the tests of the WebSocket binding, which is defined over TCP only."""
+        return (self._file(suite, name, configuration, {"QUORATE_TEST_TRANSPORT": "quic"})
+                for name in files("tests/system", "test_conformance*.py")
+                if "websocket" not in name)
+
+    def _interop(self, suite: str, configuration: Configuration) -> Iterator[Job]:
+        yield Job(f"{suite}/clients", (PYTHON, "tests/interop/run.py"),
+                  env=self._server(configuration), configuration=configuration,
+                  targets=(*PROGRAMS, "interop_paho_c"))
+
+    def _file(self, suite: str, name: str, configuration: Configuration,
+              env: Mapping[str, str] | None = None, kind: Kind = Kind.TIMED,
+              folder: str = "tests/system", after: tuple[str, ...] = (),
+              seconds_max: float = Job.seconds_max) -> Job:
+        """A file of Python tests against the server of a build directory."""
+        job = f"{suite}/{name}"
+        excluded = [entry.partition(".")[2] for entry in SANITIZER_EXCLUSIONS
+                    if "." in entry and matches(job, [entry.partition(".")[0]])]
+        return Job(job, (PYTHON, "run.py", "--folder", str(ROOT / folder), "--one", name,
+                         *(f"--exclude={each}" for each in excluded)),
+                   self._kind(job, kind), from_unittest,
+                   {**self._server(configuration), **(env or {})}, ROOT / "tests/system",
+                   configuration, (*PROGRAMS, DIRECTORY) if name == "test_quickstart" else PROGRAMS,
+                   after, seconds_max)
+
+    def _server(self, configuration: Configuration) -> dict[str, str]:
+        sanitized = {} if configuration is RELEASE else {"QUORATE_SANITIZED": "1",
+                                                         "QUORATE_KILLS": "3"}
+        return {"QUORATE_BIN": configuration.program("quorate"),
+                "QUORATE_BENCH_BIN": configuration.program("quorate-bench"),
+                "QUORATE_SEED": str(self._seed), "PYTHONHASHSEED": str(self._seed),
+                **sanitized, **environment(configuration)}
+
+    def _kind(self, job: str, usual: Kind) -> Kind:
+        return Kind.EXCLUSIVE if usual is Kind.TIMED and matches(job, EXCLUSIVE) else usual
+
+
+SUITES: dict[str, Callable[[Suites], Iterator[Job]]] = {
+    name.replace("_", "-"): method for name, method in vars(Suites).items()
+    if not name.startswith("_")}
