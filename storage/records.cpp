@@ -6,6 +6,7 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "proto/base/hex.h"
 
 namespace quorate::storage {
 namespace {
@@ -21,12 +22,7 @@ Error corrupt(const char* what) {
 }  // namespace
 
 std::string printable(std::string_view bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string out;
-    for (const char byte : bytes.substr(0, kPrintableBytesMax)) {
-        out.push_back(kDigits[static_cast<uint8_t>(byte) >> 4]);
-        out.push_back(kDigits[static_cast<uint8_t>(byte) & 15U]);
-    }
+    std::string out = encode_hex(bytes.substr(0, kPrintableBytesMax));
     if (bytes.size() > kPrintableBytesMax) out += "...";
     return out;
 }

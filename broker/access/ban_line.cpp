@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/access/words.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker {
 namespace {
@@ -44,7 +45,7 @@ std::optional<std::chrono::minutes> parse_zone(std::string_view text) {
 // take February 30 and has no fractions.
 std::optional<std::chrono::milliseconds> parse_ban_time(std::string_view written) {
     using namespace std::chrono;
-    const std::string lower = lower_ascii(written);
+    const std::string lower = lower_case(written);
     std::string_view text = lower;
     const auto digits = take_digits(text, "0000-00-00");
     if (!digits) return std::nullopt;
@@ -74,7 +75,7 @@ Result<BanParts> split_quoted(const TextLine& rest) {
     if (!words) return words.error();
     BanParts parts{words->front().text, std::nullopt, false};
     if (words->size() == 1) return parts;
-    if (lower_ascii((*words)[1].text) != "until")
+    if (lower_case((*words)[1].text) != "until")
         return rest.error("expected \"until\" or a comment after the quotes; write one ban a line");
     parts.time.emplace();
     for (std::size_t i = 2; i < words->size(); ++i)
@@ -96,7 +97,7 @@ BanParts split_unquoted(std::string_view text, bool hash_is_text) {
             parts.comment_unclear = until == 0;
             break;
         }
-        if (lower_ascii(word) == "until") until = at;
+        if (lower_case(word) == "until") until = at;
         end = at + word.size();
     }
     text = text.substr(0, end);
@@ -183,7 +184,7 @@ void add_name_with_hash(std::string_view rest, BanLine& ban) {
 
 Result<BanLine> parse_ban_line(const TextLine& line) {
     TextLine rest = line;
-    const std::string kind = lower_ascii(take_word(rest.text));
+    const std::string kind = lower_case(take_word(rest.text));
     if (kind != "user" && kind != "client" && kind != "address")
         return line.error(unknown_word(kBanForm, kind));
     const bool quoted = rest.text.starts_with('"') || rest.text.starts_with('\'');

@@ -7,6 +7,7 @@
 #include "broker/access/rule_warnings.h"
 #include "broker/access/rules_text.h"
 #include "broker/access/words.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -42,7 +43,7 @@ class MosquittoReader {
 
     Status take(const TextLine& line) {
         std::string_view rest = line.text;
-        const std::string word = lower_ascii(take_word(rest));
+        const std::string word = lower_case(take_word(rest));
         if (word == "user") return take_user(line, rest);
         if (word == "topic" || word == "pattern") return take_rule(line, word, rest);
         return line.error(unknown_word("expected user, topic or pattern", word));
@@ -111,7 +112,7 @@ class MosquittoReader {
         if (rules_.size() == kAccessRulesMax) return line.error("expected at most 100,000 rules");
         std::string_view after = rest;
         const std::string_view word = take_word(after);
-        auto access = access_of(lower_ascii(word));
+        auto access = access_of(lower_case(word));
         if (access && after.empty()) {
             warnings_.add(line.number, fmt::format("this allows the topic named {}; write the "
                                                    "topic after that word",
@@ -174,7 +175,7 @@ std::string_view first_content(std::string_view text) {
 
 bool is_mosquitto_acl(std::string_view text) {
     std::string_view line = first_content(text);
-    const std::string word = lower_ascii(take_word(line));
+    const std::string word = lower_case(take_word(line));
     const bool letters = std::ranges::all_of(word, [](char c) { return c >= 'a' && c <= 'z'; });
     return !word.empty() && letters && !word.starts_with("rule");
 }

@@ -11,6 +11,7 @@
 #include "broker/access/words.h"
 #include "broker/config/rule_list.h"
 #include "broker/config/yaml_document.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -82,7 +83,7 @@ class AccessReader final : public RuleReader {
 
     void take_actions(const std::string& key, const YAML::Node& node) {
         for (const std::string& written : texts(key, node)) {
-            const std::string text = lower_ascii(written);
+            const std::string text = lower_case(written);
             if (text != "publish" && text != "subscribe" && text != "all") {
                 fail(node, key + ": expected publish, subscribe or all");
             }
@@ -187,7 +188,7 @@ constexpr std::array<std::string_view, 3> kFlagKeys = {"anonymous", "retain", "s
 
 // The value of a valid rule as every release reads it.
 std::string portable_value(const std::string& key, const std::string& value) {
-    if (key == "allow" || key == "deny") return lower_ascii(value);
+    if (key == "allow" || key == "deny") return lower_case(value);
     if (key != "address" || value.find(':') == std::string::npos) return value;
     const auto range = AddressRange::parse(value);
     if (!range || range->first.family != PeerAddress::Family::V4) return value;

@@ -15,14 +15,6 @@ std::string_view take_word(std::string_view& line) {
     return word;
 }
 
-std::string lower_ascii(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
-
 std::string quoted_text(std::string_view text) {
     constexpr std::size_t kBytesMax = 80;
     std::size_t size = std::min(text.size(), kBytesMax);

@@ -11,8 +11,6 @@ namespace quorate::broker {
 // Removes the first word and the blanks after it. Requires: `line` is trimmed.
 [[nodiscard]] std::string_view take_word(std::string_view& line);
 
-[[nodiscard]] std::string lower_ascii(std::string_view text);
-
 // In double quotes and cut if long, with characters that do not print written as escapes.
 [[nodiscard]] std::string quoted_text(std::string_view text);
 

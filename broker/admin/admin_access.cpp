@@ -13,7 +13,9 @@
 #include <openssl/sha.h>
 
 #include "broker/admin/console_channel.h"
+#include "proto/base/ascii.h"
 #include "proto/base/environment.h"
+#include "proto/base/hex.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -42,24 +44,11 @@ std::array<unsigned char, 32> hash_of(std::string_view token) {
     return out;
 }
 
-std::string in_hex(const std::array<unsigned char, 32>& bytes) {
-    return fmt::format("{:02x}", fmt::join(bytes, ""));
-}
-
 // False for anything but 64 hexadecimal digits.
 bool read_hash(std::string_view text, std::array<unsigned char, 32>& out) {
-    const auto digit = [](char c) {
-        if (c >= '0' && c <= '9') return c - '0';
-        if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-        return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-    };
-    if (text.size() != 2 * out.size()) return false;
-    for (std::size_t at = 0; at < out.size(); ++at) {
-        const int high = digit(text[2 * at]);
-        const int low = digit(text[2 * at + 1]);
-        if (high < 0 || low < 0) return false;
-        out[at] = static_cast<unsigned char>(high * 16 + low);
-    }
+    const auto bytes = decode_hex(text);
+    if (!bytes || bytes->size() != out.size()) return false;
+    std::ranges::copy(*bytes, out.begin());
     return true;
 }
 
@@ -98,8 +87,8 @@ Result<std::string> make_token(IssuedToken& record) {
     std::array<unsigned char, 32> random{};
     if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
         return Error{ErrorCode::Io, "cannot generate a token: the random number generator failed"};
-    std::string token = in_hex(random);
-    record.hash = in_hex(hash_of(token));
+    std::string token = encode_hex(random);
+    record.hash = encode_hex(hash_of(token));
     return token;
 }
 
@@ -113,10 +102,7 @@ Result<AdminTokens> AdminTokens::parse(std::string_view text, const std::string&
         const std::string_view name = take_token_field(rest);
         if (!is_name(name))
             return line.error("expected a name of 1 to 128 ASCII characters without spaces");
-        std::string role_name(take_token_field(rest));
-        for (char& c : role_name)
-            c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-        const auto role = role_of(role_name);
+        const auto role = role_of(lower_case(take_token_field(rest)));
         if (!role) return line.error("expected the role read, operate or admin");
         Line made{{std::string(name), *role}, {}};
         if (!read_hash(take_token_field(rest), made.hash)) {
@@ -185,7 +171,7 @@ int hash_token(const std::string& name, const std::string& role) {
                    AdminTokens::kTokenBytesMin, kTokenBytesMax);
         return 2;
     }
-    const std::string hash = in_hex(hash_of(token));
+    const std::string hash = encode_hex(hash_of(token));
     OPENSSL_cleanse(line->data(), line->size());
     fmt::print("{}:{}:{}\n", name, role, hash);
     return 0;
@@ -197,7 +183,7 @@ void AdminAccess::use(AdminTokens tokens) {
 }
 
 std::optional<AdminTokens::Holder> AdminAccess::holder_of(std::string_view token) const {
-    const std::string hash = in_hex(hash_of(token));
+    const std::string hash = encode_hex(hash_of(token));
     for (const IssuedToken& each : issued_ ? issued_() : std::vector<IssuedToken>()) {
         const bool same = each.hash.size() == hash.size() &&
                           CRYPTO_memcmp(each.hash.data(), hash.data(), hash.size()) == 0;
@@ -214,7 +200,7 @@ std::string AdminAccess::random_key() {
     std::array<unsigned char, 32> random{};
     if (::RAND_bytes(random.data(), static_cast<int>(random.size())) != 1)
         QUORATE_FATAL("the random number generator failed");
-    return in_hex(random);
+    return encode_hex(random);
 }
 
 std::optional<std::string> AdminAccess::browser_of(const grpc::ServerContext& context) const {

@@ -1,7 +1,6 @@
 #include "broker/auth/jwks_download.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdlib>
 #include <memory>
 #include <optional>
@@ -17,6 +16,7 @@
 #include <openssl/pem.h>
 
 #include "broker/auth/token_keys.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -39,8 +39,7 @@ struct HttpResponse {
 // `host` as libcurl gives it: IPv4 in dotted form, IPv6 in brackets. A connection to the
 // unspecified address reaches this machine too.
 bool is_loopback_host(std::string host) {
-    std::ranges::transform(host, host.begin(),
-                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    host = lower_case(host);
     if (host.ends_with('.')) host.pop_back();
     if (host == "localhost" || host.ends_with(".localhost")) return true;
     const std::string text =

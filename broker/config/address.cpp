@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 
 #include "broker/config/units.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker {
 namespace {

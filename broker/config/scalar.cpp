@@ -6,6 +6,7 @@
 
 #include "broker/config/address.h"
 #include "broker/config/units.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker {
 namespace {

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -104,14 +105,6 @@ bool means_no_limit(std::string_view text) {
 }
 
 }  // namespace
-
-std::string lower_case(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
 
 std::optional<bool> parse_boolean(std::string_view text) {
     const std::string word = lower_case(text);

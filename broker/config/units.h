@@ -15,8 +15,6 @@ namespace quorate::broker {
 inline constexpr std::string_view kDurationUnitNames = "ms, s, m or min, h, d, w, y";
 inline constexpr std::string_view kSizeUnitNames = "B, KiB, MiB, GiB, TiB, kB, MB, GB, TB";
 
-// ASCII letters in lower case.
-[[nodiscard]] std::string lower_case(std::string_view text);
 // `true`, `yes`, `y`, `on`, `1` and their opposites, in any case.
 [[nodiscard]] std::optional<bool> parse_boolean(std::string_view text);
 // `250ms`, `30 s`, `1.5h`, `1h30m`, `2w`, `1y` (365 days), or a number of seconds; not rounded.

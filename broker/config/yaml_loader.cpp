@@ -19,6 +19,7 @@
 #include "broker/config/units.h"
 #include "broker/config/yaml_document.h"
 #include "broker/net/address_range.h"
+#include "proto/base/ascii.h"
 #include "proto/base/edit_distance.h"
 #include "proto/base/text_file.h"
 
@@ -661,8 +662,7 @@ void read_environment(const std::string& variable, Loading& into) {
             path += '.';
             ++i;
         } else {
-            const char c = tail[i];
-            path += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+            path += to_lower(tail[i]);
         }
     }
     read_text(variable.substr(equals + 1), path, name, false, into);

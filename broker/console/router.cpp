@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "broker/console/json_text.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker::console {
 namespace {
@@ -28,14 +29,6 @@ constexpr auto kFileTypes = std::to_array<std::pair<std::string_view, std::strin
      {".svg", "image/svg+xml"},
      {".png", "image/png"}});
 
-std::string in_lower_case(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
-
 std::string_view without_blanks(std::string_view text) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t")));
     return text.substr(0, text.find_last_not_of(" \t") + 1);
@@ -43,7 +36,7 @@ std::string_view without_blanks(std::string_view text) {
 
 std::string plain_host(std::string_view host) {
     const bool brackets = host.starts_with('[') && host.ends_with(']');
-    return in_lower_case(brackets ? host.substr(1, host.size() - 2) : host);
+    return lower_case(brackets ? host.substr(1, host.size() - 2) : host);
 }
 
 struct Authority {
@@ -139,12 +132,12 @@ bool Router::allows_host(const std::string& host) const {
 }
 
 std::optional<Failure> Router::check_change(const Request& request) const {
-    const std::string own = (options_.tls ? "https://" : "http://") + in_lower_case(request.host);
-    if (in_lower_case(request.origin) != own)
+    const std::string own = (options_.tls ? "https://" : "http://") + lower_case(request.host);
+    if (lower_case(request.origin) != own)
         return Failure{Code::PermissionDenied, "expected the header Origin: " + own};
     const std::string_view type = request.content_type;
     if (request.method == "POST" &&
-        in_lower_case(without_blanks(type.substr(0, type.find(';')))) != "application/json")
+        lower_case(without_blanks(type.substr(0, type.find(';')))) != "application/json")
         return Failure{Code::InvalidArgument, "expected Content-Type: application/json", 415};
     return std::nullopt;
 }

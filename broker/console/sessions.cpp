@@ -7,6 +7,8 @@
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
+#include "proto/base/hex.h"
+
 namespace quorate::broker::console {
 namespace {
 
@@ -14,7 +16,7 @@ namespace {
 std::string random_secret() {
     std::array<unsigned char, 32> bytes{};
     if (::RAND_bytes(bytes.data(), static_cast<int>(bytes.size())) != 1) return "";
-    return fmt::format("{:02x}", fmt::join(bytes, ""));
+    return encode_hex(bytes);
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "broker/config/rule_list.h"
 #include "broker/config/units.h"
 #include "broker/content/named_file.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"
 #include "proto/mqtt/topic.h"

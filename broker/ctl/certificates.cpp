@@ -12,7 +12,6 @@
 #include <string_view>
 
 #include <arpa/inet.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,6 +21,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "proto/base/ascii.h"
 #include "proto/pem/pem_file.h"
 
 namespace quorate::ctl {
@@ -96,7 +96,7 @@ Status check_certificate_request(const CertificateRequest& request) {
                         name, most));
     }
     // Some file systems ignore case.
-    if (::strcasecmp(name.c_str(), "ca") != 0) return {};
+    if (!equals_without_case(name, "ca")) return {};
     return invalid(fmt::format("the name \"{}\" is reserved for the files of the CA", name));
 }
 

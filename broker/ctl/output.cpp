@@ -18,6 +18,7 @@
 #include "broker/ctl/durations.h"
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/base64.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
@@ -124,7 +125,7 @@ Json json_of(const google::protobuf::Message& from, const google::protobuf::Fiel
             return many ? read.GetRepeatedDouble(from, field, at) : read.GetDouble(from, field);
         case Field::CPPTYPE_STRING:
             if (!many && field->type() == Field::TYPE_BYTES) {
-                return base64(read.GetString(from, field));
+                return encode_base64(read.GetString(from, field), Base64::Padded);
             }
             return many ? read.GetRepeatedString(from, field, at) : read.GetString(from, field);
         case Field::CPPTYPE_ENUM:

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include "proto/mqtt/utf8.h"
 
@@ -70,15 +69,6 @@ std::string escaped(std::string_view text) {
 
 std::string escaped_lines(std::string_view text) {
     return escape_text(text, true);
-}
-
-std::string base64(const std::string& bytes) {
-    std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-    EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                    reinterpret_cast<const unsigned char*>(bytes.data()),
-                    static_cast<int>(bytes.size()));
-    out.pop_back();
-    return out;
 }
 
 std::string human_bytes(uint64_t bytes) {

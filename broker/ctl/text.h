@@ -16,7 +16,6 @@ namespace quorate::ctl {
 // The same, but keeps tabs and line ends. JSON and YAML keep their meaning.
 [[nodiscard]] std::string escaped_lines(std::string_view text);
 
-[[nodiscard]] std::string base64(const std::string& bytes);
 // "512B", "1.5KiB", "96GiB"
 [[nodiscard]] std::string human_bytes(uint64_t bytes);
 // "1 node", "2 nodes"

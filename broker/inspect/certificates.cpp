@@ -4,10 +4,9 @@
 #include <ctime>
 #include <memory>
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <openssl/ssl.h>
 
+#include "proto/base/hex.h"
 #include "proto/pem/pem_file.h"
 
 namespace quorate::broker {
@@ -31,7 +30,7 @@ void add(const std::string& use, const X509* certificate, std::vector<Certificat
     X509_digest(certificate, EVP_sha256(), hash.data(), nullptr);
     out.push_back({use, text_of(X509_get_subject_name(certificate)),
                    text_of(X509_get_issuer_name(certificate)), std::chrono::seconds(::timegm(&end)),
-                   fmt::format("{:02x}", fmt::join(hash, ""))});
+                   encode_hex(hash)});
 }
 
 }  // namespace

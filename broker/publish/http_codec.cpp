@@ -8,6 +8,7 @@
 
 #include "broker/publish/codec.h"
 #include "broker/publish/json_body.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker::publish {
 namespace {

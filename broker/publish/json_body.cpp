@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "proto/base/base64.h"
+#include "proto/base/json_string.h"
 
 namespace quorate::broker::publish {
 namespace {
@@ -57,10 +58,6 @@ constexpr auto kJsonKeys = std::to_array<JsonKey>({
 
 constexpr uint32_t bit_of(JsonField field) {
     return 1U << static_cast<unsigned>(field);
-}
-
-std::string json_string(std::string_view text) {
-    return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 // Tells how far the parser has read, so that payload_json can be published byte for byte.

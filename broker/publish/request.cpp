@@ -5,14 +5,10 @@
 #include <fmt/format.h>
 
 #include "broker/auth/secret.h"
+#include "proto/base/ascii.h"
 #include "proto/base/base64.h"
 
 namespace quorate::broker::publish {
-
-bool equals_without_case(std::string_view a, std::string_view b) {
-    const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
-    return std::ranges::equal(a, b, {}, lower, lower);
-}
 
 // RFC 7617 §2, RFC 6750 §2.1.
 bool Login::read_authorization(std::string_view value) {

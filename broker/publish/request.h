@@ -78,7 +78,4 @@ using Decoded = std::variant<std::vector<Message>, Outcome>;
 // 200 only if every message has it; 503 if any has; else the first failure.
 [[nodiscard]] StatusCode overall_status(const std::vector<Outcome>& outcomes);
 
-// ASCII only, as in the names and tokens of headers.
-[[nodiscard]] bool equals_without_case(std::string_view a, std::string_view b);
-
 }  // namespace quorate::broker::publish

@@ -11,6 +11,7 @@
 #include "broker/config/rule_list.h"
 #include "broker/config/units.h"
 #include "broker/queues/queue_rules.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"

@@ -9,7 +9,6 @@
 #include <gnutls/crypto.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -18,6 +17,7 @@
 #include <openssl/x509.h>
 
 #include "broker/quic/handshake.h"
+#include "proto/base/ascii.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker::quic {
@@ -64,9 +64,8 @@ Status translate(std::string_view option, std::string_view list, std::span<const
         const std::string name(list.substr(0, list.find_first_of(":,; \t\n")));
         list.remove_prefix(std::min(list.size(), name.size() + 1));
         if (name.empty()) continue;
-        const auto found = std::ranges::find_if(known, [&name](const NamePair& each) {
-            return strcasecmp(each.first, name.c_str()) == 0;
-        });
+        const auto found = std::ranges::find_if(
+            known, [&name](const NamePair& each) { return equals_without_case(each.first, name); });
         if (found == known.end())
             return unusable(option, fmt::format("{} is not supported; remove it", name));
         priority += fmt::format(":+{}", found->second);

@@ -1,7 +1,6 @@
 #include "broker/quic/ngtcp2_adapter.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstring>
 #include <utility>
 
@@ -12,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/ascii.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker::quic {
@@ -191,7 +191,7 @@ std::string alert_text(uint64_t alert) {
     if (name == nullptr) return fmt::format("TLS alert {}", alert);
     std::string text = name + std::strlen("GNUTLS_A_");
     for (char& each : text)
-        each = each == '_' ? ' ' : static_cast<char>(std::tolower(static_cast<uint8_t>(each)));
+        each = each == '_' ? ' ' : to_lower(each);
     return "TLS alert: " + text;
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/hex.h"
 #include "proto/mqtt/properties.h"
 
 namespace quorate::broker {
@@ -23,13 +24,6 @@ constexpr std::size_t kRandomDigits = 14;
 uint64_t number_of(std::string_view digits) {
     uint64_t out = 0;
     std::from_chars(digits.data(), digits.data() + digits.size(), out, 16);
-    return out;
-}
-
-std::string bytes_of(std::string_view digits) {
-    std::string out;
-    for (std::size_t at = 0; at < digits.size(); at += 2)
-        out.push_back(static_cast<char>(number_of(digits.substr(at, 2))));
     return out;
 }
 
@@ -64,11 +58,11 @@ bool is_sampled(std::string_view traceparent, uint32_t one_in) {
 }
 
 std::string trace_id(std::string_view traceparent) {
-    return bytes_of(traceparent.substr(kTrace, kTraceDigits));
+    return decode_hex(traceparent.substr(kTrace, kTraceDigits)).value_or("");
 }
 
 std::string span_id(std::string_view traceparent) {
-    return bytes_of(traceparent.substr(kSpan, kSpanDigits));
+    return decode_hex(traceparent.substr(kSpan, kSpanDigits)).value_or("");
 }
 
 std::string new_traceparent(Random& random) {

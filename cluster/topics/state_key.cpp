@@ -1,5 +1,7 @@
 #include "cluster/topics/state_key.h"
 
+#include "proto/base/hex.h"
+
 namespace quorate::cluster {
 
 void StateKey::byte(uint8_t value) {
@@ -22,13 +24,8 @@ std::string family_end(Family family) {
 }
 
 Error corrupt_record(const char* what, std::string_view key) {
-    static constexpr char kHex[] = "0123456789abcdef";
     std::string message = std::string("corrupt ") + what + " record, key ";
-    for (const char c : key) {
-        const auto byte = static_cast<uint8_t>(c);
-        message.push_back(kHex[byte >> 4U]);
-        message.push_back(kHex[byte & 15U]);
-    }
+    append_hex(message, key);
     return Error{ErrorCode::Corrupt, message};
 }
 

@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <openssl/sha.h>
 
+#include "proto/base/hex.h"
 #include "proto/base/json_text.h"
 
 namespace quorate {
@@ -19,10 +20,7 @@ using Json = nlohmann::ordered_json;
 std::string sha256(std::string_view bytes) {
     std::array<unsigned char, SHA256_DIGEST_LENGTH> out{};
     ::SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(), out.data());
-    std::string text;
-    for (const unsigned char byte : out)
-        text += fmt::format("{:02x}", byte);
-    return text;
+    return encode_hex(out);
 }
 
 std::string time_text(std::chrono::milliseconds at) {

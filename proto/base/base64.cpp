@@ -40,22 +40,19 @@ std::optional<std::string> decode_base64(std::string_view text, Base64 form) {
 }
 
 std::string encode_base64(std::string_view bytes, Base64 form) {
-    std::string text;
-    text.reserve(bytes.size() / 3 * 4 + 4);
-    uint32_t bits = 0;
-    unsigned held = 0;
-    for (const char c : bytes) {
-        bits = (bits << 8U) | static_cast<uint8_t>(c);
-        held += 8;
-        while (held >= 6) {
-            held -= 6;
-            text.push_back(alphabet(form)[(bits >> held) & 63U]);
-        }
-        bits &= (1U << held) - 1;
+    const char* digits = alphabet(form).data();
+    std::string text((bytes.size() + 2) / 3 * 4, '\0');
+    char* to = text.data();
+    for (std::size_t at = 0; at < bytes.size(); at += 3) {
+        uint32_t bits = 0;
+        for (std::size_t i = at; i < at + 3; ++i)
+            bits = (bits << 8U) | (i < bytes.size() ? static_cast<uint8_t>(bytes[i]) : 0U);
+        for (const unsigned shift : {18U, 12U, 6U, 0U})
+            *to++ = digits[(bits >> shift) & 63U];
     }
-    if (held > 0) text.push_back(alphabet(form)[(bits << (6 - held)) & 63U]);
-    while (form == Base64::Padded && text.size() % 4 != 0)
-        text.push_back('=');
+    const std::size_t padded = text.size();
+    text.resize((bytes.size() * 4 + 2) / 3);
+    if (form == Base64::Padded) text.resize(padded, '=');
     return text;
 }
 

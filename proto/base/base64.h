@@ -1,4 +1,4 @@
-// Base64 as password files and tokens use it, strictly: one text for each byte string.
+// Base64, decoded strictly: one text for each byte string.
 //
 // Thread: any; pure functions. Errors: nothing is returned for any other character, a length that
 // cannot be, or bits that are left over and not zero. Spec: RFC 4648 §4, §5.

@@ -1,7 +1,6 @@
 #include "proto/pem/pem_file.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstring>
 #include <filesystem>
 #include <iterator>
@@ -12,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "proto/base/ascii.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -66,7 +66,7 @@ Result<std::string> bytes_of(const std::string& file, std::size_t bytes_max) {
     std::string cause = bytes.error().message;
     if (bytes.error().code == ErrorCode::Io) {
         cause.erase(0, cause.rfind(": ") + 2);
-        cause[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(cause[0])));
+        cause[0] = to_lower(cause[0]);
     } else {
         cause.replace(0, cause.rfind('"') + 1, "the file");
     }
@@ -110,9 +110,7 @@ Result<Bundle> read_bundle(const std::string& file, std::size_t bytes_max, std::
 // The names that `openssl rehash` reads, and those that it makes: "5ed36f99.0" and "5ed36f99.r0".
 // A CA that was retired by renaming it to "ca.crt.old" or "ca.crt.1" must not stay trusted.
 bool is_named_as_pem(const std::filesystem::path& file) {
-    std::string ending = file.extension().string();
-    for (char& each : ending)
-        each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
+    const std::string ending = lower_case(file.extension().string());
     if (ending == ".pem" || ending == ".crt" || ending == ".cer" || ending == ".crl") return true;
     const std::string hash = file.stem().string();
     const std::size_t number = ending.starts_with(".r") ? 2 : 1;

@@ -22,4 +22,4 @@ endif()
 quorate_library(quorate_sparkplug_payload
     SOURCES payload.cpp payload_json.cpp topic.cpp
     DEPS quorate_base
-    PRIVATE_DEPS quorate_sparkplug fmt::fmt nlohmann_json::nlohmann_json OpenSSL::Crypto)
+    PRIVATE_DEPS quorate_sparkplug fmt::fmt nlohmann_json::nlohmann_json)

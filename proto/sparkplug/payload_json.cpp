@@ -10,8 +10,9 @@
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
-#include <openssl/evp.h>
 
+#include "proto/base/base64.h"
+#include "proto/base/json_string.h"
 #include "proto/sparkplug/decoding.h"
 #include "proto/sparkplug/metric_values.h"
 #include "proto/sparkplug/payload.h"
@@ -83,12 +84,6 @@ bool is_plain(std::string_view text) {
         text, [](unsigned char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; });
 }
 
-// With U+FFFD for what is not UTF-8.
-std::string json_string(std::string_view text) {
-    return nlohmann::json(std::string(text))
-        .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
 std::string as_utf8(std::string_view text) {
     if (is_plain(text)) return std::string(text);
     return nlohmann::json::parse(json_string(text)).get<std::string>();
@@ -131,14 +126,7 @@ class JsonWriter {
         append(value);
         append("\"");
     }
-    void base64(std::string_view bytes) {
-        std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-        ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                          reinterpret_cast<const unsigned char*>(bytes.data()),
-                          static_cast<int>(bytes.size()));
-        out.pop_back();
-        text(out);
-    }
+    void base64(std::string_view bytes) { text(encode_base64(bytes, Base64::Padded)); }
 
     [[nodiscard]] bool full() const { return written_ > kDecodedBytesMax; }
     // The limit counts all that was ever taken.

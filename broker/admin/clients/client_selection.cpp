@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstring>
 #include <utility>
 
@@ -10,35 +9,15 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/ascii.h"
+#include "proto/base/hex.h"
+
 namespace quorate::broker {
 namespace {
 
 // By ClientSort.
 constexpr auto kClientSortNames = std::to_array<std::string_view>(
     {"client_id", "user", "address", "node", "connected_at", "subscriptions", "queued", "dropped"});
-
-std::string folded_search_text(std::string_view text) {
-    std::string out(text);
-    for (char& c : out)
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    return out;
-}
-
-std::string cursor_hex(std::string_view bytes) {
-    std::string out;
-    for (const char c : bytes)
-        out += fmt::format("{:02x}", static_cast<unsigned char>(c));
-    return out;
-}
-
-bool read_cursor_hex(std::string_view hex, std::string& out) {
-    for (; hex.size() >= 2; hex.remove_prefix(2)) {
-        unsigned char c = 0;
-        if (std::from_chars(hex.data(), hex.data() + 2, c, 16).ptr != hex.data() + 2) return false;
-        out.push_back(static_cast<char>(c));
-    }
-    return hex.empty();
-}
 
 }  // namespace
 
@@ -67,7 +46,7 @@ Result<ClientSelection> ClientSelection::parse(const v1::ClientSearchRequest& re
         return Error{ErrorCode::InvalidArgument, std::move(why)};
     };
     ClientSelection out;
-    out.text_ = folded_search_text(request.text());
+    out.text_ = lower_case(request.text());
     out.online_ = request.state().empty() || request.state() == "online";
     out.offline_ = request.state().empty() || request.state() == "offline";
     if (!out.online_ && !out.offline_) return invalid("invalid state: expected online or offline");
@@ -92,7 +71,7 @@ bool ClientSelection::matches(std::string_view field) const {
     if (text_.empty()) return true;
     if (field.size() < text_.size()) return false;
     // Unlike find(), memmem takes linear time whatever the texts.
-    const std::string folded = folded_search_text(field);
+    const std::string folded = lower_case(field);
     return ::memmem(folded.data(), folded.size(), text_.data(), text_.size()) != nullptr;
 }
 
@@ -106,7 +85,7 @@ std::string ClientSelection::cursor_prefix() const {
 }
 
 std::string ClientSelection::cursor_of(const ClientPosition& last) const {
-    return cursor_prefix() + cursor_hex(last.key) + "." + cursor_hex(last.client_id);
+    return cursor_prefix() + encode_hex(last.key) + "." + encode_hex(last.client_id);
 }
 
 bool ClientSelection::read_cursor(std::string_view cursor) {
@@ -114,9 +93,12 @@ bool ClientSelection::read_cursor(std::string_view cursor) {
     if (!cursor.starts_with(prefix)) return false;
     cursor.remove_prefix(prefix.size());
     const std::size_t dot = cursor.find('.');
-    ClientPosition& after = after_.emplace();
-    return dot != std::string_view::npos && read_cursor_hex(cursor.substr(0, dot), after.key) &&
-           read_cursor_hex(cursor.substr(dot + 1), after.client_id);
+    if (dot == std::string_view::npos) return false;
+    auto key = decode_hex(cursor.substr(0, dot));
+    auto client_id = decode_hex(cursor.substr(dot + 1));
+    if (!key || !client_id) return false;
+    after_ = ClientPosition{std::move(*key), std::move(*client_id)};
+    return true;
 }
 
 }  // namespace quorate::broker

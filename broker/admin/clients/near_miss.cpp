@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/base/ascii.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -28,10 +29,8 @@ bool levels_match(const TopicLevels& filter, const TopicLevels& topic) {
 }
 
 void lower_levels(TopicLevels& levels) {
-    for (std::string& level : levels) {
-        for (char& c : level)
-            c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
+    for (std::string& level : levels)
+        level = lower_case(level);
 }
 
 void strip_spaces(TopicLevels& levels) {

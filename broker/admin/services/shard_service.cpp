@@ -1,7 +1,6 @@
 #include "broker/admin/services/shard_service.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <map>
 #include <thread>
@@ -15,6 +14,7 @@
 #include "broker/admin/tree/topic_tree.h"
 #include "broker/admin/tree/topic_watch.h"
 #include "proto/base/hash.h"
+#include "proto/base/hex.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -105,24 +105,6 @@ struct Part {
                                 : fmt::format("node-{}", node.value());
     }
 };
-
-// Places hold topics and filters, which clients choose, and are pasted into shells.
-std::string in_hex(std::string_view text) {
-    std::string out;
-    for (const char c : text)
-        out += fmt::format("{:02x}", static_cast<unsigned char>(c));
-    return out;
-}
-
-std::optional<std::string> from_hex(std::string_view hex) {
-    std::string out;
-    for (; hex.size() >= 2; hex.remove_prefix(2)) {
-        unsigned char c = 0;
-        if (std::from_chars(hex.data(), hex.data() + 2, c, 16).ptr != hex.data() + 2) break;
-        out.push_back(static_cast<char>(c));
-    }
-    return hex.empty() ? std::optional(out) : std::nullopt;
-}
 
 template <typename Reply>
 struct List {
@@ -252,13 +234,13 @@ class ShardService final : public v1::Shards::Service {
             if (grpc::Status refused = can_browse(request->prefix()); !refused.ok()) return refused;
             // A cursor is ":" and a name, since the name may be empty.
             std::optional<std::string> after;
-            if (request->after().starts_with(':')) after = from_hex(request->after().substr(1));
+            if (request->after().starts_with(':')) after = decode_hex(request->after().substr(1));
             if (!after && !request->after().empty()) {
                 return {grpc::StatusCode::INVALID_ARGUMENT,
                         "invalid --after: expected the `next` value of an earlier reply"};
             }
             if (const auto last = list_topic_level(target_, *request, after, *reply))
-                reply->set_next(":" + in_hex(*last));
+                reply->set_next(":" + encode_hex(*last));
             return grpc::Status::OK;
         };
         if (request->payloads())
@@ -402,7 +384,7 @@ class ShardService final : public v1::Shards::Service {
             part = std::ranges::find_if(list.parts, [&](const Part& each) {
                 return request.after().starts_with(each.name() + ":");
             });
-            const auto place = from_hex(request.after().substr(request.after().find(':') + 1));
+            const auto place = decode_hex(request.after().substr(request.after().find(':') + 1));
             if (part == list.parts.end() || !place) {
                 return {grpc::StatusCode::INVALID_ARGUMENT,
                         "invalid --after: expected the `next` value of an earlier reply, "
@@ -445,7 +427,8 @@ class ShardService final : public v1::Shards::Service {
             request.set_after(page.next());
             if (page.next().empty()) ++part;
             last = part == list.parts.end();
-            if (!last) page.set_next(part->name() + ":" + in_hex(page.next()));
+            // Places hold topics and filters, which clients choose, and are pasted into shells.
+            if (!last) page.set_next(part->name() + ":" + encode_hex(page.next()));
             const auto entries = static_cast<uint32_t>((page.*list.entries)());
             if (request.limit() != 0) {
                 last = last || entries >= request.limit();

@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <clocale>
 #include <cstring>
 #include <cwctype>
 #include <iterator>
 
-#include <fmt/format.h>
-
+#include "proto/base/ascii.h"
+#include "proto/base/hex.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker {
@@ -28,7 +27,7 @@ void fold_topic(std::string_view text, std::string& out) {
     for (std::size_t at = 0; at < text.size();) {
         const auto lead = static_cast<unsigned char>(text[at++]);
         if (lead < 0x80) {
-            out += static_cast<char>(lead >= 'A' && lead <= 'Z' ? lead + ('a' - 'A') : lead);
+            out += to_lower(static_cast<char>(lead));
             continue;
         }
         const int length = std::countl_one(lead);
@@ -124,21 +123,12 @@ std::optional<std::string> scan_slice(const LevelWalk::Seek& seek, uint32_t shar
 }
 
 std::string cursor_of_topic(std::string_view topic) {
-    std::string out;
-    for (const char c : topic)
-        fmt::format_to(std::back_inserter(out), "{:02x}", static_cast<unsigned char>(c));
-    return out;
+    return encode_hex(topic);
 }
 
 Result<std::string> topic_of_cursor(std::string_view cursor) {
-    std::string topic;
-    for (; cursor.size() >= 2; cursor.remove_prefix(2)) {
-        unsigned char c = 0;
-        if (std::from_chars(cursor.data(), cursor.data() + 2, c, 16).ptr != cursor.data() + 2)
-            break;
-        topic.push_back(static_cast<char>(c));
-    }
-    if (cursor.empty() && (topic.empty() || mqtt::valid_topic_name(topic))) return topic;
+    const auto topic = decode_hex(cursor);
+    if (topic && (topic->empty() || mqtt::valid_topic_name(*topic))) return *topic;
     return Error{ErrorCode::InvalidArgument,
                  "invalid --after: expected the `next` value of an earlier reply"};
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "broker/config/mosquitto/yaml_writer.h"
+#include "proto/base/ascii.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker::mosquitto_conf {
@@ -59,9 +60,7 @@ Result<TopicRules> topic_rules(std::string_view text) {
     if (words.size() > 5) return bad_topic("expected at most five words");
     words.resize(5);
     const std::string& pattern = words[0];
-    std::string direction = words[1].empty() ? "out" : words[1];
-    for (char& c : direction)
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    const std::string direction = words[1].empty() ? "out" : lower_case(words[1]);
     const std::string qos = words[2].empty() ? "0" : words[2];
     const std::string& local = words[3];
     const std::string& remote = words[4];

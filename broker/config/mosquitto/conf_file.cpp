@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/ascii.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -16,14 +17,6 @@ namespace {
 constexpr std::size_t kDirectivesMax = 10'000;
 constexpr std::size_t kIncludedFilesMax = 256;
 constexpr std::size_t kValueBytesMax = 4096;
-
-std::string lower_case(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
 
 std::string_view first_word(std::string_view line) {
     return line.substr(0, line.find_first_of(" \t"));

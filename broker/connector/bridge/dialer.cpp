@@ -12,6 +12,7 @@
 #include "broker/connector/bridge/core/mapping.h"
 #include "broker/connector/bridge/transport/tcp_stream.h"
 #include "broker/connector/bridge/transport/websocket_client.h"
+#include "proto/base/base64.h"
 #include "proto/base/environment.h"
 #include "proto/base/text_file.h"
 
@@ -60,7 +61,7 @@ Result<std::string> sas_token(std::string_view key, const std::string& resource,
     HMAC(EVP_sha256(), secret.data(), size, reinterpret_cast<const uint8_t*>(text.data()),
          text.size(), reinterpret_cast<uint8_t*>(signature.data()), nullptr);
     return fmt::format("SharedAccessSignature sr={}&sig={}&se={}", uri,
-                       url_encode(base64_of(signature)), expiry_s);
+                       url_encode(encode_base64(signature, Base64::Padded)), expiry_s);
 }
 
 Result<TlsSettings> tls_settings(const BridgeSettings& settings, const Endpoint& endpoint,

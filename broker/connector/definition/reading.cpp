@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/config/units.h"
+#include "proto/base/ascii.h"
 #include "proto/base/edit_distance.h"
 
 namespace quorate::broker::connector {

@@ -9,6 +9,7 @@
 
 #include "broker/config/units.h"
 #include "broker/connector/definition/reading.h"
+#include "proto/base/ascii.h"
 
 namespace quorate::broker::connector {
 namespace {

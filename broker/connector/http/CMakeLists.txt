@@ -4,5 +4,5 @@ if(QUORATE_HTTP_CONNECTOR)
         SOURCES curl_client.cpp escapes.cpp http.cpp http_settings.cpp http_sink.cpp json_record.cpp
                 line_protocol.cpp request_encoder.cpp response_link.cpp
         DEPS quorate_connector_sink
-        PRIVATE_DEPS OpenSSL::Crypto PkgConfig::CURL fmt::fmt)
+        PRIVATE_DEPS PkgConfig::CURL fmt::fmt)
 endif()

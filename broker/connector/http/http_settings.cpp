@@ -2,24 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <charconv>
 #include <set>
 
 #include "broker/connector/http/curl_client.h"
 #include "broker/connector/http/request_encoder.h"
+#include "proto/base/ascii.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
 namespace {
 
 using HttpFormat = HttpSinkSettings::Format;
-
-std::string in_lower_case(std::string text) {
-    for (char& each : text)
-        each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
-    return text;
-}
 
 // The text with x for each placeholder, for checks of its literal parts.
 std::string literal_shape(const Template& source) {
@@ -52,7 +46,7 @@ void read_http_url(Section& http, HttpSinkSettings& out) {
 void check_header_name(Section& map, const std::string& name, std::set<std::string>& seen) {
     constexpr std::array<std::string_view, 5> kReserved{"connection", "content-length", "expect",
                                                         "transfer-encoding", "upgrade"};
-    const std::string lower = in_lower_case(name);
+    const std::string lower = lower_case(name);
     if (lower.empty() ||
         lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) {
         map.fail(name, "a header name consists of letters, digits, -, _ and .");
@@ -68,13 +62,13 @@ void read_http_headers(Section& http, HttpSinkSettings& out) {
     if (!out.token_file.empty() || !out.username.empty()) seen.insert("authorization");
     Section headers = http.section("headers");
     for (const std::string& name : headers.keys()) {
-        if (in_lower_case(name) == "authorization")
+        if (lower_case(name) == "authorization")
             headers.refuse_secret(name, "token_file, password_file or header_files");
         check_header_name(headers, name, seen);
         Template value = headers.templated(name);
         if (mqtt::traits_of(literal_shape(value)).control)
             headers.fail(name, "a header value must not hold control characters");
-        if (in_lower_case(name) == "host" && !value.constant())
+        if (lower_case(name) == "host" && !value.constant())
             headers.fail(name, "the header Host takes no placeholders");
         out.headers.emplace_back(name, std::move(value));
     }
@@ -84,7 +78,7 @@ void read_http_headers(Section& http, HttpSinkSettings& out) {
         out.header_files.emplace_back(name, files.text(name));
     }
     const auto by_default = [&](const std::string& name, std::string_view value) {
-        if (!seen.contains(in_lower_case(name)))
+        if (!seen.contains(lower_case(name)))
             out.headers.emplace_back(name, Template::parse(value).value());
     };
     constexpr std::array<std::string_view, 3> kContentTypes{

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
-#include "broker/connector/http/escapes.h"
+#include "proto/base/base64.h"
 #include "proto/base/text_file.h"
 #include "proto/mqtt/utf8.h"
 
@@ -37,7 +37,7 @@ Result<CurlClient::Headers> HttpSink::read_secret_headers() {
     if (!settings_.username.empty()) {
         const Result<std::string> password = read_secret(settings_.password_file);
         if (!password) return password.error();
-        append_padded_base64(hidden_.emplace_back(), settings_.username + ":" + *password);
+        hidden_.push_back(encode_base64(settings_.username + ":" + *password, Base64::Padded));
         headers.emplace_back("Authorization", "Basic " + hidden_.back());
     }
     return headers;

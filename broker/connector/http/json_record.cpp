@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "broker/connector/http/escapes.h"
+#include "proto/base/base64.h"
+#include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
 #include "proto/mqtt/utf8.h"
 
@@ -11,7 +12,7 @@ namespace {
 
 void append_json_base64(std::string& out, std::string_view bytes) {
     out += '"';
-    append_padded_base64(out, bytes);
+    out += encode_base64(bytes, Base64::Padded);
     out += '"';
 }
 
@@ -22,7 +23,7 @@ void append_json_value(std::string& out, const Value& value) {
             return;
         case Value::Kind::Text:
         case Value::Kind::Time:
-            return append_json_quoted(out, value.text);
+            return append_json_string(out, value.text, JsonEscapes::UpperHex);
         case Value::Kind::Bytes:
             return append_json_base64(out, value.text);
         case Value::Kind::Boolean:
@@ -48,7 +49,7 @@ void append_payload_members(std::string& out, std::string_view payload) {
         out += payload;
     } else {
         out += R"("payload_encoding":"text","payload":)";
-        append_json_quoted(out, payload);
+        append_json_string(out, payload, JsonEscapes::UpperHex);
     }
 }
 
@@ -67,7 +68,7 @@ Status JsonRecord::append(Fields& fields, std::string& out) const {
     for (const auto& [name, source] : members_) {
         const Result<Value> value = source.evaluate(fields);
         if (!value) return Error{value.error().code, name + ": " + value.error().message};
-        append_json_quoted(out, name);
+        append_json_string(out, name, JsonEscapes::UpperHex);
         out += ':';
         append_json_value(out, *value);
         out += ',';

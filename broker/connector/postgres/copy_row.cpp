@@ -10,6 +10,8 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/hex.h"
+#include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
 
 namespace quorate::broker::connector::postgres {
@@ -30,31 +32,6 @@ void append_escaped(std::string& out, std::string_view text) {
         begin = i + 1;
     }
     out.append(text, begin);
-}
-
-void append_hex(std::string& out, std::string_view bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::size_t at = out.size();
-    out.resize(at + 2 * bytes.size());
-    for (const char each : bytes) {
-        const auto byte = static_cast<unsigned char>(each);
-        out[at++] = kDigits[byte >> 4U];
-        out[at++] = kDigits[byte & 15U];
-    }
-}
-
-std::string json_string(std::string_view text) {
-    std::string out(1, '"');
-    for (const char& each : text) {
-        if (static_cast<unsigned char>(each) < ' ') {
-            out += "\\u00";
-            append_hex(out, {&each, 1});
-            continue;
-        }
-        if (each == '"' || each == '\\') out += '\\';
-        out += each;
-    }
-    return out + '"';
 }
 
 template <typename Number>
@@ -105,7 +82,9 @@ void append_whole(std::string& out, std::string_view text) {
 
 Status append_json(std::string& out, const Value& value, bool document) {
     if (value.kind == Value::Kind::Time || (value.kind == Value::Kind::Text && !document)) {
-        append_escaped(out, json_string(value.text));
+        std::string json;
+        append_json_string(json, value.text, JsonEscapes::LowerHex);
+        append_escaped(out, json);
         return {};
     }
     // The server answers deep nesting with a stack error, which would be retried for ever.

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "broker/connector/template/json_output.h"
+#include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
 
 namespace quorate::broker::connector {

@@ -10,6 +10,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/programs.h"
+#include "proto/base/base64.h"
 #include "proto/base/text_file.h"
 #include "proto/mqtt/decoder.h"
 #include "proto/mqtt/encoder.h"
@@ -60,7 +61,7 @@ std::string shown_message(const mqtt::Message& message, const Output& form) {
     const Json json{{"topic", message.topic},
                     {"qos", static_cast<unsigned>(message.qos)},
                     {"retain", message.retain},
-                    {"payload", base64(message.payload)}};
+                    {"payload", encode_base64(message.payload, Base64::Padded)}};
     Rows out{{}, {}, {message.topic}};
     out.rows.push_back({message.topic, message.payload});
     return streamed_json(json, std::move(out), form);

@@ -9,6 +9,9 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
+#include "proto/base/ascii.h"
+#include "proto/base/base64.h"
+
 namespace quorate::broker {
 
 namespace {
@@ -36,10 +39,6 @@ bool has_token(const http::fields& fields, http::field name, beast::string_view 
         from, to, [&](const auto& field) { return http::token_list(field.value()).exists(token); });
 }
 
-bool same_without_case(std::string_view a, std::string_view b) {
-    return beast::iequals({a.data(), a.size()}, {b.data(), b.size()});
-}
-
 // The first of the client's subprotocols that we speak: it names them in order of preference.
 // [MQTT-6.0.0-3]
 std::string choose_subprotocol(const http::fields& fields) {
@@ -50,14 +49,6 @@ std::string choose_subprotocol(const http::fields& fields) {
         }
     }
     return {};
-}
-
-std::string base64(const unsigned char* bytes, std::size_t size) {
-    std::string text(4 * ((size + 2) / 3) + 1, '\0');
-    int length = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), bytes,
-                                 static_cast<int>(size));
-    text.resize(static_cast<std::size_t>(length));
-    return text;
 }
 
 bool is_valid_key(std::string_view key) {
@@ -72,7 +63,7 @@ std::string accept_of(std::string_view key) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     EVP_Digest(text.data(), text.size(), digest, &size, EVP_sha1(), nullptr);
-    return base64(digest, size);
+    return encode_base64({reinterpret_cast<const char*>(digest), size}, Base64::Padded);
 }
 
 // Of "example.org:8080", "[::1]:80" or one without a port.
@@ -84,7 +75,7 @@ std::string_view without_port(std::string_view authority) {
 }
 
 bool is_this_machine(std::string_view host) {
-    return same_without_case(host, "localhost") || host == "[::1]" ||
+    return equals_without_case(host, "localhost") || host == "[::1]" ||
            (host.starts_with("127.") &&
             host.find_first_not_of("0123456789.") == std::string_view::npos);
 }
@@ -99,7 +90,7 @@ bool is_library(const http::fields& request, const UpgradeRules& rules) {
     const std::string_view dialed = origin.substr(scheme + 3);
     const std::string_view host = view_of(request[http::field::host]);
     // A reverse proxy may drop the port from Host.
-    if (!same_without_case(dialed, host) && !same_without_case(without_port(dialed), host))
+    if (!equals_without_case(dialed, host) && !equals_without_case(without_port(dialed), host))
         return false;
     // Rebinding cannot reach a broker from an https page, which may only open verified connections.
     return !rules.local || origin.starts_with("https:") || is_this_machine(without_port(host));
@@ -108,7 +99,7 @@ bool is_library(const http::fields& request, const UpgradeRules& rules) {
 bool may_connect(std::string_view origin, std::string_view host, const UpgradeRules& rules) {
     if (!rules.origins.empty()) {
         return std::ranges::any_of(rules.origins, [&](const std::string& allowed) {
-            return allowed == "*" || same_without_case(allowed, origin);
+            return allowed == "*" || equals_without_case(allowed, origin);
         });
     }
     const std::size_t scheme = origin.find("://");
@@ -116,7 +107,7 @@ bool may_connect(std::string_view origin, std::string_view host, const UpgradeRu
     const std::string_view page = without_port(origin.substr(scheme + 3));
     const std::string_view asked = without_port(host);
     if (is_this_machine(page)) return is_this_machine(asked);
-    return !rules.local && same_without_case(page, asked);
+    return !rules.local && equals_without_case(page, asked);
 }
 
 }  // namespace

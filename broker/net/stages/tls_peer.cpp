@@ -10,6 +10,8 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "proto/base/hex.h"
+
 namespace quorate::broker {
 namespace {
 
@@ -45,10 +47,7 @@ std::string fingerprint_of(const X509* certificate) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     if (X509_digest(certificate, EVP_sha256(), digest, &size) != 1) return {};
-    std::string text;
-    for (unsigned i = 0; i < size; ++i)
-        text += fmt::format("{:02x}", digest[i]);
-    return text;
+    return encode_hex(std::span(digest, size));
 }
 
 void add_alternative_names(const X509* certificate, TlsPeer& peer) {

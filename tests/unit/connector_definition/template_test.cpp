@@ -1,6 +1,6 @@
 #include "broker/connector/template/template.h"
 
-#include "broker/connector/template/json_output.h"
+#include "proto/base/json_string.h"
 #include "proto/mqtt/properties.h"
 #include "tests/unit/catch.h"
 
@@ -147,6 +147,13 @@ TEST_CASE("Expanding escapes the values and not the literal parts") {
     };
     REQUIRE(Template::parse(R"({"p":${payload}})")->expand(fields, out, escape).ok());
     CHECK(out == "[{\"p\":\"\\\"\\\\\\n\\u0001\xC3\xA9\"}");
+}
+
+TEST_CASE("A part of a document is written with short escapes for line ends and tabs only") {
+    const Message message = reading_of(R"({"a":{"\u000A":"\r\t\b\u001F\u007f"}})");
+    Fields fields(message, "s");
+    CHECK(Template::parse("${json:/a}")->evaluate(fields)->text ==
+          "{\"\\n\":\"\\r\\t\\u0008\\u001f\x7f\"}");
 }
 
 TEST_CASE("A template says what it needs") {

@@ -77,6 +77,8 @@ TEST_CASE("JSON fields keep the types of their values") {
     const std::string keys = "fields: {'a\"': '${json:/a}', b: '${json:/b}', c: 'x${json:/a}'}";
     CHECK(body_for(keys, R"({"a":[true]})") == R"([{"a\"":[true],"b":null,"c":"x[true]"}])");
     CHECK(body_for(keys, "not JSON") == "rejected");
+    CHECK(body_for(R"(fields: {"\t": '${payload}'})", "\b\x1f\x7f") ==
+          "[{\"\\u0009\":\"\\u0008\\u001F\x7f\"}]");
 }
 
 TEST_CASE("a rejected message leaves no trace in its request") {

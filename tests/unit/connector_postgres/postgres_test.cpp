@@ -31,6 +31,7 @@ TEST_CASE("only a document is parsed as JSON") {
     CHECK(field_of(Is::Text, "[1]", ColumnType::Json, true) == "[1]");
     CHECK(field_of(Is::Text, "[1]", ColumnType::Json) == "\"[1]\"");
     CHECK(field_of(Is::Text, "\"\n", ColumnType::Json) == R"("\\"\\u000a")");
+    CHECK(field_of(Is::Text, "\t\x1f\x7f", ColumnType::Json) == "\"\\\\u0009\\\\u001f\x7f\"");
     CHECK(field_of(Is::Text, std::string(65, '['), ColumnType::Json, true) == "rejected");
 }
 

@@ -134,6 +134,10 @@ TEST_CASE("bytes that are not UTF-8 are replaced", "[sparkplug]") {
     CHECK(metric_values(payload, nullptr, 1)->first.at(0).name == "a\xEF\xBF\xBD");
 }
 
+TEST_CASE("control characters have JSON's short escapes, and DEL has none", "[sparkplug]") {
+    CHECK(json(metric(named("\b\n\x1f\x7f"))).find("\"\\b\\n\\u001f\x7f\"") == 20);
+}
+
 TEST_CASE("a birth, or its excerpt, supplies names and types", "[sparkplug]") {
     const auto birth = BirthMetrics::parse(
         metric(named("a") + aliased(0) + typed(2)) + metric(named("b") + typed(1)) +

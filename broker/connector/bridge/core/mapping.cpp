@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "proto/base/hex.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
 
@@ -127,15 +128,14 @@ void Via::mark_entering(std::string& properties) const {
 }
 
 std::string url_encode(std::string_view text) {
-    constexpr std::string_view kDigits = "0123456789ABCDEF";
     std::string out;
     for (const char c : text) {
-        const auto byte = static_cast<uint8_t>(c);
         if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
             c == '-' || c == '_' || c == '.' || c == '~') {
             out += c;
         } else {
-            out.append({'%', kDigits[byte >> 4U], kDigits[byte & 15U]});
+            out += '%';
+            append_hex(out, {&c, 1}, HexCase::Upper);
         }
     }
     return out;

@@ -5,14 +5,14 @@
 #include <cstring>
 #include <utility>
 
-#include <strings.h>
-
 #include <fmt/format.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 #include <wslay/wslay.h>
 
 #include "broker/connector/api/dead_letter.h"
+#include "proto/base/ascii.h"
+#include "proto/base/base64.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker::connector::bridge {
@@ -30,8 +30,7 @@ std::string_view header_value(std::string_view head, std::string_view name) {
     for (std::size_t at = 0; (at = head.find("\r\n")) != std::string_view::npos;) {
         head.remove_prefix(at + 2);
         const std::string_view line = head.substr(0, head.find("\r\n"));
-        if (line.find(':') == name.size() &&
-            ::strncasecmp(line.data(), name.data(), name.size()) == 0)
+        if (line.find(':') == name.size() && equals_without_case(line.substr(0, name.size()), name))
             return trim_blanks(line.substr(name.size() + 1));
     }
     return {};
@@ -46,7 +45,7 @@ class WebSocketClient final : public Stream {
         ASSERT(failed == 0, "out of memory");
         std::string nonce(16, '\0');
         on_mask(reinterpret_cast<uint8_t*>(nonce.data()), nonce.size(), nullptr);
-        const std::string key = base64_of(nonce);
+        const std::string key = encode_base64(nonce, Base64::Padded);
         accept_ = websocket_accept(key);
         unsent_ = fmt::format(
             "GET {} HTTP/1.1\r\nHost: {}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -192,20 +191,12 @@ class WebSocketClient final : public Stream {
 
 }  // namespace
 
-std::string base64_of(std::string_view bytes) {
-    std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-    EVP_EncodeBlock(reinterpret_cast<uint8_t*>(out.data()),
-                    reinterpret_cast<const uint8_t*>(bytes.data()), static_cast<int>(bytes.size()));
-    out.pop_back();
-    return out;
-}
-
 std::string websocket_accept(std::string_view key) {
     const std::string text = std::string(key) + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
     std::string digest(20, '\0');
     EVP_Digest(text.data(), text.size(), reinterpret_cast<uint8_t*>(digest.data()), nullptr,
                EVP_sha1(), nullptr);
-    return base64_of(digest);
+    return encode_base64(digest, Base64::Padded);
 }
 
 std::unique_ptr<Stream> start_websocket(std::unique_ptr<Stream> inner, const Endpoint& endpoint) {

@@ -14,6 +14,5 @@ namespace quorate::broker::connector::bridge {
                                                       const Endpoint& endpoint);
 // The Sec-WebSocket-Accept that answers a Sec-WebSocket-Key.
 [[nodiscard]] std::string websocket_accept(std::string_view key);
-[[nodiscard]] std::string base64_of(std::string_view bytes);
 
 }  // namespace quorate::broker::connector::bridge

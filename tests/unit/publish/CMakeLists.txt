@@ -1,0 +1,1 @@
+quorate_test(publish_codecs_test SOURCES json_body_test.cpp DEPS quorate_publish_codecs)
