@@ -29,7 +29,7 @@ BINARY = os.environ.get("QUORATE_BIN") or os.path.join(ROOT, "build", "bin", "qu
 BACKEND = os.environ.get("QUORATE_TEST_BACKEND", "quorate")
 MOSQUITTO = shutil.which("mosquitto") or "/usr/sbin/mosquitto"
 START_DEADLINE = 60.0
-# A sanitizer's own memory hides the server's, so memory reads as 0 and the rest of a test still runs.
+# A sanitizer's own memory hides the server's, so memory reads as 0 and the rest of a test runs.
 SANITIZED = bool(os.environ.get("QUORATE_SANITIZED"))
 # How the reports of a server begin that was built with a sanitizer.
 REPORT = re.compile(r"ERROR: \w+Sanitizer|WARNING: \w+Sanitizer|: runtime error: ")
