@@ -2,11 +2,13 @@
 
 #include <chrono>
 #include <cstring>
+#include <system_error>
 #include <utility>
 
 #include <fcntl.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/base/text_file.h"
@@ -24,7 +26,9 @@ void wipe_text(std::string& text) {
 // -1 when the system refuses.
 int memory_file(const std::string& text) {
     const int fd = ::memfd_create("pem", MFD_CLOEXEC);
-    if (fd < 0 || ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()))
+    // libpq refuses a key whose mode lets others read it.
+    if (fd < 0 || (::fchmod(fd, S_IRUSR | S_IWUSR) == 0 &&
+                   ::write(fd, text.data(), text.size()) == std::ssize(text)))
         return fd;
     ::close(fd);
     return -1;
@@ -65,7 +69,11 @@ Status Mirror::add(std::string& file) {
     }
     const std::lock_guard lock(mutex_);
     copies_.push_back({std::exchange(file, std::move(path)), std::move(*text), fd});
-    if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    try {
+        if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
+    } catch (const std::system_error& error) {
+        return Error{ErrorCode::Unavailable, "cannot start a thread: " + error.code().message()};
+    }
     return {};
 }
 

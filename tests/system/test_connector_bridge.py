@@ -12,12 +12,13 @@ import urllib.parse
 from lib import mqtt_wire as wire
 from lib.bridge_cases import needs_mosquitto
 from lib.broker import BINARY
-from lib.certs import Certificates, make_authority
+from lib.certs import Certificates, make_authority, run, save_as_utf16
 from lib.connectors import ConnectorCase, Standalone, manual_example
 from lib.mosquitto import Mosquitto
 from lib.mosquitto_conf import ConfBroker
 from lib.ports import free_port
 from lib.scripted_broker import ScriptedBroker
+from lib.sink_case import utf16_tls_files
 from lib.wait import wait_until
 
 RETAIN_AS_PUBLISHED = 0x08
@@ -183,6 +184,34 @@ class WithMosquitto(Case):
                 self.assertTrue(here.message().payload == payload)
         for name, (_, cause) in wrong.items():
             self.await_error(name, cause)
+
+    def test_utf16_tls_files_work_and_bad_ones_are_named(self):
+        made, port = Certificates(self.folder), free_port()
+        ca, (cert, key) = made.authority[0], made.server
+        self.mosquitto(f"listener {port} 127.0.0.1\ncafile {ca}\ncertfile {cert}\nkeyfile {key}\n"
+                       "require_certificate true\n")
+        files = utf16_tls_files(made)
+        wide, hashed, broken = (pathlib.Path(self.folder, name) for name in ("w", "h", "b"))
+        for folder in (wide, hashed, broken):
+            folder.mkdir()
+        save_as_utf16(ca, str(wide / "ca.crt"))
+        (hashed / "ca.crt").symlink_to(ca)
+        run("rehash", hashed)
+        for folder in (hashed, broken):
+            (folder / "bad.crt").write_text("-----BEGIN CERTIFICATE-----\n", encoding="ascii")
+        client = {"cert": files["cert"], "key": files["key"]}
+        good = {"files": files, "wide": {**client, "ca_dir": str(wide)},
+                "hashed": {**client, "ca_dir": str(hashed)}}
+        bad = {"no-ca": ({**files, "ca": files["key"]}, "client.key.utf16.*only other kinds"),
+               "mismatch": ({**files, "key": key}, "matches the certificate.*server.key"),
+               "broken": ({**client, "ca_dir": str(broken)}, "bad.crt.*damaged")}
+        every = {**good, **{name: tls for name, (tls, _) in bad.items()}}
+        self.put({name: bridge(f"tls://127.0.0.1:{port}", "none", tls=tls)
+                  for name, tls in every.items()})
+        for name in good:
+            self.await_state(name)
+        for name, (_, cause) in bad.items():
+            self.assertRegex("".join(self.ctl("test", name)[1:]), cause)
 
     def test_a_second_address_partitions_where_and_a_test_that_displaces_nobody(self):
         other = self.mosquitto()

@@ -10,7 +10,7 @@ import unittest
 from lib import influxdb
 from lib.certs import Certificates, make_authority
 from lib.connectors import manual_example
-from lib.sink_case import SinkCase, server_context, tls_files, user_properties
+from lib.sink_case import SinkCase, server_context, tls_files, user_properties, utf16_tls_files
 from lib.wait import wait_until
 from lib.webhook import Webhook, reply
 
@@ -189,6 +189,15 @@ class Security(HttpCase):
         self.await_error("certificate")
         self.assertEqual(server.requests, [])
         self.define({"url": server.url, "tls": files})
+        self.assertEqual(server.await_records(1)[0]["payload"], 1)
+
+    def test_utf16_tls_files_work_and_bad_ones_are_named(self):
+        certificates = Certificates(self.folder)
+        server = self.webhook(tls=server_context(certificates))
+        files = utf16_tls_files(certificates)
+        self.assert_bad_tls_files_are_named({"url": server.url}, files)
+        self.define({"url": server.url, "tls": files})
+        self.publish("in/a", b"1")
         self.assertEqual(server.await_records(1)[0]["payload"], 1)
 
     def test_the_test_command_sends_nothing(self):

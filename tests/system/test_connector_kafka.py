@@ -7,7 +7,7 @@ import unittest
 from lib import kafka
 from lib.certs import Certificates, make_authority
 from lib.connectors import manual_example
-from lib.sink_case import SinkCase, server_context, tls_files, user_properties
+from lib.sink_case import SinkCase, server_context, tls_files, user_properties, utf16_tls_files
 
 PAGE = "connectors/kafka.md"
 # What Utils.murmur2 of Kafka's Java client returns.
@@ -205,6 +205,15 @@ class Security(KafkaCase):
         record, = self.kafka.await_records("plant.oven", 1)
         self.assertEqual((record.key, dict(record.headers)[b"client"]), (b"7", b"sensor"))
         self.assertEqual(set(relay.logins), {"SCRAM-SHA-512"})
+
+    def test_utf16_tls_files_work_and_bad_ones_are_named(self):
+        certificates = Certificates(self.folder)
+        section = self.section(self.relay(tls=server_context(certificates)))
+        files = utf16_tls_files(certificates)
+        self.assert_bad_tls_files_are_named(section, files)
+        self.define({**section, "tls": files})
+        self.publish("in/a", "1")
+        self.assertEqual(self.await_values(1), ["1"])
 
     def test_a_wrong_password_is_retried_and_never_shown(self):
         relay = self.relay(users={b"ann": b"new-word"})

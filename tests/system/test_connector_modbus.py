@@ -112,6 +112,12 @@ class Polling(ModbusCase):
             self.assertTrue(watcher.next_with("a", value=7)["gap"])
             watcher.next_with("status", state="online")
 
+    def test_a_device_is_found_by_its_host_name(self) -> None:
+        device = self.device({0: 1})
+        self.poll(device, [{"name": "a", "holding": 0}],
+                  address=device.address.replace("127.0.0.1", "localhost"))
+        self.await_polls(device)
+
     def test_a_pause_interrupts_a_request_and_publishes_the_will(self) -> None:
         device = self.device({0: 7})
         watcher = self.poll(device, [{"name": "a", "holding": 0}], timeout="30s")

@@ -338,15 +338,51 @@ class PostgresConnector(ConnectorCase):
         self.file("pg.dsn", f"host={self.db.folder} port={self.db.port} {login}")
         self.assertEqual(self.run_check()[0], 0)
 
-    def test_tls_verifies_the_server(self):
+    def serve_tls(self):
+        """Returns the authority of the server and of its clients."""
         authority = certs.make_authority(self.folder)
-        other = certs.make_authority(self.folder, "other")
-        for setting, path in zip(("ssl_cert_file", "ssl_key_file"),
-                                 certs.make_leaf(self.folder, "db", authority)):
+        for setting, path in zip(("ssl_cert_file", "ssl_key_file", "ssl_ca_file"),
+                                 (*certs.make_leaf(self.folder, "db", authority), authority[0])):
             with open(path, encoding="utf-8") as text:
                 copy = self.db.add_file(setting, text.read())
             self.db.sql(f"ALTER SYSTEM SET {setting} = '{copy}'")
         self.db.sql("ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf()")
+        return authority
+
+    def test_utf16_tls_files_work_and_bad_ones_are_named(self):
+        authority = self.serve_tls()
+        cert, key = certs.make_leaf(self.folder, "client", authority)
+        certs.run("pkey", "-in", key, "-out", key + ".aes", "-aes128", "-passout", "pass:hunter2")
+        certs.run("pkey", "-in", key, "-out", key + ".der", "-outform", "DER")
+        files = {name: certs.save_as_utf16(path, path + ".utf16") for name, path in (
+            ("sslrootcert", authority[0]), ("sslcert", cert), ("sslkey", key + ".aes"))}
+
+        def dsn(**changes):
+            options = {"sslmode": "verify-full", "sslpassword": "hunter2", **files, **changes}
+            return self.db.dsn() + "?" + "&".join(map("=".join, options.items()))
+
+        self.create("v text")
+        os.chmod(files["sslkey"], 0o644)
+        self.define(dsn=dsn())
+        self.await_error("has group or world access")
+        self.assert_test_fails(files["sslkey"])
+        os.chmod(files["sslkey"], 0o600)
+        self.publish("x")
+        self.await_values("x")
+        self.assertIn("/CN=client", self.db.sql("SELECT client_dn FROM pg_stat_ssl"))
+        empty = self.file("empty.crt", "")
+        for changes, cause in (({"sslrootcert": empty}, f'"{empty}": the file is empty'),
+                               ({"sslpassword": ""}, files["sslkey"])):
+            self.file("pg.dsn", dsn(**changes))
+            self.assert_test_fails(cause)
+        for changes in ({"sslkey": key + ".der"}, {"sslcert": cert + ".absent"},
+                        {"sslmode": "disable", "sslrootcert": empty}):
+            self.file("pg.dsn", dsn(**changes))
+            self.assertEqual(self.run_check()[0], 0, changes)
+
+    def test_tls_verifies_the_server(self):
+        authority = self.serve_tls()
+        other = certs.make_authority(self.folder, "other")
         self.create("v text")
         dsn = self.db.dsn() + "?sslmode=verify-full&sslrootcert="
         self.define(dsn=dsn + other[0])

@@ -65,15 +65,14 @@ Result<std::string> sas_token(std::string_view key, const std::string& resource,
 }
 
 Result<TlsSettings> tls_settings(const BridgeSettings& settings, const Endpoint& endpoint,
-                                 const Secrets& secrets) {
+                                 const Secrets& secrets, pem::Mirror& mirror) {
     TlsSettings tls = settings.tls;
-    for (std::string* file : {&tls.ca, &tls.ca_dir, &tls.cert, &tls.key}) {
-        if (!file->empty()) *file = secrets.path(*file);
-    }
+    if (const Status read = secrets.prepare(tls.files, mirror); !read) return read.error();
+    if (!tls.ca_dir.empty()) tls.ca_dir = secrets.path(tls.ca_dir);
     if (tls.server_name.empty()) tls.server_name = endpoint.host;
     if (tls.alpn.empty() && settings.profile == Profile::AwsIot && endpoint.port == 443 &&
         !endpoint.websocket)
-        tls.alpn = tls.cert.empty() ? "mqtt" : "x-amzn-mqtt-ca";
+        tls.alpn = tls.files.cert.empty() ? "mqtt" : "x-amzn-mqtt-ca";
     if (tls.psk_identity.empty()) return tls;
     const Credentials& credentials = settings.credentials;
     Result<std::string> psk = credentials.psk_file.empty()
@@ -133,7 +132,8 @@ Result<std::unique_ptr<Stream>> dial(const BridgeSettings& settings, const Endpo
     };
     auto stream = connect_tcp(endpoint, settings.bind, interrupt, deadline);
     if (stream && endpoint.tls) {
-        const Result<TlsSettings> tls = tls_settings(settings, endpoint, secrets);
+        pem::Mirror mirror;
+        const Result<TlsSettings> tls = tls_settings(settings, endpoint, secrets, mirror);
         if (!tls) return failure(tls.error());
         stream = start_tls(std::move(*stream), *tls);
     }

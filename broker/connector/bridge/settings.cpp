@@ -149,11 +149,8 @@ void read_endpoints(Section& section, BridgeSettings& out) {
 }
 
 void read_tls(Section section, BridgeSettings& out) {
-    TlsFiles files = read_tls_files(section);
     TlsSettings& tls = out.tls;
-    tls.ca = std::move(files.ca);
-    tls.cert = std::move(files.cert);
-    tls.key = std::move(files.key);
+    tls.files = read_tls_files(section);
     tls.ca_dir = section.text("ca_dir", "");
     tls.system_cas = section.flag("system_cas", false);
     tls.server_name = section.text("server_name", "");

@@ -42,12 +42,6 @@ struct DefinitionSource {
 [[nodiscard]] Result<std::vector<Definition>> read_definitions(const DefinitionSource& source,
                                                                std::span<const Kind> kinds);
 
-// The key `tls` of a kind's section. All are names of files.
-struct TlsFiles {
-    std::string ca;  // empty: the system's CAs
-    std::string cert;
-    std::string key;
-};
 // Reads ca, cert and key, and checks that the last two come together.
 [[nodiscard]] TlsFiles read_tls_files(Section& tls);
 

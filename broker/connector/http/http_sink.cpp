@@ -44,17 +44,11 @@ Result<CurlClient::Headers> HttpSink::read_secret_headers() {
 }
 
 Result<uint64_t> HttpSink::connect() {
-    constexpr std::size_t kPemBytesMax = std::size_t{4} << 20U;
     Result<CurlClient::Headers> headers = read_secret_headers();
     if (!headers) return headers.error();
     TlsFiles tls = settings_.tls;
-    for (std::string* file : {&tls.ca, &tls.cert, &tls.key}) {
-        if (file->empty()) continue;
-        *file = secrets_.path(*file);
-        // libcurl does not say why it cannot use a file.
-        if (const Result<std::string> pem = read_file_bytes(*file, kPemBytesMax); !pem)
-            return pem.error();
-    }
+    client_.reset();
+    if (const Status read = secrets_.prepare(tls, mirror_.emplace()); !read) return read.error();
     client_.emplace(CurlClient::Options{std::move(tls), std::move(*headers), settings_.put,
                                         settings_.connect_timeout, settings_.timeout,
                                         settings_.response_bytes_max},

@@ -37,6 +37,7 @@ class HttpSink final : public Sink {
     const Secrets& secrets_;
     const Interrupt& interrupt_;
     ResponseLink* session_;
+    std::optional<pem::Mirror> mirror_;  // libcurl reads its files for each connection
     std::optional<CurlClient> client_;
     std::vector<std::string> hidden_;  // secrets, which a server may quote in an error
     bool reached_ = false;

@@ -4,5 +4,5 @@ if(QUORATE_KAFKA)
     quorate_library(quorate_connector_kafka
         SOURCES kafka.cpp kafka_producer.cpp kafka_record.cpp kafka_settings.cpp kafka_sink.cpp
         DEPS quorate_connector_sink
-        PRIVATE_DEPS PkgConfig::RDKAFKA Threads::Threads)
+        PRIVATE_DEPS PkgConfig::RDKAFKA)
 endif()

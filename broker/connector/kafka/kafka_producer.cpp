@@ -10,6 +10,8 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include "broker/connector/api/dialer.h"
+
 namespace quorate::broker::connector {
 namespace {
 
@@ -136,10 +138,10 @@ KafkaProducer::~KafkaProducer() {
     // rd_kafka_destroy() waits for threads that may be in a DNS lookup.
     std::promise<void> released;
     const std::future<void> done = released.get_future();
-    std::thread([shared = std::move(shared_), promise = std::move(released)]() mutable {
+    start_thread([shared = std::move(shared_), promise = std::move(released)]() mutable {
         shared.reset();
         promise.set_value();
-    }).detach();
+    }).ignore_because("the task that was dropped has destroyed the producer on this thread");
     (void)done.wait_for(std::chrono::milliseconds(500));
 }
 
@@ -169,8 +171,8 @@ Status KafkaProducer::open(const Properties& properties) {
     return {};
 }
 
-void KafkaProducer::request_metadata(const std::string& topic) {
-    std::thread([shared = shared_, topic] { shared->find_metadata(topic); }).detach();
+Status KafkaProducer::request_metadata(const std::string& topic) {
+    return start_thread([shared = shared_, topic = topic] { shared->find_metadata(topic); });
 }
 
 std::optional<KafkaProducer::Metadata> KafkaProducer::await_metadata(

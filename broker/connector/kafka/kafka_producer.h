@@ -1,7 +1,7 @@
 // A librdkafka producer. The library's own threads connect, send and retry.
 //
-// Thread: one. No call blocks for longer than its limit, the destructor for half a second.
-// Errors: Unavailable.
+// Thread: one. No call blocks for longer than its limit, the destructor for half a second
+// unless no thread can be started. Errors: Unavailable.
 #pragma once
 
 #include <chrono>
@@ -55,7 +55,7 @@ class KafkaProducer {
     [[nodiscard]] Status open(const Properties& properties);
 
     // Once. It asks until the cluster answers, also about `topic` unless that is empty.
-    void request_metadata(const std::string& topic);
+    [[nodiscard]] Status request_metadata(const std::string& topic);
     [[nodiscard]] std::optional<Metadata> await_metadata(std::chrono::milliseconds limit);
 
     // Copies the record. A report, if it fails at once.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "proto/base/environment.h"
-#include "proto/base/text_file.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -26,14 +26,13 @@ Error kafka_unavailable(std::string cause) {
 // The contents of the TLS files, and last the password.
 Result<std::vector<std::string>> read_kafka_credentials(const KafkaSettings& settings,
                                                         const Secrets& secrets) {
-    constexpr std::size_t kPemBytesMax = std::size_t{4} << 20U;
     std::vector<std::string> contents;
     const TlsFiles tls = settings.tls.value_or(TlsFiles{});
     for (const std::string* file : {&tls.ca, &tls.cert, &tls.key}) {
         if (file->empty()) continue;
-        Result<std::string> pem = read_file_bytes(secrets.path(*file), kPemBytesMax);
-        if (!pem) return pem.error();
-        contents.push_back(std::move(*pem));
+        Result<std::string> text = pem::read_text(secrets.path(*file));
+        if (!text) return text.error();
+        contents.push_back(std::move(*text));
     }
     if (!settings.sasl_mechanism.empty()) {
         Result<std::string> password = secrets.line(settings.password_file);
@@ -43,8 +42,8 @@ Result<std::vector<std::string>> read_kafka_credentials(const KafkaSettings& set
     return contents;
 }
 
-KafkaProducer::Properties producer_properties(const KafkaSettings& settings, const Secrets& secrets,
-                                              const std::vector<std::string>& credentials) {
+Status open_producer(KafkaProducer& producer, const KafkaSettings& settings, const Secrets& secrets,
+                     const std::vector<std::string>& credentials) {
     const std::string timeout = std::to_string(settings.timeout.count());
     const std::string request_bytes = std::to_string(settings.format.request_bytes_max);
     const bool sasl = !settings.sasl_mechanism.empty();
@@ -74,21 +73,21 @@ KafkaProducer::Properties producer_properties(const KafkaSettings& settings, con
         {"topic.metadata.refresh.interval.ms", "30000"},
         {"security.protocol",
          std::string(sasl ? "sasl_" : "").append(settings.tls ? "ssl" : "plaintext")}};
-    if (settings.tls) {
-        out.emplace_back("ssl.endpoint.identification.algorithm", "https");
-        if (!settings.tls->ca.empty())
-            out.emplace_back("ssl.ca.location", secrets.path(settings.tls->ca));
-        if (!settings.tls->cert.empty()) {
-            out.emplace_back("ssl.certificate.location", secrets.path(settings.tls->cert));
-            out.emplace_back("ssl.key.location", secrets.path(settings.tls->key));
-        }
+    pem::Mirror mirror;  // librdkafka reads the files only in open()
+    TlsFiles tls = settings.tls.value_or(TlsFiles{});
+    if (Status read = secrets.prepare(tls, mirror); !read) return read;
+    if (settings.tls) out.emplace_back("ssl.endpoint.identification.algorithm", "https");
+    if (!tls.ca.empty()) out.emplace_back("ssl.ca.location", tls.ca);
+    if (!tls.cert.empty()) {
+        out.emplace_back("ssl.certificate.location", tls.cert);
+        out.emplace_back("ssl.key.location", tls.key);
     }
     if (sasl) {
         out.emplace_back("sasl.mechanism", settings.sasl_mechanism);
         out.emplace_back("sasl.username", settings.username);
         out.emplace_back("sasl.password", credentials.back());
     }
-    return out;
+    return producer.open(out);
 }
 
 // `keeps_waiting` is asked once, when no broker can be reached.
@@ -98,7 +97,8 @@ Result<KafkaProducer::Metadata> reach_cluster(
     const SystemClock clock;
     const auto began = clock.now();
     bool asked = false;
-    producer.request_metadata(settings.fixed_topic);
+    if (const Status sent = producer.request_metadata(settings.fixed_topic); !sent)
+        return sent.error();
     while (true) {
         if (auto metadata = producer.await_metadata(kKafkaPoll)) return std::move(*metadata);
         const auto waited = clock.now() - began;
@@ -122,7 +122,7 @@ Result<std::string> test_kafka(KafkaSettings settings, const Secrets& secrets,
     const auto credentials = read_kafka_credentials(settings, secrets);
     if (!credentials) return credentials.error();
     KafkaProducer producer;
-    const Status opened = producer.open(producer_properties(settings, secrets, *credentials));
+    const Status opened = open_producer(producer, settings, secrets, *credentials);
     if (!opened) return opened.error();
     const auto metadata =
         reach_cluster(producer, settings, interrupt, [](const std::string&) { return false; });
@@ -144,8 +144,7 @@ Result<uint64_t> KafkaSink::connect() {
     if (!credentials) return credentials.error();
     credentials_ = std::move(*credentials);
     auto producer = std::make_unique<KafkaProducer>();
-    const Status opened =
-        producer->open(producer_properties(settings_, context_.secrets, credentials_));
+    const Status opened = open_producer(*producer, settings_, context_.secrets, credentials_);
     if (!opened) return opened.error();
     const auto metadata =
         reach_cluster(*producer, settings_, context_.interrupt, [this](const std::string& cause) {

@@ -1,18 +1,14 @@
 #include "broker/connector/modbus/device.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <condition_variable>
 #include <mutex>
-#include <system_error>
-#include <thread>
 #include <utility>
 
 #include <modbus.h>
 #include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
 #include <pthread.h>
 #include <sys/select.h>
 #include <sys/socket.h>
@@ -25,10 +21,8 @@ namespace {
 
 // A thread with its own descriptor table cannot signal a descriptor that the caller polls.
 constexpr Milliseconds kInterruptPeriod{50};
-
-Error io_error(int number) {
-    return {ErrorCode::Io, std::generic_category().message(number)};
-}
+// The device's timeout is meant for a local network, and may be too short for DNS.
+constexpr std::chrono::minutes kLookupTimeMax{1};
 
 // libmodbus waits with select(), which overruns its set for a descriptor from FD_SETSIZE on. In a
 // broker with that many connections, this thread changes to an empty descriptor table of its own.
@@ -51,20 +45,6 @@ Result<int> open_selectable_socket(int family) {
     return fd;
 }
 
-// 0, or an errno.
-int connect_within(int fd, const addrinfo& peer, Milliseconds timeout) {
-    if (::connect(fd, peer.ai_addr, peer.ai_addrlen) != 0 && errno != EINPROGRESS) return errno;
-    pollfd watched{fd, POLLOUT, 0};
-    int ready = 0;
-    do {
-        ready = ::poll(&watched, 1, static_cast<int>(timeout.count()));
-    } while (ready < 0 && errno == EINTR);
-    if (ready <= 0) return ready == 0 ? ETIMEDOUT : errno;
-    int failure = 0;
-    socklen_t size = sizeof(failure);
-    return ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &failure, &size) == 0 ? failure : errno;
-}
-
 // A libmodbus context and its socket. Error recovery stays off: it would repeat writes.
 class Context {
   public:
@@ -79,10 +59,9 @@ class Context {
         const Result<int> opened = open_selectable_socket(peer.ai_family);
         if (!opened.ok()) return opened.error();
         fd_ = *opened;
-        if (const int failure = connect_within(fd_, peer, address.timeout))
-            return io_error(failure);
-        const int on = 1;
-        ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+        // The caller's interrupt may not be in this thread's descriptor table.
+        if (Status made = connect_socket(fd_, peer, Interrupt(), address.timeout); !made)
+            return made;
         const auto ms = static_cast<uint32_t>(address.timeout.count());
         context_ = modbus_new_tcp_pi(address.host.c_str(), std::to_string(address.port).c_str());
         // Without a byte timeout, the response timeout covers the whole answer.
@@ -160,25 +139,6 @@ class Context {
     std::vector<uint8_t> bits_;
 };
 
-// Tries each address of the host, until `abandoned()`.
-template <typename Abandoned>
-Status dial(const DeviceAddress& address, Context& context, const Abandoned& abandoned) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_NUMERICSERV;
-    addrinfo* found = nullptr;
-    const std::string port = std::to_string(address.port);
-    if (const int failure = ::getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found))
-        return Error{ErrorCode::Io, ::gai_strerror(failure)};
-    Status status = io_error(ECANCELED);
-    for (const addrinfo* peer = found; peer != nullptr && !abandoned(); peer = peer->ai_next) {
-        status = context.connect(address, *peer);
-        if (status.ok()) break;
-    }
-    ::freeaddrinfo(found);
-    return status;
-}
-
 }  // namespace
 
 struct Device::Handoff {
@@ -186,7 +146,7 @@ struct Device::Handoff {
     std::condition_variable changed;
     std::optional<Request> request;
     std::optional<Reply> reply;  // the first one answers connect()
-    bool closed = false;
+    std::atomic<bool> closed{false};
 };
 
 std::string address_text(const DeviceAddress& address) {
@@ -195,13 +155,12 @@ std::string address_text(const DeviceAddress& address) {
     return fmt::format("[{}]:{}", address.host, address.port);
 }
 
-void Device::serve(const DeviceAddress& address, Handoff& handoff) {
+void Device::serve(const DeviceAddress& address, const addrinfo* peer, Handoff& handoff) {
     ::pthread_setname_np(::pthread_self(), "modbus");
     Context context;
-    const Status dialed = dial(address, context, [&handoff] {
-        const std::lock_guard lock(handoff.mutex);
-        return handoff.closed;
-    });
+    Status dialed = io_error(ECANCELED);
+    for (; peer != nullptr && !dialed.ok() && !handoff.closed; peer = peer->ai_next)
+        dialed = context.connect(address, *peer);
     Reply reply;
     if (!dialed.ok()) reply = {Reply::Kind::NotSent, {}, dialed.error().message};
     for (;;) {
@@ -222,20 +181,19 @@ void Device::serve(const DeviceAddress& address, Handoff& handoff) {
 
 Status Device::connect() {
     close();
-    Reply reply;
-    try {
-        handoff_ = std::make_shared<Handoff>();
-        std::thread([address = address_, handoff = handoff_] {
-            serve(address, *handoff);
-        }).detach();
-        reply = await_reply();
-    } catch (const std::system_error& error) {
-        close();
-        reply = {Reply::Kind::NotSent, {}, error.what()};
-    }
-    if (reply.answered()) return {};
-    return Error{ErrorCode::Unavailable,
-                 fmt::format("cannot connect to {}: {}", address_text(address_), reply.cause)};
+    const auto failure = [this](const std::string& cause) {
+        return Error{ErrorCode::Unavailable,
+                     fmt::format("cannot connect to {}: {}", address_text(address_), cause)};
+    };
+    const auto peers = resolve(address_.host, address_.port, interrupt_, kLookupTimeMax);
+    if (!peers) return failure(peers.error().message);
+    const auto handoff = std::make_shared<Handoff>();
+    const Status started = start_thread(
+        [address = address_, list = *peers, handoff] { serve(address, list.get(), *handoff); });
+    if (!started) return failure(started.error().message);
+    handoff_ = handoff;
+    const Reply reply = await_reply();
+    return reply.answered() ? Status() : failure(reply.cause);
 }
 
 Reply Device::exchange(const Request& request) {

@@ -1,7 +1,7 @@
 // The connection to a device, through libmodbus.
 //
-// Each connection has a thread, because neither getaddrinfo() nor libmodbus can be interrupted. A
-// caller that is interrupted leaves the thread behind, which ends with the call that it is in.
+// Each connection has a thread, because libmodbus cannot be interrupted. A caller that is
+// interrupted leaves the thread behind, which ends with the call that it is in.
 //
 // Thread: one. Calls block, and return soon after the interrupt.
 #pragma once
@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/connector/api/interrupt.h"
+#include "broker/connector/api/dialer.h"
 #include "broker/connector/modbus/device_settings.h"
 #include "broker/connector/modbus/request.h"
 
@@ -35,7 +35,7 @@ class Device {
   private:
     struct Handoff;
 
-    static void serve(const DeviceAddress& address, Handoff& handoff);
+    static void serve(const DeviceAddress& address, const addrinfo* peer, Handoff& handoff);
     [[nodiscard]] Reply await_reply();
     void close();
 

@@ -1,23 +1,26 @@
 #include "broker/connector/postgres/connection.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <libpq-fe.h>
 #include <linux/tcp.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include <fmt/format.h>
 
-#include "broker/connector/postgres/resolver.h"
+#include "broker/connector/api/dialer.h"
 
 namespace quorate::broker::connector::postgres {
 namespace {
 
 // Of each address, so that a dead one does not keep the next waiting.
 constexpr std::chrono::milliseconds kHandshakeTimeMax{5000};
+constexpr int kAddressesMax = 8;  // of each host
 constexpr const char* kUnexpectedReply = "the server sent an unexpected reply";
 
 std::string_view error_field(const PGresult* result, int field, std::size_t bytes_max) {
@@ -48,6 +51,7 @@ PGconn* start_connecting(const Dsn& dsn, const Dsn::Server& server) {
     set("keepalives_idle", "30");
     set("gssencmode", "disable");       // Kerberos calls block
     set("passfile", "/dev/null/none");  // libpq warns about ~/.pgpass on stderr
+    set("sslpassword", "-");            // or OpenSSL asks on the terminal
     for (const auto& [key, value] : dsn.options)
         set(key.c_str(), value.c_str());
     set("host", server.host.c_str());
@@ -65,7 +69,9 @@ void Connection::Close::operator()(pg_conn* handle) const {
 }
 
 Status Connection::open(const Dsn& dsn) {
+    pem::Mirror mirror;
     dsn_ = dsn;
+    dsn_.decode_files(mirror);
     Status status;
     for (const Dsn::Server& server : dsn.servers) {
         status = open_server(server);
@@ -77,11 +83,17 @@ Status Connection::open(const Dsn& dsn) {
 
 Status Connection::open_server(const Dsn::Server& server) {
     if (!server.needs_lookup()) return handshake(server);
-    const auto addresses = resolve_host(server.host, interrupt_, timeout_);
+    // libpq's own lookup cannot be interrupted.
+    const Result<AddressList> addresses = resolve(server.host, 0, interrupt_, timeout_);
     if (!addresses.ok()) return addresses.error();
     Status status;
-    for (const std::string& address : *addresses) {
-        status = handshake({server.host, address, server.port});
+    const addrinfo* each = addresses->get();
+    for (int left = kAddressesMax; each != nullptr && left > 0; each = each->ai_next, --left) {
+        std::array<char, NI_MAXHOST> text{};
+        const int code = ::getnameinfo(each->ai_addr, each->ai_addrlen, text.data(), NI_MAXHOST,
+                                       nullptr, 0, NI_NUMERICHOST);
+        status = code == 0 ? handshake({server.host, text.data(), server.port})
+                           : fail(::gai_strerror(code));
         if (status.ok() || interrupt_.requested()) break;
     }
     return status;

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include <libpq-fe.h>
+#include <sys/stat.h>
 
 namespace quorate::broker::connector::postgres {
 namespace {
@@ -65,6 +66,22 @@ Result<Dsn> Dsn::parse(const std::string& text) {
     return dsn;
 }
 
+void Dsn::decode_files(pem::Mirror& mirror) {
+    for (auto& [key, value] : options) {
+        if (key != "sslrootcert" && key != "sslcert" && key != "sslkey" && key != "sslcrl")
+            continue;
+        // A value that names no file may be a misplaced password.
+        struct stat file {};
+        if (::stat(value.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
+        // libpq refuses a key that others can read, which a copy must not hide.
+        const bool exposed =
+            key == "sslkey" && (file.st_mode & (file.st_uid == 0 ? 037U : 077U)) != 0;
+        const std::string name = value;
+        const Status added = exposed ? Status() : mirror.add(value);
+        files.emplace_back('"' + value + '"', added ? name : added.error().message);
+    }
+}
+
 // Not only the password goes: in a URI that is not escaped, parts of it become the host or port.
 std::string Dsn::redact(std::string_view message) const {
     constexpr std::string_view kFailed = " failed: ";
@@ -84,7 +101,10 @@ std::string Dsn::redact(std::string_view message) const {
         const std::size_t last = out.rfind('"');
         out.replace(first, last == first ? std::string::npos : last - first + 1, "\"...\"");
     }
-    return out.substr(0, kBytesMax);
+    const auto file = std::ranges::find_if(files, [&](const auto& each) {
+        return message.find(each.first) != std::string_view::npos;
+    });
+    return out.substr(0, kBytesMax) + (file == files.end() ? "" : " (" + file->second + ")");
 }
 
 }  // namespace quorate::broker::connector::postgres

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "proto/base/result.h"
+#include "proto/pem/pem_mirror.h"
 
 namespace quorate::broker::connector::postgres {
 
@@ -25,11 +26,16 @@ struct Dsn {
     };
 
     [[nodiscard]] static Result<Dsn> parse(const std::string& text);
-    // The first line of an error of libpq, without the parts of the string that it quotes.
+    // Points the TLS options at plain PEM. What is not PEM stays, since libpq may not need the
+    // file, and also takes DER keys, engines and `system`.
+    void decode_files(pem::Mirror& mirror);
+    // The first line of an error of libpq. Of what it quotes, only the name of a TLS file is kept.
     [[nodiscard]] std::string redact(std::string_view message) const;
 
     std::vector<Server> servers;                               // not empty
     std::vector<std::pair<std::string, std::string>> options;  // all others
+    // By the quoted path that libpq has: the name of the file, or why it is not PEM.
+    std::vector<std::pair<std::string, std::string>> files;
 };
 
 }  // namespace quorate::broker::connector::postgres

@@ -3,6 +3,7 @@
 import re
 import ssl
 
+from lib.certs import save_as_utf16
 from lib.connectors import ConnectorCase
 from lib.wait import wait_until
 
@@ -18,6 +19,11 @@ def server_context(certificates):
 def tls_files(certificates):
     return {"ca": certificates.authority[0], "cert": certificates.client[0],
             "key": certificates.client[1]}
+
+
+def utf16_tls_files(certificates):
+    return {key: save_as_utf16(path, path + ".utf16")
+            for key, path in tls_files(certificates).items()}
 
 
 class SinkCase(ConnectorCase):
@@ -56,6 +62,13 @@ class SinkCase(ConnectorCase):
         self.await_state(self.name, "retrying")
         wait_until(lambda: re.search(pattern, self.show(self.name)),
                    lambda: f"{pattern!r} in {self.show(self.name)}")
+
+    def assert_bad_tls_files_are_named(self, section, files):
+        """Each of `files` in turn holds a block of the wrong kind."""
+        for key, other in (("ca", "key"), ("cert", "key"), ("key", "ca")):
+            code, text = self.try_out({**section, "tls": {**files, key: files[other]}})
+            self.assertNotEqual(code, 0)
+            self.assertIn(f'"{files[other]}": the file holds only other kinds', text)
 
     def await_sent(self, count):
         wait_until(lambda: self.metric("sent_total", self.name) >= count,

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <system_error>
 #include <utility>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "broker/connector/api/dialer.h"
 #include "broker/connector/bridge/transport/tcp_stream.h"
+#include "proto/pem/pem_file.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -18,7 +19,7 @@ Error tls_error(std::string what) {
     const unsigned long code = ERR_get_error();
     ERR_clear_error();
     if (ERR_SYSTEM_ERROR(code)) {
-        what.append(": ").append(std::generic_category().message(ERR_GET_REASON(code)));
+        what.append(": ").append(io_error(ERR_GET_REASON(code)).message);
     } else if (const char* reason = ERR_reason_error_string(code); code != 0 && reason != nullptr) {
         what.append(": ").append(reason);
     }
@@ -26,21 +27,19 @@ Error tls_error(std::string what) {
 }
 
 Status load_files(SSL_CTX* context, const TlsSettings& tls) {
+    const auto& [ca, cert, key] = tls.files;
     // An encrypted key fails instead of asking at the terminal.
     SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
     // With a PSK no CA is trusted, so a server cannot pass with a certificate instead.
-    if (tls.psk.empty() && (tls.system_cas || (tls.ca.empty() && tls.ca_dir.empty())))
+    if (tls.psk.empty() && (tls.system_cas || (ca.empty() && tls.ca_dir.empty())))
         SSL_CTX_set_default_verify_paths(context);
-    if (!tls.ca.empty() && SSL_CTX_load_verify_file(context, tls.ca.c_str()) != 1)
-        return tls_error("cannot load " + tls.ca);
-    if (!tls.ca_dir.empty() && SSL_CTX_load_verify_dir(context, tls.ca_dir.c_str()) != 1)
-        return tls_error("cannot load " + tls.ca_dir);
-    if (tls.cert.empty()) return {};
-    if (SSL_CTX_use_certificate_chain_file(context, tls.cert.c_str()) != 1)
-        return tls_error("cannot load " + tls.cert);
-    if (SSL_CTX_use_PrivateKey_file(context, tls.key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-        SSL_CTX_check_private_key(context) != 1)
-        return tls_error("cannot load " + tls.key);
+    if (!ca.empty() && SSL_CTX_load_verify_file(context, ca.c_str()) != 1)
+        return tls_error("cannot load " + ca);
+    if (cert.empty()) return {};
+    if (SSL_CTX_use_certificate_chain_file(context, cert.c_str()) != 1)
+        return tls_error("cannot load " + cert);
+    if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1)
+        return tls_error("cannot load " + key);
     return {};
 }
 
@@ -61,6 +60,7 @@ class TlsStream final : public Stream {
                                                                    SSL_CTX_free);
         if (!context) return tls_error("cannot start TLS");
         if (Status loaded = load_files(context.get(), tls); !loaded) return loaded;
+        if (!tls.ca_dir.empty()) trust_directory(context.get(), tls.ca_dir);
         ssl_.reset(SSL_new(context.get()));
         SSL* const ssl = ssl_.get();
         if (ssl == nullptr || SSL_set_fd(ssl, fd()) != 1) return tls_error("cannot start TLS");
@@ -109,6 +109,17 @@ class TlsStream final : public Stream {
     int fd() const override { return tcp_->fd(); }
 
   private:
+    // Beside a bad file, the links of `openssl rehash` may still lead to the server's CA.
+    void trust_directory(SSL_CTX* context, const std::string& directory) {
+        if (const Result<pem::Bundle> bundle = pem::read_authority_directory(directory)) {
+            for (const pem::Certificate& each : bundle->certificates)
+                X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get());
+        } else {
+            directory_fault_ = "; " + bundle.error().message;
+            SSL_CTX_load_verify_dir(context, directory.c_str());
+        }
+    }
+
     bool name_server(const TlsSettings& tls) {
         SSL* const ssl = ssl_.get();
         std::string name = tls.server_name;
@@ -148,16 +159,16 @@ class TlsStream final : public Stream {
         if (const long verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK) {
             return Error{ErrorCode::Io,
                          std::string("TLS: cannot verify the server's certificate: ") +
-                             X509_verify_cert_error_string(verdict)};
+                             X509_verify_cert_error_string(verdict) + directory_fault_};
         }
         if (error == SSL_ERROR_SSL) return tls_error("TLS");
-        if (error == SSL_ERROR_SYSCALL && cause != 0)
-            return Error{ErrorCode::Io, std::generic_category().message(cause)};
+        if (error == SSL_ERROR_SYSCALL && cause != 0) return io_error(cause);
         return Error{ErrorCode::Io, "the remote broker closed the connection"};
     }
 
     std::unique_ptr<Stream> tcp_;
     std::unique_ptr<SSL, void (*)(SSL*)> ssl_{nullptr, SSL_free};
+    std::string directory_fault_;
     std::string psk_identity_;
     std::array<unsigned char, 256> psk_{};
     std::size_t psk_size_ = 0;

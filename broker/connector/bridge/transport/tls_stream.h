@@ -4,16 +4,15 @@
 #include <memory>
 #include <string>
 
+#include "broker/connector/api/secrets.h"
 #include "broker/connector/bridge/transport/stream.h"
 
 namespace quorate::broker::connector::bridge {
 
 struct TlsSettings {
-    std::string ca;  // with ca_dir empty too: the system's CAs
+    TlsFiles files;  // without `ca` and ca_dir: the system's CAs
     std::string ca_dir;
     bool system_cas = false;  // in addition to those two
-    std::string cert;
-    std::string key;
     std::string server_name;  // for SNI and verification
     bool verify_name = true;
     std::string alpn;

@@ -1,0 +1,83 @@
+#include "broker/connector/api/dialer.h"
+
+#include <atomic>
+#include <cerrno>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+
+namespace quorate::broker::connector {
+namespace {
+
+Error lookup_failed(const std::string& cause) {
+    return {ErrorCode::Unavailable, "cannot resolve the host name: " + cause};
+}
+
+Result<AddressList> look_up(const std::string& host, uint16_t port, int flags) {
+    addrinfo hints{};
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = flags | AI_NUMERICSERV;
+    addrinfo* found = nullptr;
+    const int code = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
+    if (code != 0) return lookup_failed(::gai_strerror(code));
+    return AddressList(found, ::freeaddrinfo);
+}
+
+}  // namespace
+
+Result<AddressList> resolve(const std::string& host, uint16_t port, const Interrupt& interrupt,
+                            std::chrono::milliseconds limit) {
+    if (Result<AddressList> numeric = look_up(host, port, AI_NUMERICHOST)) return numeric;
+    static std::atomic<int> lookups{0};
+    struct Lookup {
+        ~Lookup() { --lookups; }
+        const bool admitted = ++lookups <= kLookupsMax;
+        Signal signal;
+        Result<AddressList> result = Error{};
+        std::atomic<bool> done{false};
+    };
+    const auto lookup = std::make_shared<Lookup>();
+    if (!lookup->admitted) return lookup_failed("too many DNS queries are unanswered");
+    if (lookup->signal.fd() < 0) return lookup_failed("no free file descriptors");
+    const Status started = start_thread([lookup, host = host, port] {
+        lookup->result = look_up(host, port, 0);
+        lookup->done.store(true);
+        lookup->signal.set();
+    });
+    if (!started) return lookup_failed(started.error().message);
+    (void)interrupt.wait(lookup->signal.fd(), POLLIN, limit);
+    if (!lookup->done.load()) return lookup_failed("DNS did not answer in time");
+    return std::move(lookup->result);
+}
+
+Status connect_socket(int fd, const addrinfo& peer, const Interrupt& interrupt,
+                      std::chrono::milliseconds limit) {
+    const int on = 1;
+    if (::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0 ||
+        (::connect(fd, peer.ai_addr, peer.ai_addrlen) != 0 && errno != EINPROGRESS))
+        return io_error(errno);
+    if (!interrupt.wait(fd, POLLOUT, limit)) return io_error(ETIMEDOUT);
+    int code = 0;
+    socklen_t size = sizeof code;
+    if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &code, &size) != 0) code = errno;
+    return code == 0 ? Status() : io_error(code);
+}
+
+Status start_thread(Task work) {
+    try {
+        std::thread(std::move(work)).detach();
+    } catch (const std::system_error& error) {
+        return Error{ErrorCode::Unavailable, "cannot start a thread: " + error.code().message()};
+    }
+    return {};
+}
+
+Error io_error(int number) {
+    return {ErrorCode::Io, std::generic_category().message(number)};
+}
+
+}  // namespace quorate::broker::connector

@@ -1,0 +1,1 @@
+quorate_test(connector_api_test SOURCES dialer_test.cpp DEPS quorate_connector_api)
