@@ -115,10 +115,9 @@ RetrySettings read_retry(Section& connector) {
     return out;
 }
 
-Settings read_settings(Section& connector, const Element& element, std::string_view kind) {
-    // These kinds queue the data of an outage; others queue only commands.
-    const bool forwards = kind == "postgres" || kind == "kafka" || kind == "http" ||
-                          (kind == "mqtt" && has_key(element, "out"));
+Settings read_settings(Section& connector, const Element& element, Queues queues) {
+    const bool forwards =
+        queues == Queues::Data || (queues == Queues::DataIfOut && has_key(element, "out"));
     Settings out;
     out.name = element.key;
     out.nodes = read_nodes(connector);
@@ -165,7 +164,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     if (const Kind* kind = read_kind(connector, element, kinds)) {
         out.kind = kind->key;
         (void)connector.section(kind->key);  // a kind need not have keys of its own
-        out.settings = read_settings(connector, element, kind->key);
+        out.settings = read_settings(connector, element, kind->queues);
         out.driver = kind->read(connector, out.settings);
     }
     if (out.driver == nullptr) connector.fail("", "the definition is incomplete");

@@ -89,8 +89,12 @@ class Driver {
                                                    const Interrupt& interrupt) const = 0;
 };
 
+// What waits while the far side is down. For data, a definition must state queue.bytes.
+enum class Queues : uint8_t { Data, DataIfOut, Commands };  // `out` is a key of the definition
+
 struct Kind {
-    std::string_view key;  // such as "postgres"
+    std::string_view key;          // such as "postgres"
+    Queues queues = Queues::Data;  // before `read`, so that a row without it does not compile
     // `connector` is the whole definition, so `connector.section(key)` has the kind's own keys. The
     // result is ignored after a mistake. Null: this build lacks the library.
     std::unique_ptr<Driver> (*read)(Section& connector, const Settings& settings) = nullptr;

@@ -11,32 +11,13 @@
 namespace quorate::broker::connector {
 
 std::span<const Kind> all_kinds() {
+    // CMakeLists.txt defines each reader: read_FOLDER, or null if the build lacks it.
     static constexpr std::array kKinds{
-#ifdef QUORATE_HAS_BRIDGE
-        Kind{"mqtt", read_bridge, ""},
-#else
-        Kind{"mqtt", nullptr, ""},
-#endif
-#ifdef QUORATE_HAS_HTTP
-        Kind{"http", read_http, "QUORATE_HTTP_CONNECTOR"},
-#else
-        Kind{"http", nullptr, "QUORATE_HTTP_CONNECTOR"},
-#endif
-#ifdef QUORATE_HAS_KAFKA
-        Kind{"kafka", read_kafka, "QUORATE_KAFKA"},
-#else
-        Kind{"kafka", nullptr, "QUORATE_KAFKA"},
-#endif
-#ifdef QUORATE_HAS_MODBUS
-        Kind{"modbus", read_modbus, "QUORATE_MODBUS"},
-#else
-        Kind{"modbus", nullptr, "QUORATE_MODBUS"},
-#endif
-#ifdef QUORATE_HAS_POSTGRES
-        Kind{"postgres", read_postgres, "QUORATE_POSTGRES"},
-#else
-        Kind{"postgres", nullptr, "QUORATE_POSTGRES"},
-#endif
+        Kind{"mqtt", Queues::DataIfOut, QUORATE_READ_BRIDGE, ""},
+        Kind{"http", Queues::Data, QUORATE_READ_HTTP, "QUORATE_HTTP_CONNECTOR"},
+        Kind{"kafka", Queues::Data, QUORATE_READ_KAFKA, "QUORATE_KAFKA"},
+        Kind{"modbus", Queues::Commands, QUORATE_READ_MODBUS, "QUORATE_MODBUS"},
+        Kind{"postgres", Queues::Data, QUORATE_READ_POSTGRES, "QUORATE_POSTGRES"},
     };
     return kKinds;
 }

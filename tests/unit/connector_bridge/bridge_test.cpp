@@ -15,7 +15,7 @@ namespace {
 
 // Empty if the definition is accepted.
 std::string refusal(const std::string& keys, const std::string& rest = "in: [{topic: a}]") {
-    static constexpr std::array kKinds{Kind{"mqtt", read_bridge, ""}};
+    static constexpr std::array kKinds{Kind{"mqtt", Queues::DataIfOut, read_bridge, ""}};
     const std::string text =
         "connectors:\n b: {queue: {bytes: 1MiB}, mqtt: {" + keys + "}, " + rest + "}";
     const auto read = read_definitions({text, "c.yaml"}, kKinds);

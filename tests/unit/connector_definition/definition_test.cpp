@@ -55,8 +55,9 @@ std::unique_ptr<Driver> read_echo(Section& connector, const Settings& /*settings
     return std::make_unique<EchoDriver>(connector);
 }
 
-constexpr std::array kEchoKinds{Kind{"mqtt", read_echo, ""}, Kind{"http", read_echo, ""},
-                                Kind{"kafka", nullptr, "QUORATE_KAFKA"}};
+constexpr std::array kEchoKinds{Kind{"mqtt", Queues::DataIfOut, read_echo, ""},
+                                Kind{"http", Queues::Data, read_echo, ""},
+                                Kind{"kafka", Queues::Data, nullptr, "QUORATE_KAFKA"}};
 
 std::string mistake_of(const DefinitionSource& source) {
     const auto read = read_definitions(source, kEchoKinds);
@@ -98,6 +99,16 @@ TEST_CASE("The common keys have defaults") {
     CHECK(settings.dead_letter == "$dead-letter/c");
     CHECK(settings.where.empty());
     CHECK(settings.retry.max == RetrySettings().max);
+}
+
+TEST_CASE("What a kind queues decides whether queue.bytes is required, whatever its name") {
+    const auto accepts = [](Queues queues) {
+        const std::array kinds{Kind{"lake", queues, read_echo, ""}};
+        return read_definitions({with_keys("lake:"), "f"}, kinds).ok();
+    };
+    CHECK_FALSE(accepts(Queues::Data));
+    CHECK(accepts(Queues::DataIfOut));
+    CHECK(accepts(Queues::Commands));
 }
 
 TEST_CASE("The common keys are read") {

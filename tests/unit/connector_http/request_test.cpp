@@ -11,7 +11,7 @@ using namespace std::string_literals;
 
 Result<HttpSinkSettings> http_settings(const std::string& keys) {
     static HttpSinkSettings last;
-    const std::array kinds{Kind{"http",
+    const std::array kinds{Kind{"http", Queues::Data,
                                 [](Section& connector, const Settings& settings) {
                                     last = read_http_settings(connector);
                                     return read_http(connector, settings);

@@ -13,7 +13,7 @@ using Headers = std::vector<std::pair<std::string, std::string>>;
 
 Result<KafkaSettings> kafka_settings(const std::string& keys) {
     static KafkaSettings last;
-    const std::array kinds{Kind{"kafka",
+    const std::array kinds{Kind{"kafka", Queues::Data,
                                 [](Section& connector, const Settings& settings) {
                                     last = read_kafka_settings(connector.section("kafka"), "c");
                                     return read_kafka(connector, settings);

@@ -12,7 +12,7 @@ namespace {
 Result<std::vector<Definition>> define(const std::string& point,
                                        const std::string& device = "address: 127.0.0.1",
                                        const std::string& common = "to: plant/press") {
-    static constexpr std::array kKinds{Kind{"modbus", read_modbus, ""}};
+    static constexpr std::array kKinds{Kind{"modbus", Queues::Commands, read_modbus, ""}};
     const std::string text = "connectors:\n  press:\n    " + common + "\n    modbus:\n      " +
                              device + "\n      points:\n        - {name: first, coil: 0}\n" +
                              "        - {" + point + "}\n";

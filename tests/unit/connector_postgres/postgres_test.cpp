@@ -126,7 +126,7 @@ TEST_CASE("errors of libpq lose what they quote of the connection string") {
 
 TEST_CASE("a wrong definition is refused with its line and cause") {
     const auto error_of = [](const std::string& keys) {
-        const std::array kinds{Kind{"postgres", read_postgres, ""}};
+        const std::array kinds{Kind{"postgres", Queues::Data, read_postgres, ""}};
         const std::string text =
             "connectors:\n  a:\n    from: t\n    queue: {bytes: 1MiB}\n    postgres: {" + keys +
             "}";
