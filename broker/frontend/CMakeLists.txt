@@ -6,8 +6,9 @@ quorate_library(quorate_frontend
             limit_events.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
-            route_cache.cpp session_deliveries.cpp session_desk.cpp shared_budgets.cpp
-            shared_deliveries.cpp subscription_desk.cpp subscription_rights.cpp sys_desk.cpp
+            route_cache.cpp session_deliveries.cpp session_desk.cpp sessionless_publisher.cpp
+            shared_budgets.cpp shared_deliveries.cpp subscription_desk.cpp
+            subscription_rights.cpp sys_desk.cpp
             sparkplug/birth_cache.cpp sparkplug/certificate_writer.cpp sparkplug/death_times.cpp
             sparkplug/sparkplug_desk.cpp
     DEPS quorate_sparkplug_payload quorate_security quorate_metrics quorate_tracing quorate_channel

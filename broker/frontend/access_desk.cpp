@@ -20,7 +20,7 @@ constexpr std::string_view kSparkplugRoot = "$sparkplug/";
 const AccessRules AccessDesk::kNone{};
 
 const AccessRules* AccessDesk::acl_of(const Client& client) const {
-    if (client.is_internal()) return nullptr;
+    if (client.policy().trusted) return nullptr;
     if (rules_ == nullptr || rules_->listeners().empty()) return rules_.get();
     // Without a connection it can neither send nor receive, and a denial would harm its session.
     const ClientTransport* const transport = client.transport();
@@ -44,7 +44,7 @@ bool AccessDesk::free(const Client& client) const {
 bool AccessDesk::ask(const Client& client, AccessKinds kinds, std::string_view topic) {
     uint64_t name = (uint64_t{client.slot()} << 32U) | client.key().generation;
     // The client of MQTT-SN QoS -1 publishes for many addresses, which rules may tell apart.
-    if (client.is_sessionless() && client.transport() != nullptr) [[unlikely]] {
+    if (!client.policy().has_session && client.transport() != nullptr) [[unlikely]] {
         const PeerAddress peer = client.transport()->peer();
         name = hash64(as_text(std::as_bytes(std::span(peer.bytes))), name);
     }
@@ -115,7 +115,7 @@ bool AccessDesk::may_receive(const Client& client, std::string_view topic) {
 PublishVerdict AccessDesk::deny(Client& client, const InboundPublish& publish) {
     loop_.log.debug({"publish_denied", "publish denied by the ACL"},
                     {{"client", client.channel().client_id()}, {"topic", publish.message.topic}});
-    if (!loop_.options.denied_ends || client.is_sessionless())
+    if (!loop_.options.denied_ends || !client.policy().has_session)
         return refuse(client, publish, mqtt::ReasonCode::NotAuthorized);
     loop_.ending.push_back(
         {client.key(), mqtt::ReasonCode::NotAuthorized, "the ACL denies a PUBLISH"});
@@ -131,8 +131,7 @@ PublishVerdict AccessDesk::refuse(Client& client, const InboundPublish& publish,
         return {PublishVerdict::Kind::Done, mqtt::ReasonCode::Success};
     }
     // For the publish API and for connectors, 0x83 means that the outcome is unknown.
-    if ((client.is_sessionless() || client.is_internal()) &&
-        reason == mqtt::ReasonCode::ImplementationSpecificError)
+    if (client.policy().relays && reason == mqtt::ReasonCode::ImplementationSpecificError)
         reason = mqtt::ReasonCode::PayloadFormatInvalid;
     if (mqtt::is_failure(reason)) free_identifier(client, publish);
     return {PublishVerdict::Kind::Done, reason};

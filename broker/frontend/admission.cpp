@@ -26,7 +26,7 @@ bool Admission::take(Client& client, std::size_t bytes) {
         loop_.now - client.waits_since(loop_.now) >= loop_.options.publish_timeout)
         client.rate.held = false;
     if (memory_is_short(client)) return false;
-    if (client.is_internal()) return true;
+    if (client.policy().trusted) return true;
     if (!take_rate(client, bytes)) return false;
     if (!loop_.options.shared.of_publishes() || take_share(client, bytes)) return true;
     return_rate(client, bytes);
@@ -63,7 +63,7 @@ bool Admission::take_large(Client& client, std::size_t bytes) {
 
 // The PUBLISH comes again, and shall not count twice.
 void Admission::give_back(Client& client, std::size_t bytes) {
-    if (client.is_internal()) return;
+    if (client.policy().trusted) return;
     return_rate(client, bytes);
     if (loop_.options.shared.of_publishes())
         loop_.status.budgets.give_back(loop_.options.shared, share_of(client, bytes));
@@ -125,7 +125,7 @@ bool Admission::memory_is_short(Client& client) {
 
 bool Admission::take_rate(Client& client, std::size_t bytes) {
     if (loop_.options.publish_rate == 0 && loop_.options.publish_bytes_rate == 0) return true;
-    if (client.is_sessionless()) return true;
+    if (!client.policy().connection_rates) return true;
     // What a period (of bytes: a second) allows may come at once; of bytes, one message more, or
     // one that is larger than that would never be taken.
     const bool bytes_over = client.rate.bytes_at > loop_.now + LoopTime(1000);
@@ -144,7 +144,7 @@ bool Admission::take_rate(Client& client, std::size_t bytes) {
 }
 
 void Admission::return_rate(Client& client, std::size_t bytes) {
-    if (client.is_sessionless()) return;
+    if (!client.policy().connection_rates) return;
     if (loop_.options.publish_rate != 0) {
         client.rate.messages.give_back(loop_.options.publish_rate, loop_.options.publish_period);
     }
@@ -185,7 +185,7 @@ mqtt::ReasonCode Admission::admit(Client& client, const ClientTransport& transpo
             return mqtt::ReasonCode::QuotaExceeded;
         }
     }
-    if (!client.is_sessionless() &&
+    if (client.policy().connection_rates &&
         !loop_.status.budgets.connect_at(loop_.options.shared, transport.listener(), loop_.now)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::ConnectRateListener);
         return mqtt::ReasonCode::ConnectionRateExceeded;

@@ -62,14 +62,16 @@ AuthResult refused_by(std::optional<AuthMethod> method) {
     return AuthResult::Refused;
 }
 
-// Internal clients are trusted, and no other client may take one of their IDs.
+// Accepts a client whose owner names its user. No other client may take the ID of an internal one.
 std::optional<AuthOutcome> judge_reserved_id(Client& client, std::string_view client_id) {
-    if (const InternalClient* internal = client.internal()) {
-        auto proof = std::make_unique<Proof>();
-        proof->username = internal->user();
-        client.auth.proof = std::move(proof);
+    if (!client.policy().authenticates) {
+        if (const InternalClient* internal = client.internal_transport()) {
+            auto proof = std::make_unique<Proof>();
+            proof->username = internal->user();
+            client.auth.proof = std::move(proof);
+        }
         AuthOutcome outcome;
-        outcome.identity = internal->user();
+        outcome.identity = client.auth.proof->username;
         return outcome;
     }
     if (!client_id.starts_with(kInternalClientPrefix)) return std::nullopt;
@@ -247,7 +249,7 @@ AuthOutcome Authenticator::let_in(Client& client, const Attempt& attempt,
         return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
     }
     // Counted only now: or anybody could keep a client out who knows its id.
-    const bool counted = client.auth.proof == nullptr && !client.is_sessionless();
+    const bool counted = client.auth.proof == nullptr && client.policy().connection_rates;
     const bool connects = counted && !attempt.client_id.empty() && !GatewayDesk::wakes(client);
     const uint64_t who = hash64(attempt.client_id, hash64(outcome.identity));
     if (connects && !loop_.status.connects.take(who, loop_.options.connects,
@@ -509,7 +511,7 @@ void Authenticator::end_withdrawn() {
     for (const auto& client : loop_.clients) {
         if (client == nullptr || client->lifecycle.closed || client->transport() == nullptr)
             continue;
-        if (client->is_internal()) continue;
+        if (client->policy().trusted) continue;
         const ClientTransport& transport = *client->transport();
         const Proof* const proof = client->auth.proof.get();
         const std::string_view user = proof != nullptr ? proof->username : std::string_view();

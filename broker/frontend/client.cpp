@@ -7,20 +7,16 @@
 
 namespace quorate::broker {
 
-Client::Client(FrontEnd& front_end, ClientKey key, bool internal)
-    : internal_(internal),
+Client::Client(FrontEnd& front_end, ClientKey key, ClientPolicy policy)
+    : policy_(policy),
       front_end_(front_end),
       key_(key),
       opened_at_(front_end.now()),
-      channel_(*this, internal ? front_end.internal_context() : front_end.channel_context(),
+      channel_(*this, policy.trusted ? front_end.internal_context() : front_end.channel_context(),
                opened_at_) {}
 
-InternalClient* Client::internal() const {
-    return internal_ ? static_cast<InternalClient*>(transport_) : nullptr;
-}
-
 void Client::on_direct(const DirectMessage& message) {
-    if (InternalClient* receiver = internal()) receiver->on_message(message);
+    if (InternalClient* receiver = internal_transport()) receiver->on_message(message);
 }
 
 ConnectionRef Client::ref() const {

@@ -16,6 +16,7 @@
 
 #include "broker/access/access_rules.h"
 #include "broker/auth/principal.h"
+#include "broker/frontend/client_policy.h"
 #include "broker/frontend/client_transport.h"
 #include "broker/frontend/connection_order.h"
 #include "broker/frontend/publish_pacer.h"
@@ -29,7 +30,6 @@
 namespace quorate::broker {
 
 class FrontEnd;
-class InternalClient;
 
 // Names a client across turns: slots are reused, generations are not.
 struct ClientKey {
@@ -55,7 +55,6 @@ struct SessionState {
     bool want_again : 1 = false;  // ... as Want::again
     bool gap_asked : 1 = false;   // numbers are missing and were asked for
     bool detaching : 1 = false;   // Detached is on its way to the shard
-    bool gateway : 1 = false;     // of an MQTT-SN client
     bool woken : 1 = false;       // by GatewayAttach::Wake
 };
 
@@ -128,21 +127,20 @@ class Client : public ChannelHost {
         LoopTime held_since{0};  // see RateState::held
     };
 
-    Client(FrontEnd& front_end, ClientKey key, bool internal = false);
+    Client(FrontEnd& front_end, ClientKey key, ClientPolicy policy = {});
 
     [[nodiscard]] Channel& channel() { return channel_; }
     [[nodiscard]] const Channel& channel() const { return channel_; }
     // Null when the connection is gone and only the session's end is awaited.
     [[nodiscard]] ClientTransport* transport() const { return transport_; }
     void set_transport(ClientTransport* bound) { transport_ = bound; }
-    [[nodiscard]] bool is_internal() const { return internal_; }
-    // A caller of the publish API: it only publishes, has no session, and may connect once per
-    // request. Its publish rate is charged by the subclass.
-    [[nodiscard]] bool is_sessionless() const { return sessionless_; }
+    [[nodiscard]] ClientPolicy policy() const { return policy_; }
     // Its PUBLISH has to wait; `by_rate`: for the rate of its user or listener.
     virtual void on_throttled(bool /*by_rate*/) {}
-    // Its transport, if it is internal and has one.
-    [[nodiscard]] InternalClient* internal() const;
+    // Null unless it has a transport, and that is an InternalClient.
+    [[nodiscard]] InternalClient* internal_transport() const {
+        return transport_ != nullptr ? transport_->internal() : nullptr;
+    }
     [[nodiscard]] ClientKey key() const { return key_; }
     [[nodiscard]] uint32_t slot() const { return key_.slot; }
     [[nodiscard]] LoopTime opened_at() const { return opened_at_; }
@@ -213,14 +211,10 @@ class Client : public ChannelHost {
     ReplayState replay;
     LifecycleState lifecycle;
 
-  protected:
-    void set_sessionless() { sessionless_ = true; }
-
   private:
+    ClientPolicy policy_;
     bool has_will_ : 1 = false;
-    bool internal_ : 1 = false;
-    bool sessionless_ : 1 = false;
-    uint8_t lone_pubacks_ = 0;  // in a row, each read alone; see weigh_input()
+    uint8_t lone_pubacks_ : 7 = 0;  // in a row, each read alone; see weigh_input()
     FrontEnd& front_end_;
     ClientTransport* transport_ = nullptr;
     ClientKey key_;

@@ -8,10 +8,6 @@
 namespace quorate::broker {
 namespace {
 
-bool has_history(const Client& client) {
-    return !client.is_internal() && !client.is_sessionless();
-}
-
 ClientHistory::Event history_event(const Client& client, ClientHistory::Kind kind) {
     ClientHistory::Event event;
     event.at = SystemClock().wall();
@@ -48,14 +44,15 @@ const char* socket_end_text(EndCause cause) {
 
 void ClientEventRecorder::not_yet_accepted(const Client& client,
                                            const AuthenticateRequest& request) {
-    if (!has_history(client) || request.client_id.empty() || !client.client_id().empty()) return;
+    if (!client.policy().has_history || request.client_id.empty() || !client.client_id().empty())
+        return;
     claims_.try_emplace(client.slot(), Claim{history_.key_of(request.client_id),
                                              mqtt::cut_text(request.username.value_or(""),
                                                             ClientHistory::kUserBytesMax)});
 }
 
 void ClientEventRecorder::connected(const Client& client) {
-    if (!has_history(client) || client.lifecycle.closed) return;
+    if (!client.policy().has_history || client.lifecycle.closed) return;
     if (!claims_.empty()) claims_.erase(client.slot());
     history_.add(history_.key_of(client.client_id()),
                  history_event(client, ClientHistory::Kind::Connect));
@@ -67,7 +64,7 @@ void ClientEventRecorder::socket_ended(const Client& client, EndCause cause) {
 }
 
 void ClientEventRecorder::closed(const Client& client, CloseCause cause) {
-    if (!has_history(client)) return;
+    if (!client.policy().has_history) return;
     auto claim = claims_.extract(client.slot());
     if (claim.empty() && client.client_id().empty()) return;
     if (cause.kind == CloseKind::TransportClosed) {

@@ -16,6 +16,7 @@
 namespace quorate::broker {
 
 class GatewayTransport;
+class InternalClient;
 class TlsContext;
 struct TlsPeer;
 
@@ -55,6 +56,7 @@ class ClientTransport {
     [[nodiscard]] virtual uint64_t tls_mark() const { return 0; }
     // Null unless it translates MQTT-SN.
     [[nodiscard]] virtual GatewayTransport* gateway() { return nullptr; }
+    [[nodiscard]] virtual InternalClient* internal() { return nullptr; }
 
     // Hints that a transport may ignore; see net/connection.h.
     virtual void set_established() {}

@@ -21,6 +21,11 @@ Client& client_of(const Connection& connection) {
     return *static_cast<Client*>(connection.user());
 }
 
+bool obeys_content_rules(const Client& client) {
+    const InternalClient* const internal = client.internal_transport();
+    return internal == nullptr || internal->obeys_content_rules();
+}
+
 // What protects subscribers still applies; what restrains clients does not.
 ChannelLimits internal_limits(const ChannelLimits& of_clients) {
     ChannelLimits limits;
@@ -102,7 +107,7 @@ bool FrontEnd::reserved(const Client& client, const mqtt::MessageView& message) 
     if (access_.guards_certificates(topic)) return true;
     // The broker's own statistics are not for clients to write.
     return topic.starts_with("$SYS/") &&
-           !(client.is_internal() && is_connector_state(topic, message.payload)) &&
+           !(client.policy().trusted && is_connector_state(topic, message.payload)) &&
            !is_own_state(topic, message.payload, client.client_id());
 }
 
@@ -143,8 +148,7 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         return {PublishVerdict::Kind::Busy, {}};
     InboundPublish stamped = publish;
     std::string place;
-    if (loop_.options.content != nullptr &&
-        (!client.is_internal() || client.internal()->obeys_content_rules())) [[unlikely]] {
+    if (loop_.options.content != nullptr && obeys_content_rules(client)) [[unlikely]] {
         const ContentOutcome outcome = access_.judge_content(client, stamped.message, place);
         if (!outcome.goes_on) return access_.refuse(client, publish, outcome.reason);
     }
@@ -213,6 +217,7 @@ ClientKey FrontEnd::take_slot() {
 Client& FrontEnd::add(std::unique_ptr<Client> made) {
     Client& client = *made;
     clients_[client.slot()] = std::move(made);
+    if (!client.policy().counted) return client;
     ++client_count_;
     if (loop_.status.draining.load(std::memory_order_relaxed) ||
         !admission_.enter_unauthenticated(client)) {
@@ -223,26 +228,23 @@ Client& FrontEnd::add(std::unique_ptr<Client> made) {
     return client;
 }
 
-Client& FrontEnd::open(ClientTransport& transport) {
-    auto made = std::make_unique<Client>(*this, take_slot());
+Client& FrontEnd::open(ClientTransport& transport, ClientPolicy policy) {
+    auto made = std::make_unique<Client>(*this, take_slot(), policy);
     made->set_transport(&transport);
     return add(std::move(made));
 }
 
 void FrontEnd::open_internal(std::unique_ptr<InternalClient> transport) {
-    open_internal(std::move(transport), std::make_unique<Client>(*this, take_slot(), true));
+    const Client& client = open(*transport, kInternalPolicy);
+    run_each_turn(client, std::move(transport));
 }
 
-void FrontEnd::open_internal(std::unique_ptr<InternalClient> transport,
-                             std::unique_ptr<Client> made) {
-    const ClientKey key = made->key();
-    clients_[key.slot] = std::move(made);
-    clients_[key.slot]->set_transport(transport.get());
-    internal_.emplace_back(key, std::move(transport));
+void FrontEnd::run_each_turn(const Client& client, std::unique_ptr<TurnTask> task) {
+    turn_tasks_.emplace_back(client.key(), std::move(task));
 }
 
-void FrontEnd::serve_internal() {
-    std::erase_if(internal_,
+void FrontEnd::run_turn_tasks() {
+    std::erase_if(turn_tasks_,
                   [this](const auto& each) { return !each.second->work(*loop_.find(each.first)); });
 }
 
@@ -318,7 +320,7 @@ void FrontEnd::close(Client& client, const CloseCause& cause) {
 
 void FrontEnd::attached(Client& client, mqtt::ReasonCode reason) {
     if (reason == mqtt::ReasonCode::QuotaExceeded) admission_.note_session_refused(client);
-    if (mqtt::is_failure(reason) || client.is_internal()) return;
+    if (mqtt::is_failure(reason) || !client.policy().counted) return;
     admission_.leave_unauthenticated(client);
     loop_.metrics.add<Metric::Connects>(ConnectResult::Accepted);
     loop_.metrics.observe<Metric::ConnectDuration>(
@@ -357,7 +359,7 @@ void FrontEnd::forget_if_over(Client& client) {
     sparkplug_.forget(client);
     over_.push_back(std::move(clients_[slot]));
     free_slots_.push_back(slot);
-    if (!client.is_internal()) --client_count_;
+    if (client.policy().counted) --client_count_;
 }
 
 void FrontEnd::on_open(Connection& connection) {
@@ -406,7 +408,7 @@ void FrontEnd::on_closed(Connection& connection, EndCause cause) {
 
 void FrontEnd::disconnect_all(mqtt::ReasonCode reason, const char* text) {
     for (const auto& client : clients_) {
-        if (client == nullptr || client->is_internal()) continue;
+        if (client == nullptr || !client->policy().counted) continue;
         client->channel().disconnect(reason, text, loop_.options.server_reference);
     }
 }
@@ -415,7 +417,7 @@ void FrontEnd::disconnect_some(std::size_t count, mqtt::ReasonCode reason, const
     for (std::size_t looked = 0; looked < clients_.size() && count > 0; ++looked) {
         if (next_away_ >= clients_.size()) next_away_ = 0;
         Client* client = clients_[next_away_++].get();
-        if (client == nullptr || client->lifecycle.closed || client->is_internal()) continue;
+        if (client == nullptr || client->lifecycle.closed || !client->policy().counted) continue;
         client->channel().disconnect(reason, text, loop_.options.server_reference);
         --count;
     }
@@ -461,7 +463,7 @@ void FrontEnd::receive() {
 }
 
 void FrontEnd::end_turn() {
-    if (!internal_.empty()) serve_internal();
+    if (!turn_tasks_.empty()) run_turn_tasks();
     if (!loop_.ending.empty()) end_noted();
     for (auto& endpoint : endpoints_)
         endpoint->work();

@@ -49,15 +49,15 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void add_endpoint(std::unique_ptr<Endpoint> endpoint);
 
     // A client on any transport, which must stay valid until on_transport_closed().
-    [[nodiscard]] Client& open(ClientTransport& transport);
+    [[nodiscard]] Client& open(ClientTransport& transport, ClientPolicy policy = {});
     // The same in two steps, for a subclass of Client. add() puts it into the slot of its key, and
     // aborts its transport if it is not admitted.
     [[nodiscard]] ClientKey take_slot();
     Client& add(std::unique_ptr<Client> made);
     // It does not count among clients(), and a drain leaves it connected.
     void open_internal(std::unique_ptr<InternalClient> transport);
-    // The same for a subclass of Client, with a key from take_slot().
-    void open_internal(std::unique_ptr<InternalClient> transport, std::unique_ptr<Client> made);
+    // Owns `task` until it has closed the transport of `client`.
+    void run_each_turn(const Client& client, std::unique_ptr<TurnTask> task);
     // Gives the message an origin if a connector needs one; it is valid until the next call.
     // Requires: FrontEndOptions::origin_filters.
     void stamp_origin(const Client& client, mqtt::MessageView& message);
@@ -180,7 +180,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // For a topic that begins with $: whether only the broker may write it.
     [[nodiscard]] bool reserved(const Client& client, const mqtt::MessageView& message) const;
     void update_packet_limit();
-    void serve_internal();
+    void run_turn_tasks();
     void end_turn();
     void end_noted();
     void watch_deadline(Client& client);
@@ -215,7 +215,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     std::vector<std::unique_ptr<Endpoint>> endpoints_;
 
     ChannelContext internal_context_;
-    std::vector<std::pair<ClientKey, std::unique_ptr<InternalClient>>> internal_;
+    std::vector<std::pair<ClientKey, std::unique_ptr<TurnTask>>> turn_tasks_;
     std::string origin_;  // of the publish at hand
     ClientTable clients_;
     std::vector<uint32_t> free_slots_;

@@ -45,6 +45,7 @@ struct NodeStatus {
     ClientHistory client_history{system_seed()};
     ClientRates takeovers;
     ClientRates connects;
+    ClientRates publish_api;    // publishes, by user or address
     ClientRates qos_minus_one;  // publishes, by user
     SharedBudgets budgets;
     QueueMemory queue_memory;

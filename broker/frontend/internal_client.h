@@ -21,8 +21,17 @@ inline constexpr std::string_view kInternalClientPrefix = "$connector/";
 
 enum class FenceResult : uint8_t { Current, Superseded, Unknown };
 
-class InternalClient : public ClientTransport {
+class TurnTask {
   public:
+    virtual ~TurnTask() = default;
+    // At the end of each turn, where it may call the front-end. False: it has called
+    // on_transport_closed() and is destroyed.
+    [[nodiscard]] virtual bool work(Client& client) = 0;
+};
+
+class InternalClient : public ClientTransport, public TurnTask {
+  public:
+    InternalClient* internal() final { return this; }
     [[nodiscard]] virtual const std::string& user() const = 0;
     [[nodiscard]] virtual cluster::QueueLimits queue_limits() const = 0;
     // Whether content rules apply to the PUBLISH that is being read.
@@ -32,10 +41,6 @@ class InternalClient : public ClientTransport {
     virtual void on_message(const DirectMessage& message) = 0;
     // Answers SessionDesk::fence().
     virtual void on_fenced(uint64_t token, FenceResult result) = 0;
-
-    // At the end of each turn, where it may call the front-end. False: it has called
-    // on_transport_closed() and is destroyed.
-    [[nodiscard]] virtual bool work(Client& client) = 0;
 };
 
 }  // namespace quorate::broker

@@ -176,7 +176,7 @@ void PublishDesk::sweep(LoopTime now, LoopTime limit) {
             continue;
         }
         Client* const client = loop_.find(waiting.client);
-        if (client != nullptr && client->is_sessionless()) {
+        if (client != nullptr && !client->policy().has_session) {
             // The publish API tells an unknown outcome from a quota. answer() counts and logs it.
             waiting.code = mqtt::ReasonCode::ImplementationSpecificError;
         } else {

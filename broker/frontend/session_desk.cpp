@@ -57,7 +57,7 @@ FenceResult fence_result(cluster::AnswerCode code, cluster::LoopPort& port) {
 }
 
 bool may_leave_will(AccessDesk& access, Client& client, const mqtt::MessageView& will) {
-    if (client.is_internal() && is_connector_state(will.topic, will.payload)) return true;
+    if (client.policy().trusted && is_connector_state(will.topic, will.payload)) return true;
     if (!is_own_state(will.topic, will.payload, client.client_id()))
         return access.may_leave_will(client, will);
     if (!access.may_publish(client, will)) return false;
@@ -108,7 +108,7 @@ uint64_t SessionDesk::begin(Client& client, decltype(Operation::kind) kind) {
 SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequest& will,
                                                   std::string& flat) {
     if (!may_leave_will(front_end_.access(), client, will.message)) {
-        if (!client.session.gateway && connects_without_will(loop_, client, will.message))
+        if (!client.policy().may_sleep && connects_without_will(loop_, client, will.message))
             return {};
         return {mqtt::ReasonCode::NotAuthorized,
                 "the ACL denies the will topic, or it is under $SYS/ or $sparkplug/"};
@@ -123,11 +123,11 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     WillOrigin origin;
     origin.proof = client.auth.proof.get();
     // No connection watches over the will of a sleeper.
-    origin.delayed = will.delay_seconds > 0 || client.session.gateway;
+    origin.delayed = will.delay_seconds > 0 || client.policy().may_sleep;
     origin.tls = client.transport()->tls();
     origin.tls_mark = client.transport()->tls_mark();
     const std::string author = will_author(client.principal(), origin, will.message, message.topic);
-    message.author = client.is_internal() ? mqtt::kTrustedAuthor : std::string_view(author);
+    message.author = client.policy().trusted ? mqtt::kTrustedAuthor : std::string_view(author);
     if (loop_.options.origin_filters != nullptr) front_end_.stamp_origin(client, message);
     front_end_.admission().limit_expiry(message);
     mqtt::encode_message(flat, message);
@@ -136,7 +136,6 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
 
 void SessionDesk::attach(Client& client, const AttachRequest& request) {
     const GatewayTransport* const gateway = client.transport()->gateway();
-    client.session.gateway = gateway != nullptr;
     client.session.woken = GatewayDesk::wakes(client);
     if (gateway != nullptr && !front_end_.gateways().available()) {
         refused_.push_back({client.key(), mqtt::ReasonCode::ServerUnavailable,
@@ -156,8 +155,9 @@ void SessionDesk::attach(Client& client, const AttachRequest& request) {
     body.identity = request.identity;
     body.protocol_version = request.version;
     body.clean_start = request.clean_start;
-    const InternalClient* const internal = client.internal();
-    body.no_new = internal == nullptr && front_end_.admission().sessions_full(request.identity);
+    const InternalClient* const internal = client.internal_transport();
+    body.no_new =
+        !client.policy().trusted && front_end_.admission().sessions_full(request.identity);
     body.adopts = loop_.mode->adopts_sessions();
     body.session_expiry_s = request.session_expiry_seconds;
     body.receive_maximum = request.window;
@@ -223,10 +223,9 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
     }
     if (client.session.attached && result->will_unfinished) front_end_.order().await_will(client);
     if (mqtt::is_failure(outcome.reason)) outcome.text = attach_refusal(outcome.reason);
-    if (InternalClient* internal = client.internal(); internal && client.session.attached)
+    if (InternalClient* internal = client.internal_transport(); internal && client.session.attached)
         internal->on_attached(client.session.shard, *result);
-    if (client.session.gateway && client.session.attached)
-        front_end_.gateways().on_attached(client, *result);
+    if (client.session.attached) front_end_.gateways().on_attached(client, *result);
     client.channel().on_attached(loop_.now, outcome);
     front_end_.attached(client, outcome.reason);
     if (client.session.durable && client.session.attached) {
@@ -276,11 +275,11 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     body.epoch = client.session.epoch;
     // Of a will that the client may not publish any more nothing is to be left.
     // That of an MQTT-SN client outlives the connection, and is judged when it is due.
-    const bool will_denied = client.acl.will_denied && !client.session.gateway;
+    const bool will_denied = client.acl.will_denied && !client.policy().may_sleep;
     body.how = will_denied ? cluster::DetachHow::Normal : detach_how(how);
     const bool refused = client.session.detach_when_attached && how == DetachHow::ServerClosed;
     if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
-    if (client.session.gateway && how == DetachHow::Disconnected) ask_for_sleep(client, body);
+    if (client.policy().may_sleep && how == DetachHow::Disconnected) ask_for_sleep(client, body);
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
@@ -446,7 +445,7 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         return true;
     }
     if (const auto* acking = std::get_if<Acking>(&operation.kind); acking && acking->fence != 0) {
-        if (InternalClient* internal = client->internal())
+        if (InternalClient* internal = client->internal_transport())
             internal->on_fenced(acking->fence, fence_result(answer.code, *loop_.port));
         return true;
     }

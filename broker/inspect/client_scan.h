@@ -33,7 +33,7 @@ template <typename Visitor>
                 const uint32_t end = std::min(loop->slots(), from + kSlotsPerTurn);
                 for (uint32_t slot = from; slot < end; ++slot) {
                     const Client* client = reader.connected(slot);
-                    if (client != nullptr && !client->is_sessionless())
+                    if (client != nullptr && client->policy().has_session)
                         moved->visit(*loop, *client);
                 }
                 return std::pair(std::move(moved), end < loop->slots() ? end : 0U);

@@ -4,5 +4,5 @@ quorate_library(quorate_mqttsn_translator
             settings.cpp sleeper_table.cpp topic_table.cpp translator.cpp will_updates.cpp
     DEPS quorate_base quorate_mqtt)
 quorate_library(quorate_mqttsn
-    SOURCES gateway.cpp peer_transport.cpp sessionless_publisher.cpp
-    DEPS quorate_dtls quorate_frontend quorate_mqttsn_translator quorate_publish quorate_udp)
+    SOURCES gateway.cpp peer_transport.cpp qos_minus_one.cpp
+    DEPS quorate_dtls quorate_frontend quorate_mqttsn_translator quorate_udp)

@@ -11,7 +11,7 @@
 
 #include "broker/frontend/front_end.h"
 #include "broker/mqttsn/peer_transport.h"
-#include "broker/mqttsn/sessionless_publisher.h"
+#include "broker/mqttsn/qos_minus_one.h"
 #include "broker/mqttsn/sleeper_table.h"
 #include "broker/udp/dtls_server.h"
 #include "proto/base/hash.h"
@@ -116,7 +116,7 @@ class Gateway final : public UdpHandler,
     Settings settings_;
     RouteHash hash_{system_seed()};
     std::mt19937 random_{static_cast<uint32_t>(system_seed())};
-    std::optional<SessionlessPublisher> sessionless_;
+    std::optional<QosMinusOne> sessionless_;
     std::unique_ptr<DtlsServer> dtls_;
     std::unordered_map<Route, Peer, RouteHash> peers_{0, hash_};
     std::vector<Route> scheduled_;

@@ -16,7 +16,7 @@ constexpr LoopTime kFullLaneRetry{20};
 class TranslatedClient final : public Client {
   public:
     TranslatedClient(FrontEnd& front_end, ClientTransport& transport)
-        : Client(front_end, front_end.take_slot()), owner_(front_end) {
+        : Client(front_end, front_end.take_slot(), kMqttSnPolicy), owner_(front_end) {
         set_transport(&transport);
     }
 

@@ -6,8 +6,7 @@ quorate_library(quorate_publish_codecs
     DEPS quorate_auth quorate_mqtt
     PRIVATE_DEPS fmt::fmt quorate_beast nlohmann_json::nlohmann_json)
 quorate_library(quorate_publish
-    SOURCES admin_publisher.cpp api_connection.cpp caller.cpp caller_rate.cpp gateway.cpp
-            outcomes.cpp
+    SOURCES admin_publisher.cpp api_connection.cpp caller.cpp gateway.cpp outcomes.cpp
     DEPS quorate_frontend quorate_publish_codecs
     PRIVATE_DEPS fmt::fmt)
 

@@ -21,15 +21,15 @@ PublishStatus metric_label(StatusCode status) {
 
 }  // namespace
 
-ApiConnection::ApiConnection(FrontEnd& front_end, ClientRates& rates, Connection& connection,
+ApiConnection::ApiConnection(FrontEnd& front_end, Connection& connection,
                              std::unique_ptr<Codec> codec)
-    : front_end_(front_end), rates_(rates), connection_(connection), codec_(std::move(codec)) {
+    : front_end_(front_end), connection_(connection), codec_(std::move(codec)) {
     replace_caller();
 }
 
 void ApiConnection::replace_caller() {
-    if (caller_ != nullptr) front_end_.on_transport_closed(caller_->client());
-    caller_ = std::make_unique<Caller>(Caller::Parts{front_end_, rates_, connection_, *codec_});
+    if (caller_ != nullptr) caller_->close();
+    caller_ = std::make_unique<Caller>(front_end_, connection_, *codec_);
 }
 
 LoopTime ApiConnection::advance() {

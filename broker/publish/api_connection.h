@@ -16,8 +16,7 @@ namespace quorate::broker::publish {
 
 class ApiConnection {
   public:
-    ApiConnection(FrontEnd& front_end, ClientRates& rates, Connection& connection,
-                  std::unique_ptr<Codec> codec);
+    ApiConnection(FrontEnd& front_end, Connection& connection, std::unique_ptr<Codec> codec);
 
     void receive(std::string_view bytes) { codec_->receive(bytes); }
     // Does what can be done, after input, on_writable() or the deadline. Returns the next deadline.
@@ -33,7 +32,6 @@ class ApiConnection {
     [[nodiscard]] LoopTime deadline();
 
     FrontEnd& front_end_;
-    ClientRates& rates_;
     Connection& connection_;
     std::unique_ptr<Codec> codec_;
     std::unique_ptr<Caller> caller_;

@@ -1,7 +1,5 @@
-// One login on a connection of the publish API, as an MQTT 5 client without a session. It feeds
-// CONNECT and PUBLISH packets to the front end, one at a time, and turns the answers into outcomes.
-//
-//   Fresh --log_in()--> LoggingIn --> Ready --submit()...;  any of them --> Ended
+// One login on a connection of the publish API. It feeds PUBLISH packets to the front end, one at a
+// time, and turns the answers into outcomes.
 //
 // Thread: the loop's. Owner: the ApiConnection, until its client's transport is closed. Errors: as
 // outcomes. Bounded: one list that is being fed, and mqtt.receive_maximum unanswered messages.
@@ -16,32 +14,22 @@
 #include <utility>
 #include <vector>
 
-#include "broker/frontend/front_end.h"
+#include "broker/frontend/sessionless_publisher.h"
 #include "broker/publish/codec.h"
 
 namespace quorate::broker::publish {
 
-class Caller final : public ClientTransport {
+class Caller final : public SessionlessPublisher {
   public:
-    enum class State : uint8_t { Fresh, LoggingIn, Ready, Ended };
-    struct Parts {
-        FrontEnd& front_end;
-        ClientRates& rates;
-        Connection& connection;  // its user() is the client; on_writable() has to call run()
-        const Codec& codec;
-    };
     using Replies = std::vector<std::pair<RequestId, std::vector<Outcome>>>;
 
-    explicit Caller(const Parts& parts);
+    // The user() of `connection` becomes the client, and its on_writable() has to call run().
+    Caller(FrontEnd& front_end, Connection& connection, const Codec& codec);
 
-    [[nodiscard]] Client& client() const { return *client_; }
-    [[nodiscard]] State state() const { return state_; }
     [[nodiscard]] const Login& login() const { return login_; }
-    // Requires: Ended.
-    [[nodiscard]] const CloseCause& end_cause() const { return end_cause_; }
     // Some messages have not been handed to the front end.
     [[nodiscard]] bool feeding() const { return next_ < messages_.size(); }
-    [[nodiscard]] bool working() const { return state_ == State::LoggingIn || !requests_.empty(); }
+    [[nodiscard]] bool working() const { return state() == State::LoggingIn || !requests_.empty(); }
 
     // Requires: Fresh.
     void log_in(const Login& login);
@@ -52,26 +40,15 @@ class Caller final : public ClientTransport {
     [[nodiscard]] Replies run();
 
     // Of ClientTransport:
-    std::byte* prepare(std::size_t size) override;
-    void commit(std::size_t size) override;
-    std::size_t output_bytes() const override { return 0; }
-    ByteView unread() const override { return {}; }
-    void await_drain() override {}
     std::size_t buffered_bytes() const override;
-    void pause_reading() override {}
-    void resume_reading(bool again) override;
-    void close_after_flush() override { wake(); }
-    void abort() override { parts_.connection.abort(); }
-    PeerAddress peer() const override { return parts_.connection.peer(); }
-    uint16_t listener() const override { return parts_.connection.listener(); }
-    const TlsPeer* tls() const override { return parts_.connection.tls(); }
-    bool withdrawn(const TlsContext& now) const override {
-        return parts_.connection.withdrawn(now);
-    }
-    void set_established() override { parts_.connection.set_established(); }
+    void abort() override { connection_.abort(); }
+    PeerAddress peer() const override { return connection_.peer(); }
+    uint16_t listener() const override { return connection_.listener(); }
+    const TlsPeer* tls() const override { return connection_.tls(); }
+    bool withdrawn(const TlsContext& now) const override { return connection_.withdrawn(now); }
+    void set_established() override { connection_.set_established(); }
 
   private:
-    class SessionlessClient;
     struct Request {
         std::vector<Outcome> outcomes;
         std::size_t open = 0;  // messages without an outcome
@@ -81,24 +58,20 @@ class Caller final : public ClientTransport {
         std::size_t index = 0;
     };
 
-    void wake();
-    // False: the front end has not taken packet_ yet.
-    [[nodiscard]] bool feed();
-    void finish_login();
+    void wake() override;
+    PublishVerdict on_publish(const InboundPublish& publish) override;
+    void on_throttled(bool by_rate) override { waited_for_rate_ = by_rate; }
+    void on_ack(const mqtt::Ack& ack) override;
     // False: nothing more can be fed for the moment.
     [[nodiscard]] bool feed_message();
     [[nodiscard]] PacketId free_packet_id();
     void next_message();
-    [[nodiscard]] PublishVerdict publish(const InboundPublish& publish);
-    void read_acks();
     void settle(Position position, Outcome outcome);
     void settle_all();
 
-    Parts parts_;
-    Client* client_ = nullptr;
-    State state_ = State::Fresh;
+    Connection& connection_;
+    const Codec& codec_;
     Login login_;
-    CloseCause end_cause_;
     bool running_ = false;
     uint16_t window_ = 1;  // the Receive Maximum of this client
 
@@ -113,14 +86,11 @@ class Caller final : public ClientTransport {
     bool waited_for_rate_ = false;    // the last time that one of them waited
     std::optional<Outcome> stopped_;  // of the rest: none may overtake one that is sent again
 
-    std::string packet_;  // that the front end has not taken yet
     PacketId packet_id_;
     uint16_t last_id_ = 0;
-    std::optional<Outcome> verdict_;                  // on packet_, if no acknowledgement tells it
+    std::optional<Outcome> verdict_;                  // on packet(), if no acknowledgement tells it
     std::unordered_map<uint16_t, Position> unacked_;  // by packet identifier
     std::string releases_;                            // PUBREL packets
-    std::string acks_;                                // the client's output
-    std::size_t acks_size_ = 0;                       // committed
 };
 
 }  // namespace quorate::broker::publish

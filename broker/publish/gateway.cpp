@@ -25,11 +25,10 @@ std::size_t body_limit(const ChannelLimits& limits) {
 
 class Gateway final : public ConnectionHandler {
   public:
-    Gateway(EventLoop& loop, FrontEnd& front_end, ClientRates& rates,
-            const ListenerOptions& listener, MakeCodec make_codec)
+    Gateway(EventLoop& loop, FrontEnd& front_end, const ListenerOptions& listener,
+            MakeCodec make_codec)
         : loop_(loop),
           front_end_(front_end),
-          rates_(rates),
           make_codec_(make_codec),
           options_{.header_bytes_max = listener.websocket.header_bytes_max,
                    .origins = listener.websocket.origins},
@@ -42,7 +41,7 @@ class Gateway final : public ConnectionHandler {
         if (entries_.empty()) timer_.start(kGatewayTick, kGatewayTick);
         options_.body_bytes_max = body_limit(front_end_.channel_context().limits);
         entries_[&connection].api =
-            std::make_unique<ApiConnection>(front_end_, rates_, connection, make_codec_(options_));
+            std::make_unique<ApiConnection>(front_end_, connection, make_codec_(options_));
     }
 
     std::size_t on_bytes(Connection& connection, ByteView bytes) override {
@@ -94,7 +93,6 @@ class Gateway final : public ConnectionHandler {
 
     EventLoop& loop_;
     FrontEnd& front_end_;
-    ClientRates& rates_;
     MakeCodec make_codec_;
     CodecOptions options_;
     std::unordered_map<Connection*, Entry> entries_;
@@ -105,7 +103,7 @@ class Gateway final : public ConnectionHandler {
 }  // namespace
 
 Result<std::unique_ptr<ConnectionHandler>> make_gateway(EventLoop& loop, FrontEnd& front_end,
-                                                        ClientRates& rates,
+
                                                         const ListenerOptions& listener) {
     MakeCodec make_codec = make_http_codec;
     const TransportKind kind = listener.address.kind;
@@ -119,7 +117,7 @@ Result<std::unique_ptr<ConnectionHandler>> make_gateway(EventLoop& loop, FrontEn
 #endif
     }
     return std::unique_ptr<ConnectionHandler>(
-        std::make_unique<Gateway>(loop, front_end, rates, listener, make_codec));
+        std::make_unique<Gateway>(loop, front_end, listener, make_codec));
 }
 
 }  // namespace quorate::broker::publish

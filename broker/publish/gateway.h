@@ -5,7 +5,6 @@
 
 #include <memory>
 
-#include "broker/frontend/client_rates.h"
 #include "broker/net/listener.h"
 #include "proto/base/result.h"
 
@@ -15,8 +14,8 @@ class FrontEnd;
 
 namespace quorate::broker::publish {
 
-// `rates` is shared by all gateways of the node. Fails for gRPC in a build without it.
+// Fails for gRPC in a build without it.
 [[nodiscard]] Result<std::unique_ptr<ConnectionHandler>> make_gateway(
-    EventLoop& loop, FrontEnd& front_end, ClientRates& rates, const ListenerOptions& listener);
+    EventLoop& loop, FrontEnd& front_end, const ListenerOptions& listener);
 
 }  // namespace quorate::broker::publish

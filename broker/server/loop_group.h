@@ -55,7 +55,6 @@ class LoopGroup {
 
     NodeContext& node_;
     AcceptSpread spread_;
-    ClientRates caller_rates_;  // of the publish API
     std::vector<std::unique_ptr<Loop>> loops_;
     std::vector<FrontEnd*> front_ends_;  // of loops_
 };

@@ -42,7 +42,7 @@ void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView&
     if (!topic || !topic->birth() || message.payload.empty()) return;
     if (loop_.options.sparkplug_aware) certificates_.add(client, connection_of(client), message);
     // A caller of the publish API may send its next birth on another connection.
-    if (client.is_sessionless()) return;
+    if (!client.policy().has_session) return;
     if (!births_.add(client.key(), *topic, message.payload) && loop_.options.sparkplug_decoded) {
         loop_.log_limit({{"sparkplug_birth_not_kept",
                           "no room for the metrics of a birth; connectors get its aliases "
@@ -64,8 +64,7 @@ std::string SparkplugDesk::birth_of(const Client& client, const mqtt::MessageVie
 mqtt::WriterConnection SparkplugDesk::connection_of(const Client& client) const {
     std::chrono::microseconds began = precise_time_of_day();
     // These pass on the births of others, so the age of their own connection says nothing.
-    const bool relays =
-        client.is_internal() || client.is_sessionless() || client.channel().bridge();
+    const bool relays = client.policy().relays || client.channel().bridge();
     if (!relays) {
         const bool noted =
             client.slot() < connected_at_.size() && connected_at_[client.slot()].count() != 0;

@@ -15,7 +15,7 @@ using GatewayEvents = std::vector<std::string>;
 class RecordingGateway final : public GatewayTransport {
   public:
     RecordingGateway(FrontEndRig& rig, GatewayAttach mode, const std::string& more = "")
-        : rig_(rig), mode_(mode), client_(&rig.front_end.open(*this)) {
+        : rig_(rig), mode_(mode), client_(&rig.front_end.open(*this, kMqttSnPolicy)) {
         send("CONNECT v5 id=c expiry=100 rm=1" + more);
     }
 
