@@ -1,12 +1,15 @@
 // libFuzzer target: any bytes to the codecs and body parsers of the publish API. The first byte
 // chooses one, and the size of the pieces in which the rest arrives.
-// Oracle: HTTP answers the same however its input is split; what a codec holds is bounded; a JSON
-// body that is accepted is valid JSON, and its payload_json is published as the same value.
+// Oracle: HTTP answers the same however its input is split; gRPC answers in whole HTTP/2 frames,
+// SETTINGS first; what a codec holds is bounded; a JSON body that is accepted is valid JSON, and
+// its payload_json is published as the same value.
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include <nlohmann/json.hpp>
 
@@ -27,11 +30,18 @@ CodecOptions small_limits() {
 }
 
 // Everything that the codec sends. A message's outcome tells what was read.
-std::string serve(Codec& codec, std::string_view input, std::size_t step) {
+// `late`: replies wait for the next piece, which may cancel their requests.
+std::string serve(Codec& codec, std::string_view input, std::size_t step, bool late = false) {
     std::string sent;
+    std::vector<std::pair<RequestId, std::vector<Outcome>>> owed;
+    const auto reply = [&] {
+        for (const auto& [id, outcomes] : std::exchange(owed, {}))
+            codec.reply(id, outcomes);
+    };
     for (; !input.empty() && !codec.finished(); input.remove_prefix(std::min(step, input.size()))) {
         require(codec.wants_input());
         codec.receive(input.substr(0, step));
+        reply();
         while (const Codec::Head* head = codec.head()) {
             const RequestId id = head->id;
             if (head->login.username == "refused") {
@@ -42,7 +52,8 @@ std::string serve(Codec& codec, std::string_view input, std::size_t step) {
                 for (const Message& message : *messages)
                     outcomes.push_back(
                         {message.retain ? StatusCode::Quota : StatusCode::Ok, message.topic});
-                codec.reply(id, outcomes);
+                owed.emplace_back(id, std::move(outcomes));
+                if (!late) reply();
             } else if (codec.arrival().id == id) {
                 break;
             }
@@ -50,10 +61,23 @@ std::string serve(Codec& codec, std::string_view input, std::size_t step) {
         require(codec.arrival().body_bytes <= small_limits().body_bytes_max + kGrpcPrefixBytes);
         sent += codec.take_output().bytes;
     }
+    reply();
     codec.shut_down({StatusCode::Unavailable, "stop"});
     sent += codec.take_output().bytes;
     require(codec.finished());
     return sent;
+}
+
+[[maybe_unused]] void check_http2_frames(std::string_view sent) {
+    constexpr std::size_t kHeaderBytes = 9;
+    constexpr char kSettings = 4;
+    for (bool first = true; !sent.empty(); first = false) {
+        require(sent.size() >= kHeaderBytes && sent[0] == 0 && (!first || sent[3] == kSettings));
+        const std::size_t size =
+            kHeaderBytes + static_cast<uint8_t>(sent[1]) * 256U + static_cast<uint8_t>(sent[2]);
+        require(size <= sent.size());
+        sent.remove_prefix(size);
+    }
 }
 
 void check_json_body(std::string_view text) {
@@ -84,7 +108,7 @@ void fuzz(uint8_t choice, std::string_view input) {
     }
 #ifdef QUORATE_HAS_GRPC_PUBLISH
     if (choice % 4 == 2) {
-        serve(*make_grpc_codec(small_limits()), input, step);
+        check_http2_frames(serve(*make_grpc_codec(small_limits()), input, step, step % 2 == 0));
     } else if (choice % 4 == 3) {
         std::string body(kGrpcPrefixBytes, '\0');
         body[3] = static_cast<char>(input.size() >> 8U);

@@ -2,13 +2,13 @@
 
 #include <fmt/format.h>
 
-#include "tests/unit/catch.h"
+#include "proto/base/assert.h"
 
 namespace quorate::broker::test {
 
 cluster::CommandBody FakePort::Sent::body() const {
     auto command = cluster::decode_command(bytes);
-    REQUIRE(command.ok());
+    ASSERT(command.ok(), "a command does not decode");
     return std::move(command).value().body;
 }
 

@@ -144,7 +144,7 @@ Status QuicRig::start(std::shared_ptr<const TlsContext> context) {
 }
 
 std::vector<std::string> QuicRig::turn(uint16_t port, const std::vector<std::string>& datagrams) {
-    const UdpPath path{{{127, 0, 0, 1}, port, PeerAddress::Family::V4},
+    const UdpPath path{{{127, 0, 0, peer_host}, port, PeerAddress::Family::V4},
                        {{127, 0, 0, 1}, 14'567, PeerAddress::Family::V4}};
     steps_ = 0;
     work_requested = false;
@@ -153,6 +153,12 @@ std::vector<std::string> QuicRig::turn(uint16_t port, const std::vector<std::str
     server->work();
     static_cast<void>(server->flush());
     return std::exchange(sent_, {});
+}
+
+void QuicRig::pass(std::chrono::nanoseconds duration) {
+    time += duration;
+    event_loop_.run_once({});  // it has no hooks, and only reads the clock
+    front_end_.on_tick(time);
 }
 
 void QuicRig::send(const UdpPath&, ByteView datagram) {

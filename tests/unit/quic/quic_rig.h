@@ -26,8 +26,10 @@ class QuicRig final : public UdpHost {
     explicit QuicRig(const QuicConfig& config = {});
     ~QuicRig() override;
 
-    // One turn with these datagrams from this port of 127.0.0.1. Returns what was sent.
+    // One turn with these datagrams from this port of `peer_host`. Returns what was sent.
     std::vector<std::string> turn(uint16_t port, const std::vector<std::string>& datagrams);
+    // Time passes for the front-end too, which needs a port for it.
+    void pass(std::chrono::nanoseconds duration);
     [[nodiscard]] Status start(std::shared_ptr<const TlsContext> context);
 
     FrontEnd& front_end() override { return front_end_; }
@@ -47,6 +49,7 @@ class QuicRig final : public UdpHost {
     void forward(uint16_t to, const UdpPath&, ByteView) override { forwarded.push_back(to); }
 
     std::chrono::nanoseconds time{std::chrono::hours(1)};
+    uint8_t peer_host = 1;  // in 127.0.0.0/24
     unsigned steps_per_turn = 4;
     bool admits = true;
     bool work_requested = false;
@@ -56,8 +59,15 @@ class QuicRig final : public UdpHost {
     std::unique_ptr<UdpHandler> server;
 
   private:
+    struct RigClock final : Clock {
+        explicit RigClock(const QuicRig& owner) : rig(owner) {}
+        std::chrono::nanoseconds now() const override { return rig.time; }
+        std::chrono::milliseconds wall() const override { return SystemClock().wall(); }
+        const QuicRig& rig;
+    };
+
     QuicConfig config_;
-    SystemClock clock_;
+    RigClock clock_{*this};
     Metrics metrics_;
     NodeStatus status_;
     EventLoop event_loop_;
