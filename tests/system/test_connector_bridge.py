@@ -191,20 +191,16 @@ class WithMosquitto(Case):
         self.mosquitto(f"listener {port} 127.0.0.1\ncafile {ca}\ncertfile {cert}\nkeyfile {key}\n"
                        "require_certificate true\n")
         files = utf16_tls_files(made)
-        wide, hashed, broken = (pathlib.Path(self.folder, name) for name in ("w", "h", "b"))
-        for folder in (wide, hashed, broken):
+        hashed, unlinked = (pathlib.Path(self.folder, name) for name in ("hashed", "unlinked"))
+        for folder in (hashed, unlinked):
             folder.mkdir()
-        save_as_utf16(ca, str(wide / "ca.crt"))
-        (hashed / "ca.crt").symlink_to(ca)
+            (folder / "ca.crt").symlink_to(ca)
         run("rehash", hashed)
-        for folder in (hashed, broken):
-            (folder / "bad.crt").write_text("-----BEGIN CERTIFICATE-----\n", encoding="ascii")
         client = {"cert": files["cert"], "key": files["key"]}
-        good = {"files": files, "wide": {**client, "ca_dir": str(wide)},
-                "hashed": {**client, "ca_dir": str(hashed)}}
+        good = {"files": files, "hashed": {**client, "ca_dir": str(hashed)}}
         bad = {"no-ca": ({**files, "ca": files["key"]}, "client.key.utf16.*only other kinds"),
                "mismatch": ({**files, "key": key}, "matches the certificate.*server.key"),
-               "broken": ({**client, "ca_dir": str(broken)}, "bad.crt.*damaged")}
+               "unlinked": ({**client, "ca_dir": str(unlinked)}, "cannot verify")}
         every = {**good, **{name: tls for name, (tls, _) in bad.items()}}
         self.put({name: bridge(f"tls://127.0.0.1:{port}", "none", tls=tls)
                   for name, tls in every.items()})

@@ -10,7 +10,6 @@
 
 #include "broker/connector/api/dialer.h"
 #include "broker/connector/bridge/transport/tcp_stream.h"
-#include "proto/pem/pem_file.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -35,6 +34,8 @@ Status load_files(SSL_CTX* context, const TlsSettings& tls) {
         SSL_CTX_set_default_verify_paths(context);
     if (!ca.empty() && SSL_CTX_load_verify_file(context, ca.c_str()) != 1)
         return tls_error("cannot load " + ca);
+    if (!tls.ca_dir.empty() && SSL_CTX_load_verify_dir(context, tls.ca_dir.c_str()) != 1)
+        return tls_error("cannot load " + tls.ca_dir);
     if (cert.empty()) return {};
     if (SSL_CTX_use_certificate_chain_file(context, cert.c_str()) != 1)
         return tls_error("cannot load " + cert);
@@ -60,7 +61,6 @@ class TlsStream final : public Stream {
                                                                    SSL_CTX_free);
         if (!context) return tls_error("cannot start TLS");
         if (Status loaded = load_files(context.get(), tls); !loaded) return loaded;
-        if (!tls.ca_dir.empty()) trust_directory(context.get(), tls.ca_dir);
         ssl_.reset(SSL_new(context.get()));
         SSL* const ssl = ssl_.get();
         if (ssl == nullptr || SSL_set_fd(ssl, fd()) != 1) return tls_error("cannot start TLS");
@@ -109,17 +109,6 @@ class TlsStream final : public Stream {
     int fd() const override { return tcp_->fd(); }
 
   private:
-    // Beside a bad file, the links of `openssl rehash` may still lead to the server's CA.
-    void trust_directory(SSL_CTX* context, const std::string& directory) {
-        if (const Result<pem::Bundle> bundle = pem::read_authority_directory(directory)) {
-            for (const pem::Certificate& each : bundle->certificates)
-                X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get());
-        } else {
-            directory_fault_ = "; " + bundle.error().message;
-            SSL_CTX_load_verify_dir(context, directory.c_str());
-        }
-    }
-
     bool name_server(const TlsSettings& tls) {
         SSL* const ssl = ssl_.get();
         std::string name = tls.server_name;
@@ -159,7 +148,7 @@ class TlsStream final : public Stream {
         if (const long verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK) {
             return Error{ErrorCode::Io,
                          std::string("TLS: cannot verify the server's certificate: ") +
-                             X509_verify_cert_error_string(verdict) + directory_fault_};
+                             X509_verify_cert_error_string(verdict)};
         }
         if (error == SSL_ERROR_SSL) return tls_error("TLS");
         if (error == SSL_ERROR_SYSCALL && cause != 0) return io_error(cause);
@@ -168,7 +157,6 @@ class TlsStream final : public Stream {
 
     std::unique_ptr<Stream> tcp_;
     std::unique_ptr<SSL, void (*)(SSL*)> ssl_{nullptr, SSL_free};
-    std::string directory_fault_;
     std::string psk_identity_;
     std::array<unsigned char, 256> psk_{};
     std::size_t psk_size_ = 0;
