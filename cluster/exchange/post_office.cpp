@@ -80,7 +80,8 @@ void PostOffice::hold(NodeId to, std::string item) {
 }
 
 bool PostOffice::admit_large(LargeUse use, std::size_t bytes) {
-    if (context_.free_memory && !gate_.admit(use, bytes, clock_.now(), context_.free_memory()))
+    if (context_.free_memory &&
+        !gate_.admit(use, bytes, context_.clock->now(), context_.free_memory()))
         return false;
     // No worker takes part in that step.
     if (use != LargeUse::Output) context_.groups.expect_pause(bytes);

@@ -72,6 +72,7 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
         const Log* log = nullptr;  // outlives the office
         // How much more memory the process may use; any thread. Null: large messages never wait.
         std::function<uint64_t()> free_memory{};
+        const Clock* clock = nullptr;  // required with free_memory; outlives the office
     };
     explicit PostOffice(Context context) : context_(std::move(context)) {}
 
@@ -143,7 +144,6 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     std::map<NodeId, Waiting> waiting_;  // guarded by mutex_
     std::atomic<bool> any_waiting_{false};
     std::map<std::pair<NodeId, TrafficClass>, Incoming> incoming_;  // of the link thread
-    SystemClock clock_;
     LargeMessageGate gate_;
     std::atomic<uint64_t> refused_{0};
     std::atomic<uint64_t> dropped_{0};

@@ -15,6 +15,11 @@ bool read_number(std::string_view text, int base, Number& out) {
     return parsed.ec == std::errc() && parsed.ptr == end;
 }
 
+Incarnation last_start(NodeId id, const MetaNode& node) {
+    return node.next_incarnation > 1 ? make_incarnation(id, node.next_incarnation - 1)
+                                     : Incarnation();
+}
+
 }  // namespace
 
 std::string encode(const DiskName& name) {
@@ -36,9 +41,13 @@ std::optional<DiskName> decode_disk_name(std::string_view text) {
     return name;
 }
 
-Incarnation last_start(NodeId id, const MetaNode& node) {
-    return node.next_incarnation > 1 ? make_incarnation(id, node.next_incarnation - 1)
-                                     : Incarnation();
+std::optional<link::Fencing> fencing_of(const MetaState& meta, Incarnation start) {
+    const MetaNode* node = meta.node(node_of(start));
+    if (node == nullptr || !meta.down(start)) return std::nullopt;
+    const Incarnation last = last_start(node_of(start), *node);
+    if (start > last) return std::nullopt;
+    if (start < last) return link::Fencing{"another process was started as this node", true};
+    return link::Fencing{"the cluster marked this node down because it did not respond in time"};
 }
 
 std::vector<link::Member> link_members(const MetaState& meta, NodeId self) {

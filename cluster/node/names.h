@@ -28,8 +28,8 @@ struct DiskName {
 [[nodiscard]] std::string encode(const DiskName& name);
 [[nodiscard]] std::optional<DiskName> decode_disk_name(std::string_view text);
 
-// The newest incarnation that the node was given; 0: none.
-[[nodiscard]] Incarnation last_start(NodeId id, const MetaNode& node);
+// Why that start of a node is over. Nothing: it is not, or `meta` has not caught up with it.
+[[nodiscard]] std::optional<link::Fencing> fencing_of(const MetaState& meta, Incarnation start);
 // Every node but `self` that may still have something to say, with the address of its last start.
 [[nodiscard]] std::vector<link::Member> link_members(const MetaState& meta, NodeId self);
 // What a state that is further says of them and of others.

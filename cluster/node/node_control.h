@@ -137,7 +137,6 @@ class NodeControl {
     [[nodiscard]] bool is_lost();
     [[nodiscard]] std::vector<std::string> seeds_elsewhere() const;
     void look_at(const MetaState& meta);
-    void check_fence(const MetaState& meta);
     void fence(const link::Fencing& fencing);
     void set_members(std::vector<link::Member> members);
     void cache_addresses();

@@ -44,7 +44,8 @@ void NodeControl::look() {
     if (meta.node(identity_.node) == nullptr) return;
     look_at(meta);
     const Incarnation own(incarnation_.load());
-    if (own.value() != 0) check_fence(meta);
+    if (const auto fencing = fencing_of(meta, own); fencing && !fence_told_)
+        meta.node(identity_.node)->state == NodeState::Gone ? tell_that_it_left() : fence(*fencing);
     // It holds what was committed after this start.
     const Incarnation running = meta.node(identity_.node)->running;
     if (own.value() != 0 && running >= own) caught_up_ = true;
@@ -113,19 +114,6 @@ void NodeControl::look_at(const MetaState& meta) {
     if (peers == peers_) return;
     peers_ = std::move(peers);
     if (hooks_.peers) hooks_.peers(peers_);
-}
-
-void NodeControl::check_fence(const MetaState& meta) {
-    const Incarnation own(incarnation_.load());
-    if (fence_told_ || !meta.down(own)) return;
-    // Older than this start: not caught up yet.
-    const MetaNode& self = *meta.node(identity_.node);
-    if (own >= make_incarnation(identity_.node, self.next_incarnation)) return;
-    if (self.state == NodeState::Gone) return tell_that_it_left();
-    const bool superseded = last_start(identity_.node, self) > own;
-    fence({superseded ? "another process was started as this node"
-                      : "the cluster marked this node down because it did not respond in time",
-           superseded});
 }
 
 void NodeControl::fence(const link::Fencing& fencing) {

@@ -89,7 +89,7 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log)
                [this](const link::QuestionView& question, link::AnswerDoor door) {
                    on_question(question, std::move(door));
                },
-               &log_, options.node.free_memory}) {
+               &log_, options.node.free_memory, &clock_}) {
     group_post_.set_large_entries(
         {[this] { return peers_.all_have(Feature::LargeMessages); }, [this] { return running(); }});
     meta_.set_leadership(

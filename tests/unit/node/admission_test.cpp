@@ -123,6 +123,23 @@ TEST_CASE("what others know of members adds to the links, and says where they ar
     CHECK(members[1].addresses == std::vector<std::string>{"h:33", "seed:7"});
 }
 
+TEST_CASE("a start that is down is fenced, and superseded once its node has a later one",
+          "[node]") {
+    Meta meta;
+    const StartNode start{NodeId(1), "h:1", kFeatureLevel};
+    const Incarnation first = meta.tell(start).incarnation;
+    CHECK_FALSE(fencing_of(meta.state, first));
+    CHECK_FALSE(fencing_of(meta.state, Incarnation()));
+
+    REQUIRE(meta.tell(IncarnationDown{first}).code == MetaCode::Applied);
+    CHECK(fencing_of(meta.state, first).value().superseded == false);
+    CHECK_FALSE(fencing_of(meta.state, Incarnation(first.value() + 1)));
+
+    const Incarnation second = meta.tell(start).incarnation;
+    CHECK(fencing_of(meta.state, first).value().superseded);
+    CHECK_FALSE(fencing_of(meta.state, second));
+}
+
 TEST_CASE("a node that is gone or forgotten has left, and no other", "[node]") {
     Meta meta;
     const auto left = [&](uint64_t cluster, uint32_t node) {

@@ -40,10 +40,11 @@ struct Office {
     GroupPost groups{[](ReplicaId) { return NodeId(); }};
     std::vector<std::string> leases;
     uint64_t free_memory = UINT64_MAX;
+    SystemClock clock;
     PostOffice office{{leaders, peers, groups,
                        [this](NodeId, std::string item) { leases.push_back(std::move(item)); },
                        [](const link::QuestionView&, link::AnswerDoor) {}, nullptr,
-                       [this] { return free_memory; }}};
+                       [this] { return free_memory; }, &clock}};
     Door door;
     Office() { office.connect(door); }
 
