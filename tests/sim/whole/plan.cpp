@@ -67,6 +67,15 @@ void draw_features(Plan& plan) {
     plan.ordered = named_random(plan.seed, "ordered").chance(1, 3);
     plan.order_story =
         !plan.expiry && !plan.wrap && named_random(plan.seed, "order story").chance(1, 2);
+    // Neither of them changes a seed of regressions.txt that is older than they are.
+    plan.mqtt3 = plan.seed % 19 < 10;
+    plan.large = plan.seed % 13 == 1;
+}
+
+// They need the feature level, and the memory gate would take small items in fragments for large.
+void make_room_for_large(Plan& plan) {
+    plan.old_level_until_us = 0;
+    plan.fragment_bytes = 0;
 }
 
 void draw_changes(Plan& plan) {
@@ -90,11 +99,13 @@ void draw_changes(Plan& plan) {
 
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
-    plan.expiry = plan.wrap = plan.flow = false;
+    plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = false;
+    plan.large = plan.mistake == Mistake::Corrupted;
     plan.ordered = plan.mistake == Mistake::Unordered;
     plan.order_story =
         plan.mistake >= Mistake::UnorderedQos0 && plan.mistake <= Mistake::TransferUndrained;
-    plan.rules = plan.mistake >= Mistake::QueueUnchecked;
+    plan.rules =
+        plan.mistake >= Mistake::QueueUnchecked && plan.mistake <= Mistake::RulesAnsweredEarly;
     const bool shared = plan.mistake == Mistake::SharedTwice || plan.mistake == Mistake::SharedLost;
     plan.members = shared ? Members::Durable : Members::None;
     if (plan.mistake != Mistake::Pretended) return;
@@ -132,6 +143,7 @@ const char* to_string(Mistake mistake) {
         "a publish taken without asking the rules",
         "a will published without asking the rules",
         "rules answered before they are obeyed",
+        "a large payload with a wrong byte",
     };
     return kNames[static_cast<std::size_t>(mistake)];
 }
@@ -146,6 +158,7 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     draw_faults(plan, random);
     draw_features(plan);
     if (mistake != Mistake::None) make_room_for_mistake(plan);
+    if (plan.large) make_room_for_large(plan);
     if (mistake == Mistake::None && seed % 4 == 1) draw_changes(plan);
     return plan;
 }
@@ -158,13 +171,14 @@ std::string describe(const Plan& plan) {
         "members {}, rules {}, wills {}, takeovers {}, window {}, "
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
-        "{} up to {}, break every {} us",
+        "{} up to {}, break every {} us, MQTT 3 {}, large messages {}",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
-        plan.partition_every_us, plan.partition_max_us, plan.break_every_us);
+        plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3,
+        plan.large);
 }
 
 }  // namespace quorate::sim::whole

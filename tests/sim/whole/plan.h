@@ -42,8 +42,9 @@ enum class Mistake : uint8_t {
     PublishUnchecked,
     WillUnchecked,
     RulesAnsweredEarly,  // a node says that it obeys before its loops do
+    Corrupted,           // one byte of a large payload is another
 };
-constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::RulesAnsweredEarly) + 1;
+constexpr uint32_t kMistakes = static_cast<uint32_t>(Mistake::Corrupted) + 1;
 [[nodiscard]] const char* to_string(Mistake mistake);
 
 // Which clients are members of the shared group.
@@ -99,6 +100,8 @@ struct Plan {
     bool ordered = false;      // the clients' topics are in mqtt.ordered_topics
     bool order_story = false;  // see checkers/order.h
     bool full_disk = false;    // see checkers/full_disk.h
+    bool mqtt3 = false;        // most clients speak MQTT 3.1.1 or 3.1
+    bool large = false;        // some payloads have 3 to 8 MiB, and memory is short at times
     Members members = Members::None;
 
     // Faults; 0: none of that kind.

@@ -232,7 +232,12 @@ void Simulation::play_epilogues() {
         if (!stage_.broken()) conserve();
     }
     if (stage_.plan.full_disk && !stage_.broken()) check_full_disk(world, links_, sites_);
-    if (stage_.plan.order_story && !stage_.broken()) check_order(world);
+    // A node stays unfit for a while after a pause, and gives up a shard without a drain.
+    const auto none_unfit = [this] {
+        return std::ranges::none_of(
+            sites_, [](const auto& site) { return site->serves() && site->process()->unfit(); });
+    };
+    if (stage_.plan.order_story && !stage_.broken() && until(none_unfit)) check_order(world);
     if (stage_.plan.expiry && !stage_.broken()) check_expiry(world);
     if (stage_.plan.wrap && !stage_.broken()) check_wrap(world);
 }

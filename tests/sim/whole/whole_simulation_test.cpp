@@ -3,35 +3,11 @@
 
 #include <fmt/format.h>
 
-#include "tests/sim/whole/runs/campaign.h"
+#include "tests/sim/whole/simulation.h"
 #include "tests/unit/catch.h"
-#include "tests/unit/rounds.h"
 
 using namespace quorate;
 using namespace quorate::sim::whole;
-
-TEST_CASE("a whole cluster keeps its promises through its faults",
-          "[M1][M2][M3][M4][M5][M6][M7][M8][M9][M10][M11][M12][M13]") {
-    Campaign campaign;
-    campaign.seeds = test::rounds(30);
-    campaign.seconds = 20;
-    const CampaignResult result = run_campaign(campaign);
-    CHECK(result.failed == 0);
-    if (!test::kWhole) return;
-    // It really happened.
-    CHECK(result.counts[Count::Delivered] > 1'000);
-    CHECK(result.counts[Count::SessionsResumed] > 20);
-    CHECK(result.counts[Count::FromOtherNode] > 1'000);
-    CHECK(result.counts[Count::Crashes] > 2);
-    for (uint32_t i = 0; i < kCounts; ++i) {
-        const auto count = static_cast<Count>(i);
-        // Too rare for so few seeds; the mistakes Pretended and NotLetGo cannot show without them.
-        if (count == Count::Refused || count == Count::MinorityRefused || count == Count::Haunted)
-            continue;
-        INFO(to_string(count));
-        CHECK(result.counts[count] > 0);
-    }
-}
 
 TEST_CASE("the checker of G11 notices a server that drops in silence, or never paces",
           "[G11][mutants]") {
@@ -60,9 +36,11 @@ TEST_CASE("a retained write that a full disk refused is not written after a fail
 }
 
 TEST_CASE("a run of a whole cluster is the same each time") {
-    for (const uint64_t seed : {2U, 7U}) {
+    for (const uint64_t seed : {2U, 7U, 14U}) {  // the last has large messages
         const Plan plan = draw_plan(seed, 10);
-        CHECK(simulate(plan).trace_hash == simulate(plan).trace_hash);
+        const Outcome first = simulate(plan);
+        CHECK(first.violation == "");
+        CHECK(first.trace_hash == simulate(plan).trace_hash);
     }
 }
 
@@ -93,7 +71,8 @@ TEST_CASE("each known mistake of a server is noticed by the checker that is ther
                                                               "M9: a member",
                                                               "M9: a publish",
                                                               "M9: a will",
-                                                              "M9:"};
+                                                              "M9:",
+                                                              "M2: other bytes"};
     for (uint32_t i = 1; i < kMistakes; ++i) {
         const auto mistake = static_cast<Mistake>(i);
         std::string violation;

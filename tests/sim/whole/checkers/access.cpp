@@ -53,8 +53,12 @@ class AccessCheck::Room {
 
   private:
     void settle_in() {
-        for (const Role role : {Live, Shared, Retained, Publisher, Writer})
-            guests_[role].connect(any_node(), check_.random_.chance(1, 2) ? kSession_s : 0);
+        for (const Role role : {Live, Shared, Retained, Publisher, Writer}) {
+            const bool durable = check_.random_.chance(1, 2);
+            // A durable session of MQTT 3 would outlast the room.
+            if (!durable) guests_[role].allow_mqtt3();
+            guests_[role].connect(any_node(), durable ? kSession_s : 0);
+        }
         for (const Role role : {Queued, Witness})
             guests_[role].connect(any_node(), kSession_s);
         guests_[Testator].connect(any_node(), kSession_s,
@@ -103,7 +107,9 @@ class AccessCheck::Room {
         never(got(Shared, "after"), "a member of a shared group gets a message");
         never(!guests_[Queued].heard().empty(), "a queue is replayed");
         never(got(Retained, "before"), "a retained message is read");
-        never(got(Witness, "after") || guests_[Publisher].granted() > 0, "a publish is taken");
+        // MQTT 3 cannot be told of a denial, and is acknowledged.
+        const bool granted = guests_[Publisher].v5() && guests_[Publisher].granted() > 0;
+        never(got(Witness, "after") || granted, "a publish is taken");
         never(will_denied_ && got(Witness, "will"), "a will is published");
     }
     // The paths on which something would have come but for the rules.

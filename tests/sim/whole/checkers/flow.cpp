@@ -22,6 +22,7 @@ class FlowStories {
           writer_(world.stage, world.lines, "flow-writer") {}
 
     void run() {
+        writer_.allow_mqtt3();
         writer_.connect(any_node(), 0);
         outrun_subscribers();
         world_.stage.budgets_enforced = true;

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstring>
 
 #include <fmt/format.h>
 
+#include "cluster/exchange/large_message.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::sim::whole {
@@ -58,6 +60,16 @@ void Ledger::forbidden_came(MessageNo number) {
 
 std::string Ledger::payload_of(MessageNo message) {
     return fmt::format("m{}", message);
+}
+
+void Ledger::pad(MessageNo number, std::size_t bytes) {
+    std::string& padding = messages_[number - 1].padding;
+    padding.assign(bytes, ' ');
+    Random random(number);
+    for (std::size_t at = 1; at + sizeof(uint64_t) <= bytes; at += sizeof(uint64_t)) {
+        const uint64_t word = random.next();
+        std::memcpy(&padding[at], &word, sizeof word);
+    }
 }
 
 void Ledger::acknowledged(MessageNo message, uint32_t node, Micros sent) {
@@ -161,6 +173,11 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
         return stage_.violate(fmt::format("M2: client {} gets what nobody sent", client));
     }
     Message& message = messages_[number - 1];
+    if (payload.substr(payload_of(number).size()) != message.padding) {
+        return stage_.violate(fmt::format("M2: other bytes than were sent: client {} gets {}",
+                                          client, text_of(number)));
+    }
+    if (payload.size() > cluster::kUnfragmentedPacketMax) ++stage_.counts[Count::LargeDelivered];
     Session& session = sessions_[client];
     stage_.mix(number << 8U ^ client);
     note_known(number);

@@ -1,7 +1,8 @@
 // What the clients know of every message and subscription, and what must never be: M1 to M7, M10.
 //
-// A message is named by a number in its payload, in the order in which all were sent. Times are
-// those of the client: when it sent, when it read the answer.
+// A message is named by a number in its payload, in the order in which all were sent, and must come
+// with all its bytes as they were. Times are those of the client: when it sent, when it read the
+// answer.
 //
 //   M1 an acknowledged message reaches every session that was subscribed before it was sent
 //   M2 QoS 2 reaches a session once
@@ -55,6 +56,11 @@ class Ledger {
     [[nodiscard]] MessageNo publish(uint32_t client, uint32_t node, std::string_view topic,
                                     mqtt::QoS qos);
     [[nodiscard]] static std::string payload_of(MessageNo message);
+    // That many bytes follow its name: a space, then bytes that differ by message and offset.
+    void pad(MessageNo number, std::size_t bytes);
+    [[nodiscard]] std::string padded_payload_of(MessageNo number) const {
+        return payload_of(number) + messages_[number - 1].padding;
+    }
     // By a node, to which it was sent at that time.
     void acknowledged(MessageNo message, uint32_t node, Micros sent);
     // By a publisher that had no answer, on a later connection.
@@ -98,6 +104,7 @@ class Ledger {
         uint32_t node = 0;        // at which it was first published
         uint32_t connection = 0;  // of its client, the first is 1
         std::string topic;
+        std::string padding;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         Micros sent = 0;
         Micros sent_again = 0;    // the last time; 0: never

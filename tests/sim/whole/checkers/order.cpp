@@ -27,6 +27,7 @@ class OrderPlay {
     void run() {
         durable_.connect(any_node(), kSessionExpiry_s);
         memory_.connect(any_node(), 0);
+        writer_.allow_mqtt3();
         writer_.connect(any_node(), 0, Guest::Will{kStatus, "Offline", 0});
         for (Guest* reader : {&durable_, &memory_}) {
             // A replay that is still running would repeat retained messages.
@@ -102,6 +103,7 @@ class OrderPlay {
         if (random_.chance(1, 2)) (void)world_.disturb(shard_of(kStatus, stage_.plan.shards));
         const bool unrelated = stage_.plan.mistake == Mistake::WillNotAwaited;
         Guest next(stage_, world_.lines, unrelated ? "order-stranger" : "order-writer");
+        next.allow_mqtt3();
         next.connect(any_node(), 0);
         next.retain(kStatus, "Online");
         const auto both = [this] {

@@ -11,7 +11,6 @@
 namespace quorate::sim::whole {
 namespace {
 
-constexpr mqtt::ProtocolVersion kVersion = mqtt::ProtocolVersion::V5;
 constexpr std::size_t kWindow = 256;  // within the server's Receive Maximum
 constexpr Micros kAgain_us = 100'000;
 
@@ -45,12 +44,12 @@ void Guest::open() {
     sent_ = 0;
     line_ = lines_.open(*this, stage_.present_from(node_));
     mqtt::Connect packet;
-    packet.version = kVersion;
-    packet.clean_start = false;
+    packet.version = version_;
+    packet.clean_start = !v5() && expiry_s_ == 0;
     packet.client_id = id_;
     std::string properties;
     mqtt::PropertyWriter(properties).four_byte(mqtt::PropertyId::SessionExpiryInterval, expiry_s_);
-    packet.properties = mqtt::PropertyView(properties);
+    if (v5()) packet.properties = mqtt::PropertyView(properties);
     std::string of_will;
     if (will_) {
         mqtt::PropertyWriter(of_will).four_byte(mqtt::PropertyId::WillDelayInterval,
@@ -59,7 +58,7 @@ void Guest::open() {
         will.topic = will_->topic;
         will.payload = will_->payload;
         will.qos = mqtt::QoS::AtLeastOnce;
-        will.properties = mqtt::PropertyView(of_will);
+        if (v5()) will.properties = mqtt::PropertyView(of_will);
         packet.will = will;
     }
     (void)mqtt::append_connect(output_, packet);
@@ -86,15 +85,15 @@ void Guest::subscribe(const std::string& filter, mqtt::RetainHandling handling) 
     wish.retain_handling = handling;
     wish.qos = mqtt::QoS::AtLeastOnce;
     packet.requests.push_back(wish);
-    (void)mqtt::append_subscribe(request.bytes, kVersion, packet);
+    (void)mqtt::append_subscribe(request.bytes, version_, packet);
     flush();
 }
 
 void Guest::publish(const std::string& topic, const std::string& payload, uint32_t expiry_s) {
     Request& request = add_request();
     mqtt::PublishFields fields = fields_of(topic, payload, request.id);
-    fields.message_expiry_s = expiry_s;
-    (void)mqtt::append_publish(request.bytes, kVersion, fields);
+    if (v5()) fields.message_expiry_s = expiry_s;
+    (void)mqtt::append_publish(request.bytes, version_, fields);
     flush();
 }
 
@@ -102,7 +101,7 @@ void Guest::retain(const std::string& topic, const std::string& payload) {
     Request& request = add_request();
     mqtt::PublishFields fields = fields_of(topic, payload, request.id);
     fields.retain = true;
-    (void)mqtt::append_publish(request.bytes, kVersion, fields);
+    (void)mqtt::append_publish(request.bytes, version_, fields);
     flush();
 }
 
@@ -111,7 +110,7 @@ void Guest::acknowledge(PacketId id) {
     mqtt::Ack ack;
     ack.type = mqtt::PacketType::Puback;
     ack.packet_id = id;
-    (void)mqtt::append_ack(output_, kVersion, ack);
+    (void)mqtt::append_ack(output_, version_, ack);
     flush();
 }
 
@@ -120,14 +119,14 @@ void Guest::publish_qos0(const std::string& topic, const std::string& payload, b
     fields.topic = topic;
     fields.payload = payload;
     fields.retain = retained;
-    (void)mqtt::append_publish(output_, kVersion, fields);
+    (void)mqtt::append_publish(output_, version_, fields);
     flush();
 }
 
 void Guest::leave() {
     if (!connected_) return vanish();
     wanted_ = false;
-    (void)mqtt::append_disconnect(output_, kVersion, {});
+    (void)mqtt::append_disconnect(output_, version_, {});
     flush();
 }
 
@@ -180,7 +179,7 @@ void Guest::take(const mqtt::Frame& frame) {
     mqtt::Suback suback;
     switch (frame.type) {
         case mqtt::PacketType::Connack:
-            if (!mqtt::decode_connack(kVersion, frame, limits_, connack).ok()) return;
+            if (!mqtt::decode_connack(version_, frame, limits_, connack).ok()) return;
             if (mqtt::is_failure(connack.reason)) return;  // the server ends the connection
             connected_ = true;
             ++connections_;
@@ -194,10 +193,10 @@ void Guest::take(const mqtt::Frame& frame) {
         case mqtt::PacketType::Publish:
             return on_publish(frame);
         case mqtt::PacketType::Puback:
-            if (!mqtt::decode_ack(kVersion, frame, limits_, ack).ok()) return;
+            if (!mqtt::decode_ack(version_, frame, limits_, ack).ok()) return;
             return on_answer(ack.packet_id, ack.reason);
         case mqtt::PacketType::Suback:
-            if (!mqtt::decode_suback(kVersion, frame, limits_, suback).ok()) return;
+            if (!mqtt::decode_suback(version_, frame, limits_, suback).ok()) return;
             return on_answer(suback.packet_id, suback.reasons.front());
         default:
             return;
@@ -225,7 +224,7 @@ void Guest::on_answer(PacketId id, mqtt::ReasonCode reason) {
 void Guest::on_publish(const mqtt::Frame& frame) {
     mqtt::PublishView packet;
     std::string scratch;
-    if (!mqtt::decode_publish(kVersion, frame, limits_, scratch, packet).ok()) return;
+    if (!mqtt::decode_publish(version_, frame, limits_, scratch, packet).ok()) return;
     heard_.push_back({std::string(packet.payload), packet.packet_id, stage_.now(), connections_});
     if (stage_.tracing()) {
         note(fmt::format("<- {} id {}{}", packet.payload, packet.packet_id.value(),
@@ -235,7 +234,7 @@ void Guest::on_publish(const mqtt::Frame& frame) {
     mqtt::Ack ack;
     ack.type = mqtt::PacketType::Puback;
     ack.packet_id = packet.packet_id;
-    (void)mqtt::append_ack(output_, kVersion, ack);
+    (void)mqtt::append_ack(output_, version_, ack);
 }
 
 }  // namespace quorate::sim::whole

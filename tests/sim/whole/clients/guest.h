@@ -41,6 +41,13 @@ class Guest final : private LineEnd {
     }
     ~Guest() override;
 
+    // It speaks MQTT 3.1.1 if the plan has such clients, and so has no expiry or delay. Requires:
+    // it is away.
+    void allow_mqtt3() {
+        if (stage_.plan.mqtt3) version_ = mqtt::ProtocolVersion::V311;
+    }
+    [[nodiscard]] bool v5() const { return version_ == mqtt::ProtocolVersion::V5; }
+
     // What it does until idle() says that it is done. connect() requires that it is away.
     void connect(uint32_t node, uint32_t session_expiry_s, std::optional<Will> will = {});
     void subscribe(const std::string& filter,
@@ -92,6 +99,7 @@ class Guest final : private LineEnd {
     Lines& lines_;
     const std::string id_;
     mqtt::DecodeLimits limits_;
+    mqtt::ProtocolVersion version_ = mqtt::ProtocolVersion::V5;
     uint32_t node_ = 0;
     uint32_t expiry_s_ = 0;
     std::optional<Will> will_;

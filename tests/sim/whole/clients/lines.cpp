@@ -9,6 +9,14 @@
 #include "proto/base/assert.h"
 
 namespace quorate::sim::whole {
+namespace {
+
+constexpr std::size_t kFeedBytes = 60'000;  // less than a loop reads in a turn
+constexpr std::size_t kMayBlockBytes = 32'768;
+// Linux doubles it. The default differs between machines, and a seed must not.
+constexpr int kSocketBytes = 106'496;
+
+}  // namespace
 
 Micros Lines::arrival(Micros& last) {
     last = std::max(
@@ -38,9 +46,11 @@ void Lines::accept(uint64_t number) {
     std::array<int, 2> ends{};
     ASSERT(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) == 0,
            "there are descriptors");
+    for (const int end : ends)
+        ::setsockopt(end, SOL_SOCKET, SO_SNDBUF, &kSocketBytes, sizeof kSocketBytes);
     line.socket = broker::UniqueFd(ends[0]);
     loops_of_(line.node)->connect(line.loop, ends[1]);
-    if (!line.early.empty()) inject(number, std::exchange(line.early, {}));
+    feed(line);
 }
 
 void Lines::send(uint64_t number, std::string bytes) {
@@ -53,13 +63,18 @@ void Lines::inject(uint64_t number, std::string_view bytes) {
     const auto found = lines_.find(number);
     if (found == lines_.end() || found->second.ended) return;
     Line& line = found->second;
-    if (line.socket.get() < 0) {
-        line.early += bytes;
-        return;
-    }
-    // Less than a socket holds: clients have only so much unanswered.
-    const ssize_t sent = ::send(line.socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (sent > 0) ASSERT(static_cast<std::size_t>(sent) == bytes.size(), "a socket has room");
+    line.waiting += bytes;
+    feed(line);
+}
+
+// What is left follows after the loop's next turn.
+void Lines::feed(Line& line) {
+    if (line.socket.get() < 0 || line.ended || line.waiting.empty()) return;
+    const std::string_view next = std::string_view(line.waiting).substr(line.written, kFeedBytes);
+    const ssize_t sent = ::send(line.socket.get(), next.data(), next.size(), MSG_NOSIGNAL);
+    if (sent <= 0) return;
+    line.written += static_cast<std::size_t>(sent);
+    if (line.written == line.waiting.size()) line.waiting.erase(0, std::exchange(line.written, 0));
     if (Loops* loops = loops_of_(line.node)) loops->tell(line.loop);
 }
 
@@ -93,8 +108,10 @@ void Lines::finish(uint64_t number) {
 
 void Lines::drain(uint32_t node, uint32_t loop) {
     for (auto& [number, line] : lines_) {
-        if (line.node == node && line.loop == loop && line.socket.get() >= 0)
-            drain_one(number, line);
+        if (line.node != node || line.loop != loop || line.socket.get() < 0) continue;
+        drain_one(number, line);
+        if (!line.ended && line.waiting.empty()) line.open_at = stage_.now();
+        feed(line);
     }
 }
 
@@ -104,6 +121,7 @@ void Lines::drain_one(uint64_t number, Line& line) {
         const ssize_t got = ::recv(line.socket.get(), buffer.data(), buffer.size(), 0);
         if (got < 0) return;
         if (got == 0) return tell_lost(number, line, true);
+        if (static_cast<std::size_t>(got) >= kMayBlockBytes) loops_of_(line.node)->tell(line.loop);
         if (line.end == nullptr) continue;
         stage_.after(
             arrival(line.to_client),
@@ -121,9 +139,8 @@ void Lines::tell_lost(uint64_t number, Line& line, bool orderly) {
     stage_.after(arrival(line.to_client), [this, number, orderly] {
         const auto found = lines_.find(number);
         if (found == lines_.end()) return;
-        LineEnd* end = found->second.end;
+        if (LineEnd* end = found->second.end) end->on_lost(number, orderly);
         lines_.erase(found);
-        if (end != nullptr) end->on_lost(number, orderly);
     });
 }
 

@@ -42,6 +42,11 @@ class Lines {
     // The network breaks it: the client is told at once, the server soon.
     void reset(uint64_t line);
     [[nodiscard]] uint32_t node_of(uint64_t line) const { return lines_.at(line).node; }
+    // It was still open after a turn in which the server could read all that was sent. May be
+    // asked until on_lost returns.
+    [[nodiscard]] bool outlived_last_send(uint64_t line) const {
+        return lines_.at(line).open_at > lines_.at(line).to_server;
+    }
 
     // A loop may have written.
     void drain(uint32_t node, uint32_t loop);
@@ -54,13 +59,16 @@ class Lines {
         uint32_t node = 0;
         uint32_t loop = 0;
         broker::UniqueFd socket;  // none: not accepted yet, or ended by the server
-        std::string early;        // sent before it was accepted
+        std::string waiting;      // for the line to be accepted, or for room in its socket,
+        std::size_t written = 0;  // but for so many bytes
         Micros to_server = 0;     // the last arrival there,
         Micros to_client = 0;     // and here
         bool ended = false;       // by the server
+        Micros open_at = 0;       // the last turn that left it open, with nothing waiting
     };
     void accept(uint64_t number);
     void inject(uint64_t number, std::string_view bytes);
+    void feed(Line& line);
     void finish(uint64_t number);
     void drain_one(uint64_t number, Line& line);
     void tell_lost(uint64_t number, Line& line, bool orderly);

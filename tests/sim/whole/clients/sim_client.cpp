@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "cluster/exchange/large_message.h"
+#include "cluster/group/grace_period.h"
 #include "proto/mqtt/encoder.h"
 
 namespace quorate::sim::whole {
@@ -18,6 +20,19 @@ constexpr Micros kWillMargin_us = 300'000;
 
 mqtt::QoS any_qos(Random& random) {
     return static_cast<mqtt::QoS>(random.below(3));
+}
+
+mqtt::ProtocolVersion draw_version(const Stage& stage, uint32_t client) {
+    using enum mqtt::ProtocolVersion;
+    Random random = stage.random(fmt::format("version {}", client));
+    return stage.plan.mqtt3 ? one_of(random, {V5, V311, V311, V31}) : V5;
+}
+
+// Of four clients, two at a time, so that their messages meet.
+Micros draw_large_time(const Stage& stage, uint32_t client) {
+    if (!stage.plan.large || client >= 4) return 0;
+    return 1 +
+           stage.random(fmt::format("large {}", client / 2)).below(stage.plan.seconds * kSecond_us);
 }
 
 }  // namespace
@@ -36,8 +51,11 @@ SimClient::SimClient(Stage& stage, Lines& lines, Ledger& ledger, uint32_t index)
       ledger_(ledger),
       index_(index),
       random_(stage.random(fmt::format("client {}", index))),
+      sizes_(stage.random(fmt::format("sizes {}", index))),
+      version_(draw_version(stage, index)),
       durable_(random_.chance(2, 3)),
-      id_(fmt::format("client-{}", index)) {
+      id_(fmt::format("client-{}", index)),
+      large_at_(draw_large_time(stage, index)) {
     limits_.sender = mqtt::Sender::Server;
     limits_.topic_alias_maximum = 0;
     for (uint32_t i = 0; i < stage.plan.nodes; ++i)
@@ -124,7 +142,7 @@ void SimClient::connect() {
     input_.clear();
     line_ = lines_.open(*this, node_);
     mqtt::Connect packet;
-    packet.version = mqtt::ProtocolVersion::V5;
+    packet.version = version_;
     packet.clean_start = !durable_;
     packet.client_id = id_;
     std::string properties;
@@ -132,7 +150,7 @@ void SimClient::connect() {
     if (durable_) writer.four_byte(mqtt::PropertyId::SessionExpiryInterval, kExpiry_s);
     writer.two_byte(mqtt::PropertyId::ReceiveMaximum,
                     static_cast<uint16_t>(stage_.plan.receive_maximum));
-    packet.properties = mqtt::PropertyView(properties);
+    if (v5()) packet.properties = mqtt::PropertyView(properties);
     told_off_ = false;
     will_ = {};
     std::string of_will;
@@ -146,7 +164,7 @@ void SimClient::add_will(mqtt::Connect& packet, std::string& properties) {
     const mqtt::QoS qos = random_.chance(1, 2) ? mqtt::QoS::AtLeastOnce : mqtt::QoS::ExactlyOnce;
     will_topic_ = fmt::format("w/{}", index_);
     will_.message = ledger_.will(index_, will_topic_, qos);
-    will_.delay_s = durable_ && random_.chance(1, 2) ? kWillDelay_s : 0;
+    will_.delay_s = durable_ && random_.chance(1, 2) && v5() ? kWillDelay_s : 0;
     will_.since = stage_.now();
     will_payload_ = Ledger::payload_of(will_.message);
     mqtt::Will will;
@@ -169,6 +187,7 @@ void SimClient::judge_will(bool good_bye) {
     if (ended && (good_bye || will.delay_s != 0)) return;
     if (good_bye) {
         ++stage_.counts[Count::GoodByes];
+        if (!v5()) ++stage_.counts[Count::Mqtt3GoodByes];
         ledger_.will_void(will.message);
     } else if (state_ != State::Leaving && will.delay_s == 0) {
         ledger_.will_owed(will.message);
@@ -218,7 +237,7 @@ void SimClient::leave() {
     if (stage_.plan.mistake == Mistake::WillAfterGoodBye) {
         packet.reason = mqtt::ReasonCode::DisconnectWithWill;
     }
-    (void)mqtt::append_disconnect(bytes, mqtt::ProtocolVersion::V5, packet);
+    (void)mqtt::append_disconnect(bytes, version_, packet);
     out(std::move(bytes));
     state_ = State::Leaving;
     since_ = stage_.now();
@@ -255,7 +274,10 @@ void SimClient::on_lost(uint64_t line, bool orderly) {
     if (line != line_ || state_ == State::Away) return;
     if (stage_.tracing()) stage_.note(fmt::format("client {} has lost its connection", index_));
     const bool left = state_ == State::Leaving;
-    judge_will(left && orderly && !told_off_);
+    // MQTT 3 is not told when the server has reasons of its own. Then it closes at once, or for a
+    // PUBLISH that it refuses; after DISCONNECT it waits for a commit.
+    const bool read = v5() ? !told_off_ : outgoing_.empty() && lines_.outlived_last_send(line);
+    judge_will(left && orderly && read);
     went_away(random_.below(left ? 2 * kSecond_us : 500'000));
 }
 
@@ -264,6 +286,7 @@ void SimClient::publish(const std::string& topic, mqtt::QoS qos) {
     message.topic = topic;
     message.qos = qos;
     message.message = ledger_.publish(index_, node_, message.topic, qos);
+    if (stage_.plan.large) ledger_.pad(message.message, draw_padding());
     static constexpr Count kCounted[] = {Count::PublishedQos0, Count::PublishedQos1,
                                          Count::PublishedQos2};
     ++stage_.counts[kCounted[static_cast<std::size_t>(qos)]];
@@ -275,11 +298,23 @@ void SimClient::publish(const std::string& topic, mqtt::QoS qos) {
     send_publish(message, false);
 }
 
+// Just beyond where the memory gate, fragments and grace periods begin. The size for fragments also
+// falls just short, so that a header decides. Now and then, one that fills a buffer or a batch.
+std::size_t SimClient::draw_padding() {
+    const bool due = large_at_ != 0 && stage_.now() >= large_at_;
+    if (!due || packet_max_ <= cluster::kUnfragmentedPacketMax)
+        return sizes_.chance(1, 100) ? sizes_.below(300'000) : 0;
+    large_at_ = 0;
+    return one_of<std::size_t>(sizes_, {cluster::kUnfragmentedPacketMax, link::kItemBytesMax - 192,
+                                        link::kItemBytesMax, cluster::GracePeriod::kBytesMin}) +
+           sizes_.below(256);
+}
+
 void SimClient::send_publish(Outgoing& message, bool dup) {
     message.sent = stage_.now();
     if (dup) ledger_.sent_again(message.message);
     mqtt::PublishFields fields;
-    const std::string payload = Ledger::payload_of(message.message);
+    const std::string payload = ledger_.padded_payload_of(message.message);
     fields.topic = message.topic;
     fields.payload = payload;
     fields.qos = message.qos;
@@ -287,7 +322,7 @@ void SimClient::send_publish(Outgoing& message, bool dup) {
     fields.retain = is_retained(message.topic);
     fields.packet_id = message.id;
     std::string bytes;
-    (void)mqtt::append_publish(bytes, mqtt::ProtocolVersion::V5, fields);
+    (void)mqtt::append_publish(bytes, version_, fields);
     out(std::move(bytes));
 }
 
@@ -323,14 +358,14 @@ void SimClient::ask_for(Wish& wish) {
         request.filter = wish.filter;
         request.qos = wish.qos;
         packet.requests.push_back(request);
-        (void)mqtt::append_subscribe(bytes, mqtt::ProtocolVersion::V5, packet);
+        (void)mqtt::append_subscribe(bytes, version_, packet);
     } else {
         ledger_.unsubscribing(index_, wish.filter);
         mqtt::Unsubscribe packet;
         packet.packet_id = wish.id;
         const bool stays = stage_.plan.mistake == Mistake::AfterUnsubscribe;
         packet.filters.push_back(stays ? std::string_view("another") : wish.filter);
-        (void)mqtt::append_unsubscribe(bytes, mqtt::ProtocolVersion::V5, packet);
+        (void)mqtt::append_unsubscribe(bytes, version_, packet);
     }
     out(std::move(bytes));
 }
@@ -377,8 +412,9 @@ void SimClient::probe() {
 
 std::string SimClient::describe() const {
     static constexpr const char* kStates[] = {"away", "connecting", "connected", "leaving"};
-    std::string what = fmt::format("client {} is {} at node {}", index_,
-                                   kStates[static_cast<int>(state_)], node_ + 1);
+    std::string what =
+        fmt::format("client {} (protocol level {}) is {} at node {}", index_,
+                    static_cast<int>(version_), kStates[static_cast<int>(state_)], node_ + 1);
     if (!outgoing_.empty()) {
         what += fmt::format(", {} messages unanswered, the first {} (QoS {}{})", outgoing_.size(),
                             outgoing_.front().message, static_cast<int>(outgoing_.front().qos),

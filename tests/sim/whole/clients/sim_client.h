@@ -1,4 +1,4 @@
-// An MQTT 5 client that keeps to the specification: it connects to any node, publishes, subscribes,
+// An MQTT client that keeps to the specification: it connects to any node, publishes, subscribes,
 // leaves and comes back, sends again what was not answered, and tells the Ledger all it knows.
 //
 // *Thread*: one. *Owner*: the simulation. *Errors*: what a server must never send is a violation.
@@ -87,6 +87,7 @@ class SimClient final : private LineEnd {
     void judge_will(bool good_bye);
     void will_resumed();
     void publish(const std::string& topic, mqtt::QoS qos);
+    [[nodiscard]] std::size_t draw_padding();
     void send_publish(Outgoing& message, bool dup);
     void send_pubrel(const Outgoing& message);
     void change_wishes();
@@ -115,12 +116,16 @@ class SimClient final : private LineEnd {
     void answer(mqtt::PacketType type, PacketId id,
                 mqtt::ReasonCode reason = mqtt::ReasonCode::Success);
     void broken(const char* what);
+    void acknowledged(const Outgoing& message);
+    [[nodiscard]] bool v5() const { return version_ == mqtt::ProtocolVersion::V5; }
 
     Stage& stage_;
     Lines& lines_;
     Ledger& ledger_;
     const uint32_t index_;
     Random random_;
+    Random sizes_;
+    const mqtt::ProtocolVersion version_;
     const bool durable_;
     const std::string id_;
     mqtt::DecodeLimits limits_;
@@ -131,8 +136,10 @@ class SimClient final : private LineEnd {
     uint64_t former_ = 0;  // a connection that it has left alone, and that is still there; 0: none
     std::vector<uint32_t> nodes_;  // where it may connect to
     std::string input_;
-    Micros since_ = 0;     // of the state
-    Micros answered_ = 0;  // the last answer, or when nothing was waited for
+    Micros since_ = 0;         // of the state
+    Micros answered_ = 0;      // the last answer, or when nothing was waited for
+    Micros large_at_ = 0;      // its one large message is due; 0: none is
+    uint32_t packet_max_ = 0;  // as CONNACK has told it
     bool calm_ = false;
     bool told_off_ = false;  // the server has sent DISCONNECT
     Will will_;              // of this connection,

@@ -8,11 +8,6 @@
 #include "tests/sim/whole/clients/sim_client.h"
 
 namespace quorate::sim::whole {
-namespace {
-
-constexpr mqtt::ProtocolVersion kVersion = mqtt::ProtocolVersion::V5;
-
-}  // namespace
 
 void SimClient::on_bytes(uint64_t line, std::string_view bytes) {
     if (line != line_ || state_ == State::Away) return;
@@ -53,8 +48,9 @@ void SimClient::take(const mqtt::Frame& frame) {
         case mqtt::PacketType::Unsuback:
             return on_unsuback(frame);
         case mqtt::PacketType::Disconnect: {
+            if (!v5()) return broken("a DISCONNECT, which servers of MQTT 3 do not send");
             mqtt::Disconnect packet;
-            if (!mqtt::decode_disconnect(kVersion, frame, limits_, packet).ok()) {
+            if (!mqtt::decode_disconnect(version_, frame, limits_, packet).ok()) {
                 return broken("a malformed DISCONNECT");
             }
             told_off_ = true;
@@ -73,7 +69,7 @@ void SimClient::take(const mqtt::Frame& frame) {
 
 void SimClient::on_connack(const mqtt::Frame& frame) {
     mqtt::Connack packet;
-    if (!mqtt::decode_connack(kVersion, frame, limits_, packet).ok()) {
+    if (!mqtt::decode_connack(version_, frame, limits_, packet).ok()) {
         return broken("a malformed CONNACK");
     }
     if (state_ != State::Connecting) return broken("a second CONNACK");
@@ -87,7 +83,15 @@ void SimClient::on_connack(const mqtt::Frame& frame) {
     state_ = State::Connected;
     since_ = answered_ = stage_.now();
     will_.in_force = true;
+    packet_max_ =
+        packet.properties.number(mqtt::PropertyId::MaximumPacketSize).value_or(UINT32_MAX);
+    if (version_ == mqtt::ProtocolVersion::V31) {
+        ++stage_.counts[Count::Mqtt31Connects];
+        // It is not told, and relies on it.
+        packet.session_present = session_;
+    }
     if (packet.session_present) {
+        if (!v5()) ++stage_.counts[Count::Mqtt3Resumed];
         will_resumed();
         // The CONNACK that made it may have been lost.
         if (!session_) ledger_.session_began(index_, durable_);
@@ -108,7 +112,7 @@ void SimClient::on_connack(const mqtt::Frame& frame) {
 void SimClient::on_publish(const mqtt::Frame& frame) {
     mqtt::PublishView packet;
     std::string scratch;
-    if (!mqtt::decode_publish(kVersion, frame, limits_, scratch, packet).ok()) {
+    if (!mqtt::decode_publish(version_, frame, limits_, scratch, packet).ok()) {
         return broken("a malformed PUBLISH");
     }
     // As with an identifier that stands for an earlier message.
@@ -116,9 +120,10 @@ void SimClient::on_publish(const mqtt::Frame& frame) {
     const bool again = packet.qos == mqtt::QoS::ExactlyOnce &&
                        (!incoming_.insert(packet.packet_id.value()).second || reused);
     if (stage_.tracing()) {
-        stage_.note(fmt::format("client {} <- {} {} QoS {} id {}{}", index_, packet.payload,
-                                packet.topic, static_cast<int>(packet.qos),
-                                packet.packet_id.value(), again ? " again" : ""));
+        stage_.note(fmt::format("client {} <- {} {} QoS {} id {}{}", index_,
+                                packet.payload.substr(0, packet.payload.find(' ')), packet.topic,
+                                static_cast<int>(packet.qos), packet.packet_id.value(),
+                                again ? " again" : ""));
     }
     if (!again) {
         hear({std::string(packet.topic), std::string(packet.payload), packet.qos, packet.retain});
@@ -128,6 +133,8 @@ void SimClient::on_publish(const mqtt::Frame& frame) {
 }
 
 void SimClient::tell(const Heard& message) {
+    if (!v5())
+        ++stage_.counts[durable_ ? Count::Mqtt3DurableDelivered : Count::Mqtt3CleanDelivered];
     ledger_.delivered(index_, node_, message.topic, message.payload, message.qos, message.retained);
 }
 
@@ -152,6 +159,13 @@ void SimClient::hear(const Heard& message) {
             break;
         case Mistake::OlderRetained:
             if (message.retained) return held_.push_back(message);
+            break;
+        case Mistake::Corrupted:
+            if (message.payload.size() > link::kItemBytesMax) {
+                Heard other = message;
+                other.payload[random_.below(link::kFragmentBytes) + link::kFragmentBytes] ^= 1;
+                return tell(other);
+            }
             break;
         case Mistake::None:
         case Mistake::WillAfterGoodBye:
@@ -190,21 +204,21 @@ void SimClient::answer(mqtt::PacketType type, PacketId id, mqtt::ReasonCode reas
     ack.packet_id = id;
     ack.reason = reason;
     std::string bytes;
-    (void)mqtt::append_ack(bytes, kVersion, ack);
+    (void)mqtt::append_ack(bytes, version_, ack);
     out(std::move(bytes));
 }
 
 // It will send the message again, as one that has not read this. But later ones may have passed it.
 void SimClient::on_late_puback(const mqtt::Frame& frame) {
     mqtt::Ack ack;
-    if (!mqtt::decode_ack(kVersion, frame, limits_, ack).ok()) return broken("a malformed PUBACK");
+    if (!mqtt::decode_ack(version_, frame, limits_, ack).ok()) return broken("a malformed PUBACK");
     const auto found = std::ranges::find(outgoing_, ack.packet_id, &Outgoing::id);
     if (found != outgoing_.end() && mqtt::is_failure(ack.reason)) ledger_.given_up(found->message);
 }
 
 void SimClient::on_ack(const mqtt::Frame& frame) {
     mqtt::Ack ack;
-    if (!mqtt::decode_ack(kVersion, frame, limits_, ack).ok()) {
+    if (!mqtt::decode_ack(version_, frame, limits_, ack).ok()) {
         return broken("a malformed acknowledgement");
     }
     answered_ = stage_.now();
@@ -227,10 +241,13 @@ void SimClient::on_ack(const mqtt::Frame& frame) {
     }
     if (ack.type != mqtt::PacketType::Pubrec) return settle(found, ack.reason);
     if (mqtt::is_failure(ack.reason)) return settle(found, ack.reason);
-    if (!std::exchange(found->received, true)) {
-        ledger_.acknowledged(found->message, node_, found->sent);
-    }
+    if (!std::exchange(found->received, true)) acknowledged(*found);
     send_pubrel(*found);
+}
+
+void SimClient::acknowledged(const Outgoing& message) {
+    if (!v5()) ++stage_.counts[Count::Mqtt3Acknowledged];
+    ledger_.acknowledged(message.message, node_, message.sent);
 }
 
 void SimClient::settle(std::deque<Outgoing>::iterator message, mqtt::ReasonCode reason) {
@@ -240,7 +257,7 @@ void SimClient::settle(std::deque<Outgoing>::iterator message, mqtt::ReasonCode 
         ++stage_.counts[Count::Refused];
         if (alone != 0 && message->sent > alone) ++stage_.counts[Count::MinorityRefused];
     } else if (message->qos == mqtt::QoS::AtLeastOnce) {
-        ledger_.acknowledged(message->message, node_, message->sent);
+        acknowledged(*message);
     }
     ids_.erase(message->id.value());
     outgoing_.erase(message);
@@ -248,7 +265,7 @@ void SimClient::settle(std::deque<Outgoing>::iterator message, mqtt::ReasonCode 
 
 void SimClient::on_suback(const mqtt::Frame& frame) {
     mqtt::Suback packet;
-    if (!mqtt::decode_suback(kVersion, frame, limits_, packet).ok()) {
+    if (!mqtt::decode_suback(version_, frame, limits_, packet).ok()) {
         return broken("a malformed SUBACK");
     }
     answered_ = stage_.now();
@@ -271,7 +288,7 @@ void SimClient::on_suback(const mqtt::Frame& frame) {
 
 void SimClient::on_unsuback(const mqtt::Frame& frame) {
     mqtt::Unsuback packet;
-    if (!mqtt::decode_unsuback(kVersion, frame, limits_, packet).ok()) {
+    if (!mqtt::decode_unsuback(version_, frame, limits_, packet).ok()) {
         return broken("a malformed UNSUBACK");
     }
     answered_ = stage_.now();
@@ -280,7 +297,7 @@ void SimClient::on_unsuback(const mqtt::Frame& frame) {
     if (wish == wishes_.end()) return broken("an UNSUBACK for nothing");
     wish->asked = false;
     ids_.erase(wish->id.value());
-    if (mqtt::is_failure(packet.reasons.front())) return ask_for(*wish);
+    if (v5() && mqtt::is_failure(packet.reasons.front())) return ask_for(*wish);
     wish->granted = false;
     ledger_.unsubscribed(index_, wish->filter);
 }

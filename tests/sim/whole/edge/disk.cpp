@@ -59,6 +59,12 @@ void NodeDisk::crash(bool power) {
     state_.crash(random_);
 }
 
+void NodeDisk::close() {
+    if (!waiting_.empty()) write(waiting_.size(), false);
+    syncing_ = 0;
+    flush();
+}
+
 void NodeDisk::flush() {
     if (state_.false_hints() != 0) stage_.violate("a batch of the state had a false hint");
     ASSERT(state_.flush().ok(), "memory does not fail");

@@ -25,6 +25,8 @@ class NodeDisk final : public storage::LogSink {
     void fill(uint64_t percent) { used_percent_ = percent; }
     // The process on it ends; with the power goes what was not synced.
     void crash(bool power);
+    // As GroupHost::stop: what was submitted is written, though nobody is told.
+    void close();
     // What was written to the state is on stable storage, and the log's mark is up to date.
     void flush();
 

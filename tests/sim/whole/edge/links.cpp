@@ -75,7 +75,9 @@ void Links::attempt(uint32_t from, uint32_t to) {
     if (!answers || on.dead_since != 0 || ends_[from]->refuses(ends_[to]->incarnation()))
         return dial(from, to);
     if (ends_[to]->refuses(ends_[from]->incarnation())) {
-        stage_.after(2 * delay(), from, [this, from] { ends_[from]->told_to_end(); });
+        const link::Fencing fencing = ends_[to]->refusal(ends_[from]->incarnation());
+        stage_.after(2 * delay(), from,
+                     [this, from, fencing] { ends_[from]->told_to_end(fencing); });
         return dial(from, to);
     }
     ++stage_.counts[Count::LinksBegun];
@@ -107,6 +109,10 @@ link::StreamId Links::in_of(uint32_t from, uint64_t epoch) const {
 
 link::Offer Links::offer(uint32_t from, uint32_t to, std::string_view item) {
     Stream& on = stream(from, to);
+    if (item.size() > link::kItemBytesMax) {
+        stage_.violate("an item that needs fragments is offered whole");
+        return link::Offer::TooLarge;
+    }
     if (!on.up || !on.offering) return link::Offer::Down;
     if (!on.queue.empty() && on.queue.size() + item.size() > stage_.plan.queue_bytes) {
         ++stage_.counts[Count::LinkFull];
@@ -122,6 +128,27 @@ link::Offer Links::offer(uint32_t from, uint32_t to, std::string_view item) {
     if (!std::exchange(on.flushing, true)) {
         stage_.after(1 + random_.below(stage_.plan.lazy_us), from,
                      [this, from, to] { flush(from, to); });
+    }
+    return link::Offer::Taken;
+}
+
+link::Offer Links::offer_large(uint32_t from, uint32_t to, link::LargeItem& item) {
+    Stream& on = stream(from, to);
+    if (!on.up || !on.offering) return link::Offer::Down;
+    ++stage_.counts[Count::LargeParcels];
+    flush(from, to);
+    for (link::Fragmenter large(std::move(item)); !large.done();) {
+        large.append_next(on.queue);
+        on.items = 1;
+        on.last_arrival =
+            std::max(on.last_arrival, stage_.now()) + on.queue.size() / kBytesPerMicrosecond;
+        flush(from, to);
+    }
+    // A break at a random time would hardly ever meet one.
+    const bool faults = stage_.now() < stage_.plan.seconds * kSecond_us;
+    if (faults && stage_.plan.break_every_us != 0 && random_.chance(1, 4)) {
+        stage_.after(random_.below(on.last_arrival - stage_.now()),
+                     [this, from, to] { break_link(from, to); });
     }
     return link::Offer::Taken;
 }

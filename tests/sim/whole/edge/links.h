@@ -34,12 +34,17 @@ class LinkEnds {
     virtual void on_batch(const link::StreamId& from, link::ReceivedBatch batch) = 0;
     // As far as it knows that start of a node is over.
     [[nodiscard]] virtual bool refuses(Incarnation start) const = 0;
+    // What it says to a start that it refuses.
+    [[nodiscard]] virtual link::Fencing refusal(Incarnation start) const = 0;
     // It was refused so itself.
-    virtual void told_to_end() = 0;
+    virtual void told_to_end(const link::Fencing& fencing) = 0;
 };
 
 class Links {
   public:
+    // Only large items take time to cross: 1 Gbit/s.
+    static constexpr std::size_t kBytesPerMicrosecond = 125;
+
     explicit Links(Stage& stage);
 
     // The process that runs on a node; null: none.
@@ -48,6 +53,8 @@ class Links {
     void joined(uint32_t node);
 
     [[nodiscard]] link::Offer offer(uint32_t from, uint32_t to, std::string_view item);
+    // Each fragment is a batch, so the stream may end between two.
+    [[nodiscard]] link::Offer offer_large(uint32_t from, uint32_t to, link::LargeItem& item);
     // By the class of consensus: may be lost, and is in order otherwise.
     void send(uint32_t from, uint32_t to, Purpose purpose, Work arrives);
     [[nodiscard]] const LinkTraffic& traffic() const { return traffic_; }

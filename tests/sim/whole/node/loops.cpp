@@ -15,6 +15,7 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     options.anonymous_at = {true};
     options.queue_rules = flow_rules(place_.stage.plan);
     const Plan& plan = place_.stage.plan;
+    if (plan.large) options.retained_bytes_max = options.limits.max_packet_size = 16U << 20U;
     if (plan.ordered && plan.mistake != Mistake::Unordered) options.ordered_topics = {"t/#", "r/#"};
     if (plan.mistake != Mistake::UnorderedQos0) options.ordered_topics.emplace_back("$order/#");
     for (uint32_t i = 0; i < place_.stage.plan.loops; ++i) {
@@ -39,7 +40,16 @@ void Loops::tell(uint32_t loop) {
                        [this, loop] { turn(loop); });
 }
 
+void Loops::stop() {
+    stopped_ = true;
+    for (uint32_t i = 0; i < count(); ++i) {
+        loops_[i]->loop.stop();
+        place_.turned(i);
+    }
+}
+
 void Loops::turn(uint32_t loop) {
+    if (stopped_) return;
     loops_[loop]->due = false;
     loops_[loop]->loop.run_once({});
     place_.turned(loop);

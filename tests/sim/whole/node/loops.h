@@ -36,6 +36,9 @@ class Loops {
     void connect(uint32_t loop, int fd);
     // Something may have come on a socket.
     void tell(uint32_t loop);
+    // As LoopGroup::stop: the connections are closed, and no loop has another turn.
+    void stop();
+    [[nodiscard]] bool stopped() const { return stopped_; }
     [[nodiscard]] uint32_t count() const { return static_cast<uint32_t>(loops_.size()); }
     [[nodiscard]] broker::FrontEnd& front_end(uint32_t loop) { return *loops_[loop]->front_end; }
 
@@ -54,6 +57,7 @@ class Loops {
     Metrics metrics_;
     broker::NodeStatus status_;
     std::vector<std::unique_ptr<One>> loops_;
+    bool stopped_ = false;
 };
 
 }  // namespace quorate::sim::whole

@@ -8,6 +8,7 @@
 #include "cluster/control/placement.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/node/names.h"
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
 
@@ -30,6 +31,7 @@ Process::Process(World world)
     : world_(std::move(world)),
       random_(world_.stage.random(
           fmt::format("process {} {}", world_.node, world_.stage.life(world_.node)))),
+      memory_random_(world_.stage.random(fmt::format("memory {}", world_.stage.life(world_.node)))),
       log_(world_.logger, "sim"),
       layout_{world_.stage.plan.shards, 0},
       leaders_(cluster::kFirstShardGroup + world_.stage.plan.shards),
@@ -38,7 +40,8 @@ Process::Process(World world)
       rights_(world_.stage, world_.node, meta_, log_.as("mqtt")),
       office_({leaders_, peers_, group_post_,
                [this](NodeId from, const std::string& item) { lease_arrived(from, item); },
-               [](const link::QuestionView&, link::AnswerDoor) {}}),
+               [](const link::QuestionView&, link::AnswerDoor) {}, nullptr,
+               [this] { return free_memory(); }, &world_.clock}),
       meta_lease_(kMetaGroup, self(), world_.clock,
                   [this](NodeId to, std::string item) { send_lease(to, std::move(item)); }),
       wildcards_lease_(kWildcardsGroup, self(), world_.clock,
@@ -188,6 +191,7 @@ cluster::StateMachine& Process::machine(GroupId group) {
 // As ClusterNodes::join and Cluster::start.
 void Process::started(Incarnation incarnation) {
     incarnation_ = incarnation;
+    if (world_.rejoins) ++world_.stage.counts[Count::Rejoined];
     ingress_ = std::make_unique<cluster::Ingress>(exchange_, layout_, incarnation);
     office_.open(*ingress_);
     world_.links.joined(world_.node);
@@ -263,7 +267,12 @@ void Process::put_rules(const std::string& name, const std::string& text, const 
 cluster::NodeCondition Process::condition() const {
     const auto now = world_.clock.now();
     cluster::NodeCondition out;
+    out.leaving = loops_ != nullptr && loops_->stopped();
     out.lease_age = std::max(meta_lease_.age(now), wildcards_lease_.age(now));
+    if (now < grace_until()) {
+        out.lease_age =
+            std::min<std::chrono::nanoseconds>(out.lease_age, cluster::FitnessTimes().lease_doubt);
+    }
     for (const auto& [node, peer] : peers_.all()) {
         if (node == self() || peer.running == Incarnation()) continue;
         if (const auto heard = world_.links.contact(world_.node, index_of(node), peer.running))
@@ -286,13 +295,30 @@ void Process::look() {
     if (own == nullptr) return;
     learn_peers(meta);
     if (incarnation_ != Incarnation() && own->running == incarnation_) keep_copies(meta);
-    if (incarnation_ == Incarnation() || !meta.down(incarnation_)) return;
-    if (incarnation_ >= make_incarnation(self(), own->next_incarnation)) return;
-    fence();
+    // One that has left is removed by its operator.
+    if (own->state == cluster::NodeState::Gone) return;
+    if (const auto fencing = cluster::fencing_of(meta, incarnation_)) told_to_end(*fencing);
 }
 
-void Process::fence() {
-    if (!std::exchange(fence_told_, true)) world_.fenced();
+link::Fencing Process::refusal(Incarnation start) const {
+    return cluster::fencing_of(*meta().state, start).value_or(link::Fencing{"it is refused"});
+}
+
+void Process::told_to_end(const link::Fencing& fencing) {
+    if (!std::exchange(fence_told_, true)) world_.fenced(fencing);
+}
+
+// As Broker::stop and Cluster::stop, up to where links and workers stop.
+void Process::stop_loops() {
+    loops_->stop();
+    exchange_.note_loops_stopped();
+}
+
+// Among the faults of a seed with large messages: each of their steps may find no memory.
+uint64_t Process::free_memory() {
+    const Plan& plan = world_.stage.plan;
+    const bool faults = plan.large && world_.stage.now() < plan.seconds * kSecond_us;
+    return faults && memory_random_.chance(1, 4) ? 0 : UINT64_MAX;
 }
 
 void Process::learn_peers(const cluster::MetaState& meta) {
@@ -337,6 +363,11 @@ void Process::tell_directory() {
 
 link::Offer Process::offer(NodeId to, std::string_view item) {
     return world_.links.offer(world_.node, index_of(to), item);
+}
+
+link::Offer Process::offer_large(NodeId to, link::LargeItem& item) {
+    expect_pause(item.size());
+    return world_.links.offer_large(world_.node, index_of(to), item);
 }
 
 bool Process::valid() const {

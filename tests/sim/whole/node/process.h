@@ -6,7 +6,7 @@
 //                              Links ◄── PostOffice ◄───┘   └── Ingress ◄── Links
 //
 // What is wired by hand, because the product's own pieces block or own threads: ClusterNodes::enter
-// and join, NodeControl (its watch on `meta` and its fence), MetaAsker (Questions), CopyKeeper,
+// and join, NodeControl (its watch on `meta`), MetaAsker (Questions), CopyKeeper,
 // GroupPost.
 //
 // *Thread*: one. *Owner*: its Site. Its life has begun on the stage before it is made.
@@ -26,6 +26,7 @@
 #include "cluster/exchange/exchange.h"
 #include "cluster/exchange/ingress.h"
 #include "cluster/exchange/post_office.h"
+#include "cluster/group/grace_period.h"
 #include "cluster/group/group_post.h"
 #include "cluster/meta/replica_id.h"
 #include "cluster/node/admission.h"
@@ -70,21 +71,23 @@ class Process final : public LinkEnds,
         // The process of another node; null: none runs.
         std::function<Process*(uint32_t)> process_of;
         // The cluster has ended this start of the node.
-        std::function<void()> fenced;
+        std::function<void(const link::Fencing&)> fenced;
         // A loop has written.
         std::function<void(uint32_t loop)> loop_turned;
+        bool rejoins = false;  // it follows a fenced one in the same process of the system
     };
     explicit Process(World world);
     ~Process() override;
 
     [[nodiscard]] Incarnation incarnation() const override { return incarnation_; }
     void on_up(const link::StreamId& stream) override { office_.on_up(stream); }
-    void on_batch(const link::StreamId& from, link::ReceivedBatch batch) override {
-        office_.on_batch(from, std::move(batch));
-    }
+    void on_batch(const link::StreamId& from, link::ReceivedBatch batch) override;
 
     [[nodiscard]] bool refuses(Incarnation start) const override { return peers_.down(start); }
-    void told_to_end() override { fence(); }
+    [[nodiscard]] link::Fencing refusal(Incarnation start) const override;
+    void told_to_end(const link::Fencing& fencing) override;
+    // The first half of a stop. Requires: it has its incarnation.
+    void stop_loops();
 
     // What other nodes sent. In this process's name.
     void raft_arrived(GroupId group, const raft::Message& message);
@@ -103,6 +106,9 @@ class Process final : public LinkEnds,
     [[nodiscard]] bool transfer(GroupId id);
     [[nodiscard]] cluster::Group* group(GroupId id) { return worker_of(id).group(id); }
     [[nodiscard]] bool leases_valid() const { return valid(); }
+    [[nodiscard]] bool unfit() const {
+        return cluster::fitness(condition()) >= cluster::Fitness::Unfit;
+    }
     [[nodiscard]] cluster::MetaView meta() const { return meta_.view(); }
     // Its state is loaded when this node has a copy of the group.
     [[nodiscard]] const cluster::ShardRunner& shard(ShardId id) const {
@@ -130,16 +136,22 @@ class Process final : public LinkEnds,
     void count_routes();
     void look();
     void learn_peers(const cluster::MetaState& meta);
-    void fence();
     [[nodiscard]] cluster::NodeCondition condition() const;
     void keep_house();
+    [[nodiscard]] uint64_t free_memory();
 
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override {
         return cluster::node_of(replica);
     }
     void send_beats(NodeId to, const cluster::Beats& beats) override;
+    [[nodiscard]] bool carries_large() const override {
+        return peers_.all_have(cluster::Feature::LargeMessages);
+    }
+    void expect_pause(std::size_t bytes) override;
+    [[nodiscard]] std::chrono::nanoseconds grace_until() const override;
     link::Offer offer(NodeId to, std::string_view item) override;
+    link::Offer offer_large(NodeId to, link::LargeItem& item) override;
     bool valid() const override;
     void send_lease(NodeId to, std::string item);
     // To where `meta` is led, as far as is known here.
@@ -154,11 +166,13 @@ class Process final : public LinkEnds,
 
     const World world_;
     Random random_;
+    Random memory_random_;
     Log log_;
     const cluster::ShardLayout layout_;
     cluster::Leaders leaders_;
     cluster::Peers peers_;
     cluster::GroupPost group_post_;  // never connected: Raft's messages go by the Links
+    cluster::GracePeriod grace_;
     cluster::MetaRunner meta_;
     Rights rights_;
     cluster::PostOffice office_;

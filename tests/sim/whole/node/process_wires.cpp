@@ -1,6 +1,7 @@
 // What the processes of nodes say to each other outside of the links for publishes.
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
@@ -27,15 +28,67 @@ Purpose purpose_of(const cluster::Beats& beats) {
     return Purpose::Shards;
 }
 
+std::size_t entry_bytes(const raft::Message& message) {
+    std::size_t bytes = 0;
+    if (const auto* append = std::get_if<raft::AppendEntries>(&message.body)) {
+        for (const raft::Entry& entry : append->entries)
+            bytes += entry.data.size();
+    }
+    return bytes;
+}
+
 }  // namespace
+
+void Process::on_batch(const link::StreamId& from, link::ReceivedBatch batch) {
+    const uint64_t dropped = office_.dropped();
+    office_.on_batch(from, std::move(batch));
+    world_.stage.counts[Count::LargeSkipped] += office_.dropped() - dropped;
+}
 
 void Process::send(GroupId group, raft::Message message) {
     const uint32_t to = index_of(cluster::node_of(message.to));
-    world_.links.send(
-        world_.node, to, purpose_of(group),
-        [this_of = world_.process_of, to, group, start = incarnation_, held = std::move(message)] {
-            if (!this_of(to)->refuses(start)) this_of(to)->raft_arrived(group, held);
-        });
+    const std::size_t bytes = entry_bytes(message);
+    const bool large = bytes > link::kItemBytesMax;
+    Work arrives = [this_of = world_.process_of, to, group, bytes, large, start = incarnation_,
+                    held = std::move(message)] {
+        Process& there = *this_of(to);
+        if (there.refuses(start)) return;
+        if (large && !there.office_.admit_large(cluster::LargeUse::Append, bytes)) return;
+        there.raft_arrived(group, held);
+    };
+    if (!large) return world_.links.send(world_.node, to, purpose_of(group), std::move(arrives));
+    // As GroupPost::send_large: on a connection of its own, so later messages overtake it.
+    ++world_.stage.counts[Count::LargeAppends];
+    expect_pause(bytes);
+    world_.stage.after(bytes / Links::kBytesPerMicrosecond, world_.node,
+                       [this, to, group, held = std::move(arrives)] {
+                           world_.links.send(world_.node, to, purpose_of(group), held);
+                       });
+}
+
+// As GroupPost::expect_pause.
+void Process::expect_pause(std::size_t bytes) {
+    if (!carries_large() || !grace_.extend(world_.clock.now(), bytes)) return;
+    ++world_.stage.counts[Count::GracePeriods];
+    for (const auto& [node, peer] : peers_.all()) {
+        if (node == self() || peer.running == Incarnation()) continue;
+        world_.links.send(world_.node, index_of(node), Purpose::Shards,
+                          [process_of = world_.process_of, to = index_of(node), bytes] {
+                              Process& there = *process_of(to);
+                              (void)there.grace_.extend(there.world_.clock.now(), bytes);
+                          });
+    }
+}
+
+// Suspended as by ClusterNodes::tick.
+std::chrono::nanoseconds Process::grace_until() const {
+    if (grace_.until() <= world_.clock.now()) return grace_.until();
+    for (const auto& [node, peer] : peers_.all()) {
+        if (node == self() || peer.running == Incarnation()) continue;
+        const auto contact = world_.links.contact(world_.node, index_of(node), peer.running);
+        if (contact && !contact->connected) return {};
+    }
+    return grace_.until();
 }
 
 void Process::raft_arrived(GroupId group_id, const raft::Message& message) {

@@ -1,4 +1,5 @@
-// One node: a disk and a clock, and on them one process after the other.
+// One node: a disk and a clock, and on them one process after the other. A fenced one rejoins as
+// broker/server does it: see Site::fenced.
 //
 // *Thread*: one. *Owner*: the simulation.
 #pragma once
@@ -43,10 +44,15 @@ class Site {
     // Null: none runs.
     [[nodiscard]] Process* process() { return process_.get(); }
     [[nodiscard]] bool serves() const {
-        return process_ != nullptr && process_->loops() != nullptr;
+        return process_ != nullptr && process_->loops() != nullptr && !process_->loops()->stopped();
     }
 
   private:
+    void open(bool rejoins);
+    void fenced(const link::Fencing& fencing);
+    void rejoin();
+    void end_process();
+
     const World world_;
     Random random_;
     NodeClock clock_;

@@ -1,10 +1,22 @@
 #include "tests/sim/whole/runs/campaign.h"
 
+#include <array>
 #include <string>
 #include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
 
 namespace quorate::sim::whole {
 namespace {
+
+// Of the everyday work, once is too little to show that the cluster served.
+constexpr std::array<std::pair<Count, uint64_t>, 4> kMoreThan = {{
+    {Count::Delivered, 1'000},
+    {Count::SessionsResumed, 20},
+    {Count::FromOtherNode, 1'000},
+    {Count::Crashes, 2},
+}};
 
 struct Layer {
     using Plan = whole::Plan;
@@ -31,7 +43,13 @@ CampaignResult run_campaign(const Campaign& campaign) {
 }
 
 int report_campaign(const Campaign& campaign) {
-    return report_runs<Count>(campaign, "s3", run_campaign(campaign), kCounts);
+    CampaignResult result = run_campaign(campaign);
+    for (const auto& [count, floor] : kMoreThan) {
+        if (campaign.count_at_least == 0 || result.counts[count] > floor) continue;
+        ++result.failed;
+        fmt::print("layer s3: {}: too seldom to have proved anything\n", to_string(count));
+    }
+    return report_runs<Count>(campaign, "s3", result, kCounts);
 }
 
 }  // namespace quorate::sim::whole

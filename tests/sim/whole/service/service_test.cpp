@@ -109,6 +109,8 @@ TEST_CASE("a node that comes back after its start was ended hears of it at once"
         CHECK(cluster.stage().counts[Count::Fenced] == 1);
         cluster.pass(15 * kSecond_us);
         CHECK(cluster.stage().counts[Count::Fenced] == 1);
+        CHECK(cluster.stage().counts[Count::Rejoined] == 1);
+        CHECK(cluster.stage().counts[Count::Crashes] == 0);
         check_gaps(cluster, hit);
     }
 }
