@@ -2,20 +2,34 @@
 
 import os
 import socket
+import struct
 
 from lib.link_relay import LinkRelay
 
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
 
-def dialled_by(pid: int, port: int) -> bool:
-    """Whether the process owns a TCP socket with this local port."""
-    inodes = set()
-    for table in "tcp", "tcp6":
-        with open(f"/proc/{pid}/net/{table}", encoding="ascii") as lines:
-            rows = [line.split() for line in lines][1:]
-        inodes |= {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
+
+def peer_inode(end: socket.socket) -> int | None:
+    """Of the socket at the other end of a loopback connection; see sock_diag(7). Reading
+    /proc/net/tcp instead would stall the relay for seconds beside other tests."""
+    (host, port), (own_host, own_port) = end.getpeername(), end.getsockname()
+    request = (struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1) +
+               struct.pack("!HH16s16s4xq", port, own_port, socket.inet_aton(host),
+                           socket.inet_aton(own_host), -1))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(struct.pack("=IHH8x", 16 + len(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST) +
+                    request)
+        reply = kernel.recv(4096)
+    found = struct.unpack_from("=H", reply, 4)[0] == SOCK_DIAG_BY_FAMILY
+    return struct.unpack_from("=I", reply, 84)[0] if found else None
+
+
+def leads_to(pid: int, end: socket.socket) -> bool:
+    """Whether the process owns the other end of this connection."""
+    wanted = f"socket:[{peer_inode(end)}]"
     for descriptor in os.listdir(f"/proc/{pid}/fd"):
         try:
-            if os.readlink(f"/proc/{pid}/fd/{descriptor}") in inodes:
+            if os.readlink(f"/proc/{pid}/fd/{descriptor}") == wanted:
                 return True
         except OSError:
             continue
@@ -23,7 +37,7 @@ def dialled_by(pid: int, port: int) -> bool:
 
 
 class SelectiveRelay(LinkRelay):
-    """Discards the traffic of the connections that the process `excluded` has dialled."""
+    """Discards the traffic to and from the node `excluded`."""
 
     def __init__(self, target_port: int) -> None:
         self.excluded = None
@@ -42,8 +56,8 @@ class SelectiveRelay(LinkRelay):
         key = frozenset(ends)
         if key not in self._verdicts:
             try:
-                ports = [end.getpeername()[1] for end in ends]
-                self._verdicts[key] = any(dialled_by(self.excluded, port) for port in ports)
+                self._verdicts[key] = (self._target[1] == self.excluded.link_port or any(
+                    leads_to(self.excluded.process.pid, end) for end in ends))
             except OSError:
                 return False
         return self._verdicts[key] and ends[0] in self._selector.get_map()
@@ -59,9 +73,9 @@ class Partition:
             node.seeds = [each.address for each in self.relays]
 
     def isolate(self, node) -> None:
-        """Its own link port is among its sockets, so both directions fall silent."""
+        """Both directions fall silent."""
         for relay in self.relays:
-            relay.excluded = node.process.pid
+            relay.excluded = node
 
     def stop(self) -> None:
         for relay in self.relays:
