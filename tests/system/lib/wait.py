@@ -11,6 +11,7 @@ import unittest
 # and a machine that is busy with other things has to pass all the same.
 DEADLINE = 30.0
 POLL_SECONDS = 0.02  # two scrapes a poll are what /metrics lets one address have, 100 a second
+POLL_SECONDS_MAX = 0.2
 
 
 class NotInTime(AssertionError):
@@ -25,11 +26,13 @@ def let_pass(seconds):
 def wait_until(condition, what, timeout=DEADLINE):
     """The first true value of `condition`. `what` is told when it comes too late: a text, or a
     function that makes one then."""
-    deadline = time.monotonic() + timeout
+    started = time.monotonic()
+    deadline = started + timeout
     while not (found := condition()):
         if time.monotonic() > deadline:
             raise NotInTime(f"not in time: {what() if callable(what) else what}")
-        let_pass(POLL_SECONDS)
+        # A poll may start a process, so a long wait polls less often.
+        let_pass(min(max(POLL_SECONDS, (time.monotonic() - started) / 8), POLL_SECONDS_MAX))
     return found
 
 
