@@ -12,7 +12,7 @@ import urllib.parse
 from lib import mqtt_wire as wire
 from lib.bridge_cases import needs_mosquitto
 from lib.broker import BINARY
-from lib.certs import Certificates, make_authority, run, save_as_utf16
+from lib.certs import Certificates, make_authority, run
 from lib.connectors import ConnectorCase, Standalone, manual_example
 from lib.mosquitto import Mosquitto
 from lib.mosquitto_conf import ConfBroker
