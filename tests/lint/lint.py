@@ -39,34 +39,34 @@ def exempt_files(root):
             for line in lines if line and not line.startswith("#")}
 
 
-def check_script(root, path):
-    """(path, message) of each tool that objects to a Python or shell file."""
-    name, language = os.path.relpath(path, root), language_of(path)
-    commands = [["shellcheck", "--format=gcc", "--external-sources", name]]
-    if language == "python":
-        commands = [[sys.executable, "-m", "flake8", name]]
-        if not name.startswith("tests/"):
-            commands.append([sys.executable, "-m", "mypy", "--no-error-summary", name])
-    findings = []
-    for command in commands:
-        try:
-            done = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True,
-                                  stderr=subprocess.STDOUT, check=False)
-        except FileNotFoundError:
-            return [(path, f"{command[0]} is missing; run deploy/install-deps.sh --tests")]
-        if done.returncode:
-            findings.append((path, done.stdout.strip()))
-    return findings
+def run_tool(root, command, paths):
+    """(path, message) of each finding of a tool that begins its lines with the file's name."""
+    names = {os.path.relpath(path, root): path for path in paths}
+    try:
+        done = subprocess.run([*command, *names], cwd=root, stdout=subprocess.PIPE, text=True,
+                              stderr=subprocess.STDOUT, check=False)
+    except FileNotFoundError:
+        return [(path, f"{command[0]} is missing; run deploy/install-deps.sh --tests")
+                for path in paths]
+    if not done.returncode:
+        return []
+    findings = [(names[name], line) for line in done.stdout.splitlines()
+                if (name := line.partition(":")[0]) in names]
+    return findings or [(path, done.stdout.strip()) for path in paths]
 
 
 def check(root, build, paths, jobs):
-    cpp = [path for path in paths if language_of(path) == "c++"]
-    scripts = [path for path in paths if language_of(path) == "javascript"]
+    cpp, scripts, python, shell = ([path for path in paths if language_of(path) == language]
+                                   for language in ("c++", "javascript", "python", "shell"))
+    runs = [([sys.executable, "-m", "flake8"], python),
+            (["shellcheck", "--format=gcc", "--external-sources"], shell)]
+    # One at a time, because programs in different folders may have modules of the same name.
+    runs += [([sys.executable, "-m", "mypy", "--no-error-summary"], [path]) for path in python
+             if not os.path.relpath(path, root).startswith("tests/")]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         findings = tidy.check(root, build, cpp, pool) if cpp else []
         findings += javascript.check(root, scripts) if scripts else []
-        for found in pool.map(lambda path: check_script(root, path),
-                              [path for path in paths if path not in cpp + scripts]):
+        for found in pool.map(lambda run: run_tool(root, *run), [run for run in runs if run[1]]):
             findings += found
     return findings
 
