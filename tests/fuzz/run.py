@@ -68,11 +68,10 @@ def main() -> int:
     found.mkdir(parents=True, exist_ok=True)
     if options.minimize:
         return minimize(program, found, corpus)
-    status = fuzz([str(program), *LIMITS, f"-seed={options.seed}", "-print_final_stats=1",
-                   f"-artifact_prefix={options.artifacts}/{name}-",
-                   *([f"-dict={dictionary}"] if dictionary.exists() else []),
-                   str(found), str(corpus)], options.seconds)
-    return 1 if status else 0  # libFuzzer's 77 would read as a skip
+    return fuzz([str(program), *LIMITS, f"-seed={options.seed}", "-print_final_stats=1",
+                 f"-artifact_prefix={options.artifacts}/{name}-",
+                 *([f"-dict={dictionary}"] if dictionary.exists() else []),
+                 str(found), str(corpus)], options.seconds)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 # Quorate from nothing, on each system that the README names. In a bare root with only git, a clone
 # from a local git URL runs deploy/quickstart.sh, the first message, `cmake --install` and cpack.
 # The installed programs then do the main job without the checkout, and so does the package in a
-# second bare root. On Debian 12, systemd runs the service, and tests/run.sh passes.
+# second bare root. On Debian 12, systemd runs the service. On each system, tests/run.sh passes.
 #
 # Run it by `tests/run.sh clean-root`. Needs root, debootstrap, a Debian mirror (the one of this
 # machine's apt sources, or CLEAN_ROOT_MIRROR), about 8 GB in CLEAN_ROOT_DIR (default /var/tmp) and
@@ -78,7 +78,7 @@ from_source() {
         { tail -n 20 "$work/log"; return 1; }
     say "quickstart, installation and package, without a network"
     isolated "$root" /srv/checks/from_source.sh
-    if [ "$suite" = bookworm ] && [ ${#tests[@]} -gt 0 ]; then
+    if [ ${#tests[@]} -gt 0 ]; then
         say "tests/run.sh ${tests[*]}"
         inside "$root" /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
             { tail -n 200 "$work/log"; return 1; }

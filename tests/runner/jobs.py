@@ -86,7 +86,8 @@ def read_list(path: Path) -> dict[str, str]:
 class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
-    HEADER = "# Job, seconds, CPU seconds. Written by tests/run.sh --record-times.\n"
+    HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times; builds, with a "
+              "cold cache, by hand.\n")
     UNKNOWN = Cost(20, 10)
 
     def __init__(self, path: Path) -> None:

@@ -80,7 +80,6 @@ def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespac
             print(f"FAILED: {name} was skipped, and tests/runner/skips.txt does not list it")
             total += Tally(failed=1)
     if options.record_times:
-        # Those of builds are for a cold cache, and are set by hand.
         costs.record({each.job.name: each.cost for each in report.outcomes
                       if each.tally.passed and each.job.kind is not Kind.BUILD})
     return total

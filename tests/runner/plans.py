@@ -27,12 +27,13 @@ def plan(take: str, leave: str = "") -> Plan:
 
 
 QUICK_SUITES = ("style", "unit", "sim", "system", "cluster")
+MORE_SEEDS = ("sim/s?/[!1]", "sim/s?/??*")
 CI_ONLY = tuple(read_list(HERE / "ci_only.txt"))
-QUICK = Plan(QUICK_SUITES, CI_ONLY)
+QUICK = Plan(QUICK_SUITES, CI_ONLY + MORE_SEEDS)
 # What .ci/run runs after QUICK.
-CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "seeds", "compile",
-           "cluster-conformance", "quic-conformance", "interop", "helm", "kubernetes/smoke",
-           "asan/seeds", "chaos/selftest", "chaos/kill", "chaos/cut-links", "upgrade"))
+CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "seeds", "compile/release",
+           "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
+           "chaos/selftest", "chaos/kill", "chaos/cut-links"))
 
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import os
+import re
 import select
 import signal
 import subprocess
@@ -14,6 +15,8 @@ from tally import Tally
 
 IDLE_KINDS = (Kind.BUILD, Kind.BATCH)
 SANITIZER_VARIABLES = ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")
+# Its first line, because a test may kill the process while it writes the rest.
+SANITIZER_REPORT = re.compile(rb"(ERROR|WARNING|FATAL): \w+Sanitizer|: runtime error: ")
 GRACE_SECONDS = 10
 
 
@@ -70,7 +73,7 @@ class Process:
                 out.write(f"\nFAIL: the job took more than {self._job.seconds_max} s\n".encode())
         tally = self._job.read(self._child.returncode,
                                self._log.read_text(encoding="utf-8", errors="replace"))
-        found = any(b"SUMMARY: " in report.read_bytes() for report in reports)
+        found = any(SANITIZER_REPORT.search(report.read_bytes()) for report in reports)
         if (late or found) and not tally.failed:
             tally += Tally(failed=1)
         return Outcome(self._job, tally, cost, self._log)

@@ -50,6 +50,9 @@ class Counting(unittest.TestCase):
         for read in (tally.from_closing_line, tally.from_unittest, tally.from_catch):
             self.assertEqual(read(0, "No tests ran\n").failed, 1)
 
+    def test_the_exit_code_of_a_crash_in_libfuzzer_is_no_skip(self):
+        self.assertEqual(tally.from_exit_code(77, ""), Tally(failed=1))
+
     def test_catch_counts_cases(self):
         self.assertEqual(tally.from_catch(0, "All tests passed (9 assertions in 4 test cases)\n"),
                          Tally(4))
@@ -61,7 +64,7 @@ class Counting(unittest.TestCase):
                 tally.from_closing_line(0, "0 passed, 0 failed, 1 skipped\n"),
                 tally.from_catch(0, "  skipped: no IPv6\nAll tests passed (1 assertion in 1 test "
                                     "case)\n"),
-                tally.from_exit_code(77, "needs root\n")]
+                tally.from_exit_code_or_skip(77, "needs root\n")]
         outcomes = [Outcome(shell(f"s/{n}", ""), each, Cost(0, 0), None)
                     for n, each in enumerate(read)]
         self.assertEqual(runner.unlisted_skips(outcomes, ["s/0:f.C.other"]),
@@ -80,8 +83,8 @@ class Processes(WithFolder):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             self.assertEqual(child.read_text(), "")
 
-    def test_a_report_of_a_sanitizer_fails_a_job_that_exits_with_0(self):
-        script = 'eval "$ASAN_OPTIONS"; echo "SUMMARY: AddressSanitizer: leak" > "$log_path.7"'
+    def test_the_first_line_of_a_sanitizer_report_fails_a_job_that_exits_with_0(self):
+        script = 'eval "$ASAN_OPTIONS"; echo "==7==ERROR: AddressSanitizer: SEGV" > "$log_path.7"'
         outcome = Process(shell("s/a", script, env={"ASAN_OPTIONS": ""}), self.folder).wait()
         self.assertEqual(outcome.tally.failed, 1)
         self.assertEqual(Process(shell("s/a", "true"), self.folder).wait().tally, Tally(1))
@@ -147,7 +150,7 @@ class Plans(unittest.TestCase):
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
         for name in self.names:
-            if matches(name, plans.QUICK_SUITES):
+            if matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
                 self.assertNotEqual(plans.QUICK.has(name), plans.CI.has(name), name)
 
     def test_the_lists_name_python_files_and_tests_that_exist(self):

@@ -11,7 +11,7 @@ from jobs import Costs, Job, Kind
 # The share of the cores that jobs with deadlines may use on average; the rest absorbs their bursts.
 TIMED_SHARE = 0.8
 # What a job counts for at least, in cores: even one that mostly waits must start its servers.
-LOAD_MIN = 0.3
+LOAD_MIN = 0.25
 
 
 class Schedule:

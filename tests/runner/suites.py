@@ -9,7 +9,7 @@ from builds import ASAN, BUILD_SECONDS_MAX, DIRECTORY, PROGRAMS, RELEASE, TSAN
 from builds import configure, test_programs
 from jobs import BUILD, CORES, HERE, LOGS, PYTHON, ROOT, Configuration, Job, Kind
 from jobs import matches, read_list
-from tally import from_build, from_catch, from_exit_code, from_unittest
+from tally import from_build, from_catch, from_exit_code, from_exit_code_or_skip, from_unittest
 
 FIXED_SEED = 1
 PREVIOUS_RELEASE = "46a31caa"
@@ -204,7 +204,7 @@ class Suites:
     def clean_root(self) -> Iterator[Job]:
         for system in os.environ.get("CLEAN_ROOT_SUITE", "bookworm trixie").split():
             yield Job(f"clean-root/{system}", ("bash", "tests/install/clean_root.sh"), Kind.ALONE,
-                      from_exit_code, {"CLEAN_ROOT_SUITE": system}, seconds_max=2 * 3600)
+                      from_exit_code_or_skip, {"CLEAN_ROOT_SUITE": system}, seconds_max=2 * 3600)
 
     def _sanitized(self, configuration: Configuration) -> Iterator[Job]:
         prefix = configuration.name

@@ -67,10 +67,14 @@ def from_catch(code: int, text: str) -> Tally:
     return checked(code, counts.get("passed", 0), counts.get("failed", 0), skips)
 
 
-def from_exit_code(code: int, text: str) -> Tally:
+def from_exit_code(code: int, _text: str) -> Tally:
+    return Tally(failed=1) if code else Tally(passed=1)
+
+
+def from_exit_code_or_skip(code: int, text: str) -> Tally:
     if code == CANNOT_RUN_HERE:
         return Tally(skips=("all: " + "".join(text.strip().splitlines()[-1:]),))
-    return Tally(failed=1) if code else Tally(passed=1)
+    return from_exit_code(code, text)
 
 
 def from_build(code: int, _text: str) -> Tally:

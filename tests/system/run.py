@@ -8,9 +8,11 @@ another folder, which may use `lib` as well.
 
 import argparse
 import concurrent.futures
+import faulthandler
 import json
 import os
 import random
+import signal
 import subprocess
 import sys
 import time
@@ -33,6 +35,7 @@ def run_one(name, folder, excluded):
     """In the child: runs one file and prints its figures as the last line, in JSON."""
     sys.path[:0] = [folder, HERE]
     started = time.monotonic()
+    faulthandler.register(signal.SIGTERM, chain=True)  # names the test that hangs
     random.seed(os.environ.get("QUORATE_SEED"))
     suite = unittest.TestSuite(
         test for test in tests_of(unittest.defaultTestLoader.loadTestsFromName(name))
