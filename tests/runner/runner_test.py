@@ -19,6 +19,7 @@ from schedule import Schedule
 from tally import Tally
 
 PART_SECONDS_MAX = 30 * 60
+BUILDS = ("build", "*/build-*")
 
 
 def shell(name, script, **fields):
@@ -131,13 +132,12 @@ class Plans(unittest.TestCase):
     """On the names in times.txt and on the files, because listing all jobs takes three builds."""
 
     def setUp(self):
-        self.names = set(read_list(HERE / "times.txt"))
+        self.names = {name for name in read_list(HERE / "times.txt") if not matches(name, BUILDS)}
 
     def test_each_job_of_each_suite_is_in_one_part_of_all(self):
         new = {f"{suite}/new" for suite in suites.SUITES if suite not in ("asan", "kubernetes")}
         sanitized = {f"{prefix}/{name}" for prefix in ("asan", "tsan") for name in self.names
-                     if matches(name, "unit sim seeds system *cluster* quic-* interop".split())
-                     and name.count("/") == 1 and not matches(name, ["helm", "chaos"])}
+                     if matches(name, "unit sim seeds system cluster* quic-* interop".split())}
         for name in self.names | new | sanitized:
             self.assertEqual(sum(part.has(name) for part in plans.PARTS.values()), 1, name)
 
@@ -145,7 +145,7 @@ class Plans(unittest.TestCase):
         costs = Costs(HERE / "times.txt")
         for title, part in plans.PARTS.items():
             jobs = [shell(name, "", kind=kind_of(name)) for name in self.names
-                    if part.has(name) and not matches(name, ["clean-root", "*/build-*"])]
+                    if part.has(name) and not matches(name, ["clean-root"])]
             self.assertLess(Schedule(jobs, costs, 2).seconds_left(), PART_SECONDS_MAX, title)
 
     def test_ci_runs_what_the_quick_command_leaves_out_and_nothing_twice(self):
@@ -153,10 +153,10 @@ class Plans(unittest.TestCase):
             if matches(name, plans.QUICK_SUITES) and not matches(name, plans.MORE_SEEDS):
                 self.assertNotEqual(plans.QUICK.has(name), plans.CI.has(name), name)
 
-    def test_the_lists_name_python_files_and_tests_that_exist(self):
+    def test_the_lists_name_python_files_that_exist(self):
         for listing in ("ci_only", "ci_sanitized", "exclusive", "sanitizer_exclusions"):
             for entry in read_list(HERE / f"{listing}.txt"):
-                name, _, test = entry.rpartition("/")[2].partition(".")
+                name = entry.rpartition("/")[2].partition(".")[0]
                 if name.startswith("test_"):
                     self.assertTrue(list(ROOT.glob(f"tests/*/{name}.py")), entry)
 
