@@ -3,6 +3,8 @@
 
 import contextlib
 import io
+import os
+import select
 import sys
 import tempfile
 import unittest
@@ -76,13 +78,15 @@ class Counting(unittest.TestCase):
 class Processes(WithFolder):
     def test_a_job_that_takes_too_long_fails_and_its_children_end(self):
         fifo = self.folder / "held"
-        job = shell("s/late", f"mkfifo {fifo}; cat {fifo} & echo $!; wait", seconds_max=1)
-        outcome = Process(job, self.folder).wait()
+        os.mkfifo(fifo)
+        job = shell("s/late", f"(echo up; exec tail -f /dev/null) > {fifo} & wait", seconds_max=0.1)
+        process = Process(job, self.folder)
+        with fifo.open("rb", buffering=0) as held:
+            self.assertEqual(held.readline(), b"up\n")
+            outcome = process.wait()
+            self.assertTrue(select.select([held], [], [], 30)[0], "the child still runs")
         self.assertEqual(outcome.tally.failed, 1)
-        self.assertIn("took more than 1 s", outcome.log.read_text())
-        child = Path("/proc", outcome.log.read_text().splitlines()[1], "cmdline")
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            self.assertEqual(child.read_text(), "")
+        self.assertIn("took more than 0.1 s", outcome.log.read_text())
 
     def test_the_first_line_of_a_sanitizer_report_fails_a_job_that_exits_with_0(self):
         script = 'eval "$ASAN_OPTIONS"; echo "==7==ERROR: AddressSanitizer: SEGV" > "$log_path.7"'
