@@ -39,7 +39,7 @@ def run_one(name, folder, excluded):
     random.seed(os.environ.get("QUORATE_SEED"))
     suite = unittest.TestSuite(
         test for test in tests_of(unittest.defaultTestLoader.loadTestsFromName(name))
-        if test.id().partition(".")[2] not in excluded)
+        if not any(f"{test.id()}.".startswith(f"{name}.{each}.") for each in excluded))
     result = unittest.TextTestRunner(verbosity=1, buffer=True).run(suite)
     broken = {test.id() if hasattr(test, "id") else str(test)
               for test, _ in result.failures + result.errors}

@@ -272,8 +272,7 @@ class MemoryLevels(ReloadCase):
 
     def press(self, broker, percent, level):
         def reached():
-            used = broker.resident_bytes(with_sanitizer=True)
-            broker.reload(limits__memory_high_water=int(used * 100 / percent))
+            broker.reload(limits__memory_high_water=int(broker.resident_bytes() * 100 / percent))
             self.wait_for(lambda: broker.metric("quorate_overload_level") != before or
                           before == level, "a look at the memory")
             return broker.metric("quorate_overload_level") == level

@@ -264,8 +264,8 @@ class Broker:
         return sum(value for sample, value in self.metrics().items()
                    if sample.split("{")[0] == name and all(w in sample for w in wanted))
 
-    def resident_bytes(self, with_sanitizer=False):
-        if SANITIZED and not with_sanitizer:
+    def resident_bytes(self):
+        if SANITIZED:
             return 0
         with open(f"/proc/{self.process.pid}/statm", encoding="ascii") as statm:
             return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
