@@ -1,5 +1,6 @@
 """ESLint for all JavaScript, and TypeScript's checker for that outside tests/."""
 
+import fcntl
 import json
 import os
 import re
@@ -56,7 +57,10 @@ def tsc(root, paths):
 
 def check(root, paths):
     """(path, message) of each finding."""
-    if problem := install():
+    with open(os.path.join(HERE, "package-lock.json"), "rb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # the linter and its own test run at the same time
+        problem = install()
+    if problem:
         return [(path, problem) for path in paths]
     source = [path for path in paths if not os.path.relpath(path, root).startswith("tests/")]
     return eslint(root, paths) + (tsc(root, source) if source else [])
