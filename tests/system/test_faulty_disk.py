@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+from unittest import mock
 
 from lib import mqtt_wire as wire
 from lib.broker import Broker
@@ -91,6 +92,12 @@ class DiskCase(unittest.TestCase):
 @quorate_only
 class Failing(DiskCase):
     """A failed write or sync ends the process: nobody knows what the disk holds."""
+
+    def setUp(self):
+        # The broker aborts on purpose here, which ASan would report.
+        options = os.environ.get("ASAN_OPTIONS", "") + " handle_abort=0"
+        self.enterContext(mock.patch.dict(os.environ, ASAN_OPTIONS=options))
+        super().setUp()
 
     def dies(self, fault, *words):
         reader = self.durable("r")
