@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds Quorate, and starts one broker with MQTT on 127.0.0.1:1883 and
 # WebSocket on 127.0.0.1:8083. Prints a login link for the web console and commands to try once the
-# broker is ready. The first build takes about 18 CPU minutes.
+# broker is ready. The first build takes about 25 CPU minutes.
 #
 #   deploy/quickstart.sh             run in the foreground; Ctrl-C stops the broker
 #   deploy/quickstart.sh --detach    run in the background; print the PID on standard output
@@ -22,7 +22,7 @@ metrics_port=${QUICKSTART_METRICS_PORT:-9641}
 data_dir=${QUICKSTART_DATA_DIR:-$PWD/quorate-data}
 build_dir=${QUICKSTART_BUILD_DIR:-build}
 ready_seconds=60
-build_cpu_minutes=18
+build_cpu_minutes=25
 detach=false
 nodes=1
 
