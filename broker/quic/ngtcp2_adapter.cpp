@@ -445,8 +445,9 @@ Engine::Engine(Events& events, gnutls_session_int* tls, const Header& initial, c
     ngtcp2_settings_default(&settings);
     settings.initial_ts = state_->stamp(now);
     settings.handshake_timeout = UINT64_MAX;  // limits.connect_timeout applies
+    // This leaves path MTU discovery no size to probe. With no_pmtud, ngtcp2 aborts when a client
+    // returns to its previous address while the new one is being validated.
     settings.max_tx_udp_payload_size = kDatagramSize;
-    settings.no_pmtud = 1;
     settings.ack_thresh = 1;  // the caller delays acknowledgements by not writing
 
     // No idle timeout: the MQTT keep-alive, which is not known yet, ends a silent client.

@@ -181,6 +181,16 @@ class AddressChanges(QuicCase):
         device.ping()
         self.assertEqual([int(m.payload) for m in device.messages(20)], list(range(20)))
 
+    def test_a_client_may_return_to_its_old_address_before_the_new_one_is_proven(self):
+        device, elsewhere = self.device(), self.udp("127.0.0.9")
+        device.ping()
+        with device.stream.acting() as connection:
+            connection.send_ping(0)
+            for datagram, _ in connection.datagrams_to_send(time.monotonic()):
+                elsewhere.send(datagram)
+            elsewhere.recv(65536)  # the broker's challenge, which stays unanswered
+        self.assertEqual(device.ping().kind, wire.PINGRESP)
+
     def test_a_replayed_datagram_from_another_address_does_not_move_the_connection(self):
         device = self.device()
         device.publish(self.topic(), b"m", qos=1)
