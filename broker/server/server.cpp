@@ -90,6 +90,8 @@ std::optional<int> serve(Broker& broker, const sigset_t& set, PidFile& pid_file)
             ::sigtimedwait(&set, nullptr, broker.drainer().sends_away() ? &step : &second);
         if (signal == SIGTERM || signal == SIGINT) break;
         if (signal == SIGHUP) broker.reload();
+        // The kernel hands out SIGHUP first, however long a stop has waited.
+        if (stop_asked()) break;
         if (!broker.fenced()) broker.supervise();
     }
     if (broker.drainer().left()) {
