@@ -13,6 +13,19 @@ Fitness judge(std::chrono::nanoseconds age, std::chrono::milliseconds doubt,
 
 }  // namespace
 
+void NodeCondition::add_peer(NodeId peer, std::chrono::nanoseconds silence) {
+    unheard = std::max(unheard, silence);
+    if (silence < FitnessTimes().unheard_doubt) {
+        hears_a_peer = true;
+    } else {
+        silent_peers.push_back(peer);
+    }
+}
+
+bool NodeCondition::suspects(NodeId peer) const {
+    return hears_a_peer && std::ranges::find(silent_peers, peer) != silent_peers.end();
+}
+
 Fitness fitness(const NodeCondition& condition, const FitnessTimes& times) {
     if (condition.leaving) return Fitness::Leaving;
     return std::max({judge(condition.lease_age, times.lease_doubt, times.lease_unfit),

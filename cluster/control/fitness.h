@@ -14,8 +14,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <vector>
 
 #include "cluster/raft/messages.h"
+#include "proto/base/ids.h"
 
 namespace quorate::cluster {
 
@@ -46,6 +48,14 @@ struct NodeCondition {
     // How long the disk takes for a write of the log, of whatever groups: who leads and writes
     // nothing would find out with the first publish.
     std::chrono::nanoseconds disk_delay{0};
+    std::vector<NodeId> silent_peers;
+    bool hears_a_peer = false;
+
+    // Once for each other node that runs.
+    void add_peer(NodeId peer, std::chrono::nanoseconds silence);
+    // A peer whose answers are lost cannot know it, and calls itself fit. If all peers are silent,
+    // the fault is more likely this node's.
+    [[nodiscard]] bool suspects(NodeId peer) const;
 };
 
 [[nodiscard]] Fitness fitness(const NodeCondition& condition, const FitnessTimes& times = {});

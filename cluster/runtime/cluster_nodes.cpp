@@ -331,7 +331,7 @@ NodeCondition ClusterNodes::condition() const {
     for (const auto& [node, peer] : peers_.all()) {
         if (node == others_->self || peer.running == Incarnation()) continue;
         const auto heard = links_->contact(node, peer.running);
-        out.unheard = std::max(out.unheard, heard ? heard->ago : now - peer.known_at);
+        out.add_peer(node, heard ? heard->ago : now - peer.known_at);
     }
     for (const auto& delay : disk_delays_)
         out.disk_delay = std::max(out.disk_delay, delay.load());

@@ -94,6 +94,7 @@ bool GroupSteward::awaits_successor() const {
 // disk is a node's own: when that of a table's leader is slow all others are soon in doubt, since
 // their leases are not renewed, and will be well when one of them leads.
 bool GroupSteward::accepts(const GroupFollower& follower) const {
+    if (condition_.suspects(node_of(follower.replica))) return false;
     const auto disk = std::max(condition_.disk_delay, group_->disk_delay());
     Fitness wanted = disk >= FitnessTimes().disk_unfit ? Fitness::Doubtful : Fitness::Fit;
     if (fitness_ == Fitness::Leaving) wanted = Fitness::Unfit;

@@ -40,5 +40,17 @@ TEST_CASE("The worst that holds of a node decides") {
     CHECK(std::string(to_string(Fitness::Unfit)) == "unhealthy");
 }
 
+TEST_CASE("A silent peer is suspected only while another one is heard") {
+    NodeCondition condition;
+    condition.add_peer(NodeId(2), FitnessTimes().unheard_unfit);
+    condition.add_peer(NodeId(3), FitnessTimes().unheard_doubt);
+    CHECK(fitness(condition) == Fitness::Unfit);
+    CHECK_FALSE(condition.suspects(NodeId(2)));
+    condition.add_peer(NodeId(4), milliseconds(500));
+    CHECK(condition.suspects(NodeId(2)));
+    CHECK(condition.suspects(NodeId(3)));
+    CHECK_FALSE(condition.suspects(NodeId(4)));
+}
+
 }  // namespace
 }  // namespace quorate::cluster

@@ -271,7 +271,7 @@ void Links::heal() {
     for (uint32_t from = 0; from < stage_.plan.nodes; ++from) {
         for (uint32_t to = 0; to < stage_.plan.nodes; ++to) {
             Stream& on = stream(from, to);
-            on.cut_since = on.dead_since = 0;
+            on.cut_since = on.dead_since = on.unanswered_since = 0;
             if (!on.up) continue;
             // Sent once more by TCP: numbers of copies that still fly are passed by.
             for (const Flight& flight : on.under_way)
@@ -293,6 +293,8 @@ std::optional<link::LinkContact> Links::contact(uint32_t at, uint32_t of, Incarn
     for (const uint32_t way : {at * stage_.plan.nodes + of, of * stage_.plan.nodes + at}) {
         if (streams_[way].dead_since != 0) heard = std::min(heard, streams_[way].dead_since);
     }
+    if (const Micros since = streams_[at * stage_.plan.nodes + of].unanswered_since; since != 0)
+        heard = std::min(heard, since);
     const auto ago = std::chrono::microseconds(stage_.now() - heard);
     return link::LinkContact{!known.closed && ago < std::chrono::microseconds(kSilence_us),
                              known.closed, ago};

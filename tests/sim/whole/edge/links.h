@@ -73,6 +73,10 @@ class Links {
     void reset_both(uint32_t one, uint32_t other);
     // That one stream alone.
     void cut_publishes(uint32_t from, uint32_t to);
+    // What `from` sends arrives, but its pings get no answer. `to` notices nothing.
+    void lose_pongs(uint32_t from, uint32_t to) {
+        stream(from, to).unanswered_since = stage_.now();
+    }
     void heal();
     [[nodiscard]] bool connected(uint32_t one, uint32_t other) const {
         return wires_.connected(one, other) && wires_.connected(other, one);
@@ -97,8 +101,9 @@ class Links {
         std::deque<Flight> under_way;  // in order
         uint64_t next_flight = 0;
         Micros last_arrival = 0;
-        Micros cut_since = 0;   // 0: not cut
-        Micros dead_since = 0;  // by cut_publishes(); 0: it is not
+        Micros cut_since = 0;         // 0: not cut
+        Micros dead_since = 0;        // by cut_publishes(); 0: it is not
+        Micros unanswered_since = 0;  // by lose_pongs()
     };
 
     // What a node knows of the last start of another.

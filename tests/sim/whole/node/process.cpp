@@ -276,7 +276,7 @@ cluster::NodeCondition Process::condition() const {
     for (const auto& [node, peer] : peers_.all()) {
         if (node == self() || peer.running == Incarnation()) continue;
         if (const auto heard = world_.links.contact(world_.node, index_of(node), peer.running))
-            out.unheard = std::max(out.unheard, heard->ago);
+            out.add_peer(node, heard->ago);
     }
     for (const auto& thread : workers_) {
         thread->worker().runner().for_each([&out](const cluster::Group& group) {

@@ -72,6 +72,20 @@ TEST_CASE("two nodes that do not reach each other leave what they lead to one th
     }
 }
 
+TEST_CASE("leaders move away from a node whose pings or answers are lost, never to it", "[R-10]") {
+    for (uint64_t seed = 1; seed <= test::rounds(12); ++seed) {
+        INFO("seed " << seed);
+        Bystander cluster(seed);
+        const auto one = static_cast<uint32_t>(seed % 3);
+        const bool notices = seed % 2 == 0;
+        const std::set<GroupId> led = cluster.led_by(one);
+        for (const uint32_t other : {(one + 1) % 3, (one + 2) % 3})
+            cluster.links().lose_pongs(notices ? one : other, notices ? other : one);
+        cluster.pass(29 * kSecond_us / 10);  // the streams end after 3 s
+        CHECK(cluster.led_by(one) == (notices ? std::set<GroupId>() : led));
+    }
+}
+
 TEST_CASE("when the leader of both tables dies, shards of other nodes go on", "[R-10]") {
     for (uint64_t seed = 1; seed <= test::rounds(40); ++seed) {
         INFO("seed " << seed);
