@@ -1,5 +1,6 @@
 // HTTP/1.1 for POST /v1/publish. One request is served at a time; pipelined ones wait unread.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include <boost/beast/http/parser.hpp>
@@ -151,16 +152,16 @@ class HttpCodec final : public Codec {
         const std::size_t size = end + kHttpHeadEnd.size();
         auto& parser = parser_.emplace();
         parser.header_limit(static_cast<uint32_t>(options_.header_bytes_max));
-        parser.body_limit(options_.body_bytes_max);
+        // Beast's own limit counts a chunk again each time that it retries the chunk's header.
+        parser.body_limit(UINT64_MAX);
+        parser.on_chunk_header(limit_chunk_);
         boost::beast::error_code failure;
         parser.put(boost::asio::buffer(text.data(), size), failure);
         consume(size);
-        // Some versions of Beast report this limit only in the body.
-        const bool parsed = !failure && parser.is_header_done();
-        if (failure == http::error::body_limit ||
-            (parsed && parser.content_length().value_or(0) > options_.body_bytes_max))
+        if (failure || !parser.is_header_done())
+            return refuse({StatusCode::BadRequest, "malformed HTTP/1.1 request"});
+        if (parser.content_length().value_or(0) > options_.body_bytes_max)
             return refuse(body_too_large(options_.body_bytes_max));
-        if (!parsed) return refuse({StatusCode::BadRequest, "malformed HTTP/1.1 request"});
         take_header(parser.get(), parser.chunked());
     }
 
@@ -244,6 +245,12 @@ class HttpCodec final : public Codec {
     Output output_;
     // Of the current request:
     std::optional<http::request_parser<http::string_body>> parser_;
+    std::function<void(uint64_t, boost::beast::string_view, boost::beast::error_code&)>
+        limit_chunk_ =
+            [this](uint64_t size, boost::beast::string_view, boost::beast::error_code& failure) {
+                if (size > options_.body_bytes_max - parser_->get().body().size())
+                    failure = http::error::body_limit;
+            };
     Head head_{.id = 1};
     std::string cors_;
     bool keep_alive_ = false;
