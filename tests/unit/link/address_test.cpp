@@ -103,9 +103,9 @@ TEST_CASE("a member is tried at its last address", "[link]") {
 }
 
 TEST_CASE("a start that another process has followed is told so", "[link][R-0]") {
+    std::atomic<bool> superseded{false};
     TestNode one(1);
     TestNode two(2, 4);
-    std::atomic<bool> superseded{false};
     two.host().when_ended([&](const Fencing& fencing) { superseded = fencing.superseded; });
     Member member = two.member();
     member.first_up = member.last_start = make_incarnation(NodeId(2), 5);

@@ -306,9 +306,9 @@ TEST_CASE("an older incarnation than was heard is refused, a newer one replaces"
 }
 
 TEST_CASE("a start that the cluster has ended loses its streams, and is told so", "[link][R-0]") {
+    std::atomic<int> told{0};
     TestNode one(1);
     TestNode two(2, 4);
-    std::atomic<int> told{0};
     two.host().when_ended([&told](const Fencing& fencing) {
         if (fencing.why.find("has ended incarnation") != std::string::npos && !fencing.superseded)
             ++told;
