@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/quic/abort_guard.h"
 #include "proto/base/ascii.h"
 #include "proto/base/assert.h"
 
@@ -400,7 +401,21 @@ struct Engine::State {
         return ticks(latest);
     }
 
+    // For the calls that act on what a peer has sent. After an abort, `conn` is only freed.
+    template <typename Call>
+    auto guarded(Call call) {
+        decltype(call()) result = NGTCP2_ERR_DROP_CONN;
+        if (aborted) return result;
+        const std::string_view cause = guard_against_abort([&] { result = call(); });
+        if (cause.empty()) return result;
+        aborted = true;
+        failure = std::make_unique<Failure>(
+            Failure{false, fmt::format("an assertion of ngtcp2 failed: {}", cause)});
+        return result;
+    }
+
     void fail(int code) {
+        if (aborted) return;
         error = code;
         failure = std::make_unique<Failure>(describe(code));
     }
@@ -436,6 +451,7 @@ struct Engine::State {
     Time latest{0};
     int error = 0;
     bool secured = false;
+    bool aborted = false;
 };
 
 Engine::Engine(Events& events, gnutls_session_int* tls, const Header& initial, const UdpPath& path,
@@ -486,7 +502,7 @@ Engine::Engine(Events& events, gnutls_session_int* tls, const Header& initial, c
 }
 
 Engine::~Engine() {
-    ngtcp2_conn_del(state_->conn);
+    (void)guard_against_abort([this] { ngtcp2_conn_del(state_->conn); });
 }
 
 const Engine::Failure* Engine::failure() const {
@@ -496,8 +512,10 @@ const Engine::Failure* Engine::failure() const {
 Engine::Read Engine::read(const UdpPath& path, ByteView datagram, Time now) {
     const NativePath native(path);
     last_read = Read::Ignored;
-    const int code = ngtcp2_conn_read_pkt(state_->conn, &native.path, nullptr, raw(datagram),
-                                          datagram.size(), state_->stamp(now));
+    const int code = state_->guarded([&] {
+        return ngtcp2_conn_read_pkt(state_->conn, &native.path, nullptr, raw(datagram),
+                                    datagram.size(), state_->stamp(now));
+    });
     if (code != 0 && code != NGTCP2_ERR_DISCARD_PKT && code != NGTCP2_ERR_DECRYPT)
         state_->fail(code);
     return code == NGTCP2_ERR_RETRY ? Read::NeedsRetry : last_read;
@@ -514,10 +532,12 @@ Engine::Written Engine::write(PacketBuffer& out, std::span<const ByteView> strea
     }
     NativePath native;
     ngtcp2_ssize taken = -1;
-    const ngtcp2_ssize size = ngtcp2_conn_writev_stream(
-        state_->conn, &native.path, nullptr, raw(out), out.size(), &taken,
-        fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE,
-        offered > 0 || fin ? kStreamId : -1, pieces.data(), stream.size(), state_->stamp(now));
+    const ngtcp2_ssize size = state_->guarded([&] {
+        return ngtcp2_conn_writev_stream(
+            state_->conn, &native.path, nullptr, raw(out), out.size(), &taken,
+            fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE,
+            offered > 0 || fin ? kStreamId : -1, pieces.data(), stream.size(), state_->stamp(now));
+    });
     if (size == NGTCP2_ERR_STREAM_DATA_BLOCKED) return write(out, {}, false, now);
     if (size < 0) state_->fail(static_cast<int>(size));
     if (size <= 0) return {};
@@ -544,8 +564,10 @@ Engine::Written Engine::write_close(PacketBuffer& out, uint64_t code, std::strin
         set_application_error(&error, code, raw(as_bytes(reason)), reason.size());
     }
     NativePath native;
-    const ngtcp2_ssize size = ngtcp2_conn_write_connection_close(
-        state_->conn, &native.path, nullptr, raw(out), out.size(), &error, state_->stamp(now));
+    const ngtcp2_ssize size = state_->guarded([&] {
+        return ngtcp2_conn_write_connection_close(state_->conn, &native.path, nullptr, raw(out),
+                                                  out.size(), &error, state_->stamp(now));
+    });
     if (size <= 0) return {};
     return {written_part(out, size), path_of(native.path)};
 }
@@ -554,9 +576,12 @@ Engine::Written Engine::write_close(PacketBuffer& out, uint64_t code, std::strin
 // any case, before it reads or changes anything.
 bool Engine::output_shut() {
     const ngtcp2_vec impossible{nullptr, NGTCP2_MAX_VARINT + 1};
-    return ngtcp2_conn_writev_stream(state_->conn, nullptr, nullptr, nullptr, 0, nullptr,
-                                     NGTCP2_WRITE_STREAM_FLAG_NONE, kStreamId, &impossible, 1,
-                                     ticks(state_->latest)) == NGTCP2_ERR_STREAM_SHUT_WR;
+    const ngtcp2_ssize refusal = state_->guarded([&] {
+        return ngtcp2_conn_writev_stream(state_->conn, nullptr, nullptr, nullptr, 0, nullptr,
+                                         NGTCP2_WRITE_STREAM_FLAG_NONE, kStreamId, &impossible, 1,
+                                         ticks(state_->latest));
+    });
+    return refusal == NGTCP2_ERR_STREAM_SHUT_WR;
 }
 
 Time Engine::expiry() const {
@@ -564,8 +589,9 @@ Time Engine::expiry() const {
 }
 
 void Engine::handle_expiry(Time now) {
-    if (const int code = ngtcp2_conn_handle_expiry(state_->conn, state_->stamp(now)); code != 0)
-        state_->fail(code);
+    const int code = state_->guarded(
+        [&] { return ngtcp2_conn_handle_expiry(state_->conn, state_->stamp(now)); });
+    if (code != 0) state_->fail(code);
 }
 
 void Engine::extend_receive_window(std::size_t bytes) {

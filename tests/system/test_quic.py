@@ -19,6 +19,7 @@ from lib.users import ctl
 from lib.wait import DEADLINE, wait_until, wait_until_still
 
 NO_APPLICATION_PROTOCOL, STREAM_LIMIT_ERROR = 0x178, 4
+NEW_CONNECTION_ID = 0x18
 KEEP_ALIVE_MAX = 65535
 
 
@@ -190,6 +191,22 @@ class AddressChanges(QuicCase):
                 elsewhere.send(datagram)
             elsewhere.recv(65536)  # the broker's challenge, which stays unanswered
         self.assertEqual(device.ping().kind, wire.PINGRESP)
+
+    def test_a_retired_connection_id_that_is_sent_twice_harms_no_other_client(self):
+        """ngtcp2 0.12 fails an assertion, which closes that connection; 1.x goes on."""
+        device, other = self.device(), self.device()
+
+        def write_ids(builder, *_, **__):
+            for number, retire_below in ((50, 50), (40, 0), (40, 0)):
+                frame = builder.start_frame(NEW_CONNECTION_ID, capacity=28)
+                frame.push_bytes(bytes([number, retire_below, 8] + [number] * 24))
+        with device.stream.acting() as connection:
+            connection._write_ping_frame = write_ids
+            connection.send_ping(0)
+        for _ in range(3):
+            other.publish(self.topic(), b"m", qos=1)
+        self.assertEqual(self.device().ping().kind, wire.PINGRESP)
+        self.assertTrue(self.broker.is_running())
 
     def test_a_replayed_datagram_from_another_address_does_not_move_the_connection(self):
         device = self.device()
