@@ -19,6 +19,7 @@ namespace http = boost::beast::http;
 using HttpRequest = http::request<http::string_body>;
 
 constexpr std::string_view kHttpHeadEnd = "\r\n\r\n";
+constexpr std::string_view kLastChunk = "0\r\n\r\n";
 constexpr const char* kClientIdHeader = "Quorate-Client-Id";
 // Beast throws at a field of 64 KiB.
 constexpr std::size_t kBeastHeaderMax = 65'000;
@@ -206,6 +207,9 @@ class HttpCodec final : public Codec {
         while (parser_ && !parser_->is_done()) {
             const std::string_view slice = unread().substr(0, options_.header_bytes_max);
             if (slice.empty()) return false;
+            // Beast asserts that it is not given a part of the shortest last chunk twice.
+            if (parser_->chunked() && slice[0] == '0' && slice.size() < kLastChunk.size())
+                return false;
             boost::beast::error_code failure;
             const std::size_t used =
                 parser_->put(boost::asio::buffer(slice.data(), slice.size()), failure);
