@@ -12,6 +12,7 @@
 
 #include "proto/audit/audit_chain.h"
 #include "proto/base/assert.h"
+#include "proto/base/json_text.h"
 
 namespace {
 
@@ -43,8 +44,11 @@ void go_on_behind(std::string_view bytes) {
     // One that speaks of lines before it cannot be the first that is read.
     if (!reader.add(lines[lines.size() - tail->torn - 2]).ok()) return;
     ASSERT(reader.mark().hash == tail->mark.hash, "the tail has found the last line");
-    for (std::size_t i = lines.size() - tail->torn - 1; i < lines.size(); ++i)
+    for (std::size_t i = lines.size() - tail->torn - 1; i < lines.size(); ++i) {
+        // No crash leaves such a line, so the reader reports it.
+        if (scan_json(lines[i]) == JsonScan::TooDeep) return;
         ASSERT(reader.add(lines[i]).ok(), "the next line follows the last one");
+    }
     ASSERT(reader.finish().ok() && reader.mark().hash == mark.hash, "the chain is whole");
 }
 

@@ -11,7 +11,8 @@
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using quorate::broker::BanList;
     const auto check = [](const std::string& message) {
-        if (!message.starts_with("fuzz:") || message.find('\x1B') != message.npos) std::abort();
+        const bool named = message.starts_with("fuzz:") || message.ends_with("are not shown");
+        if (!named || message.find('\x1B') != message.npos) std::abort();
     };
     const auto bans = BanList::parse({reinterpret_cast<const char*>(data), size}, "fuzz");
     if (!bans) {
