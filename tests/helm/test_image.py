@@ -3,10 +3,12 @@
 
 import os
 import re
+import shutil
 import ssl
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 from chart import ROOT
 from lib.broker import BINARY
@@ -14,6 +16,9 @@ from lib.ports import free_port
 
 DOCKERFILE = os.path.join(ROOT, "deploy", "Dockerfile")
 PROGRAMS = ("quorate", "quoratectl")
+# A word where the shell takes the name of a command.
+COMMAND = re.compile(r"(?:^|[|&{!]|[$<]\(|\b(?:if|then|else|do|while|until|exec) )"
+                     r" *(?=([a-z][\w-]*)[ )\n])", re.MULTILINE)
 
 
 def instructions():
@@ -49,6 +54,18 @@ class Image(unittest.TestCase):
                 finally:
                     server.terminate()
             self.assertEqual(server.returncode, 0)
+
+    def test_it_has_every_program_that_the_scripts_of_the_chart_call(self):
+        collected = Path(ROOT, "deploy", "image-root.sh").read_text(encoding="utf-8")
+        present = {*PROGRAMS, *re.search(r"tools=\((.*?)\)", collected, re.DOTALL)[1].split()}
+        in_bash = subprocess.run(["bash", "-c", "compgen -b -k"], capture_output=True, text=True,
+                                 check=True).stdout.split()
+        called = set()
+        for script in Path(ROOT, "helm", "quorate", "files").glob("*.sh"):
+            code = re.sub(r"(^|\s)# .*|\\\n", "", script.read_text(encoding="utf-8"))
+            called.update(filter(shutil.which, COMMAND.findall(code)))
+        self.assertLessEqual({"getent", "sleep", "timeout"}, called)
+        self.assertEqual(called - present - set(in_bash), set())
 
     def test_it_runs_as_a_user_without_rights_and_its_ports_are_those_of_the_chart(self):
         last = {word: text for word, text in instructions()}

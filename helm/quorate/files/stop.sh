@@ -27,7 +27,7 @@ needed() { # OPTION...
 # DNS may repeat that answer for 30 s, so a pod that has just started does not believe it.
 others_serve() {
     getent hosts "${name%-*}-ready.${NODES#*.}" >/dev/null ||
-        ((EPOCHSECONDS - $(stat -c %Y "$run/pid") < 35))
+        [ -n "$(find "$run/pid" -newermt '35 seconds ago')" ]
 }
 
 await_spare() {
