@@ -40,7 +40,8 @@ def build(tree: Path, *targets: str) -> None:
            "GIT_CEILING_DIRECTORIES": str(tree.parent)}
     jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 2))
     for arguments in (["-S", ".", "-B", "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                       "-DQUORATE_TESTS=OFF", *(f"-D{each}" for each in werror)],
+                       "-DQUORATE_TESTS=OFF", f"-DCMAKE_PREFIX_PATH={ROOT}/build-tools/usr",
+                       *(f"-D{each}" for each in werror)],
                       ["--build", "build", "-j", jobs, "--target", *targets]):
         subprocess.run(["cmake", *arguments], cwd=tree, env=env, check=True)
 
