@@ -1,5 +1,6 @@
 #include "broker/connector/runtime/session_pipe.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -11,7 +12,7 @@ namespace {
 template <typename T>
 void move_append(std::vector<T>& from, std::vector<T>& to) {
     if (to.empty()) return to.swap(from);
-    to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
+    std::ranges::move(from, std::back_inserter(to));
     from.clear();
 }
 
