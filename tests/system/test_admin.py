@@ -11,7 +11,7 @@ import unittest
 from lib.broker import BINARY, Broker
 from lib.certs import Certificates, make_authority, make_leaf
 from lib.file_broker import FileBroker
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.ports import free_port
 from lib.wait import wait_until
 
@@ -45,7 +45,7 @@ def ctl(server, *arguments, given="", env=None):
     """(exit code, output, complaint)"""
     done = subprocess.run([CTL, "--server", server, *arguments], input=given, text=True,
                           capture_output=True, timeout=60, check=False,
-                          env={"PATH": os.environ["PATH"], **(env or {})})
+                          env={**BARE_ENVIRONMENT, **(env or {})})
     return done.returncode, done.stdout, done.stderr
 
 

@@ -12,7 +12,7 @@ from lib.broker import ROOT, Broker
 from lib.case import quorate_only
 from lib.certs import make_leaf
 from lib.link_relay import LinkRelay
-from lib.nodes import CTL, MOVE_DEADLINE, Nodes
+from lib.nodes import BARE_ENVIRONMENT, MOVE_DEADLINE, Nodes
 from lib.users import ctl
 from lib.wait import let_pass, wait_until
 
@@ -32,7 +32,7 @@ def helm_test(node, replicas):
     done = subprocess.run(
         ["bash", os.path.join(ROOT, "helm", "quorate", "files", "check.sh")], check=False,
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120,
-        env={"PATH": f"{os.path.dirname(CTL)}:{os.environ['PATH']}", "NAME": "n", "NODES": "nodes",
+        env={**BARE_ENVIRONMENT, "NAME": "n", "NODES": "nodes",
              "REPLICAS": str(replicas), "SETTLE_SECONDS": "1", "USERS_FOLDER": node.home + "/none",
              "QUORATECTL_SERVER": f"127.0.0.1:{node.admin_port}"})
     return done.returncode, done.stdout

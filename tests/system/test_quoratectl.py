@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 import unittest
 
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.ports import free_port
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -25,7 +25,7 @@ class Alone(unittest.TestCase):
         """(exit code, output, complaint)"""
         done = subprocess.run([CTL, *arguments], capture_output=True, text=True, timeout=60,
                               check=False, stdin=subprocess.DEVNULL,
-                              env={"HOME": self.home, "PATH": os.environ["PATH"]})
+                              env={**BARE_ENVIRONMENT, "HOME": self.home})
         return done.returncode, done.stdout, done.stderr
 
     def test_a_cluster_is_named_once_and_asked_by_name(self):

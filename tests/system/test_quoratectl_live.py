@@ -13,7 +13,7 @@ import unittest
 from lib.cluster_case import ClusterCase
 from lib.file_broker import FileBroker
 from lib.json_log import log_entries
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.users import hashed
 from lib.wait import wait_until
 from test_admin import token_line
@@ -199,7 +199,8 @@ class Secrets(unittest.TestCase):
                 client.connect("c", username="alice", password=password)
         done = subprocess.run(
             [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "debug", "bundle", "--to", "-"],
-            env={"QUORATECTL_TOKEN": token}, capture_output=True, timeout=60, check=True)
+            env={**BARE_ENVIRONMENT, "QUORATECTL_TOKEN": token}, capture_output=True, timeout=60,
+            check=True)
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
             texts = {name.split("/")[-1]: archive.extractfile(name).read().decode()
                      for name in archive.getnames()}

@@ -9,7 +9,7 @@ import unittest
 
 from lib.broker import ROOT
 from lib.cluster_case import ClusterCase
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT
 from lib.webhook import Webhook
 
 RUNBOOK = os.path.join(ROOT, "docs", "runbook.md")
@@ -66,7 +66,7 @@ class Runbook(ClusterCase):
             done = subprocess.run(
                 ["bash", "-c", line], cwd=self.nodes[0].home, capture_output=True, text=True,
                 timeout=120, check=False,
-                env={"PATH": f"{os.path.dirname(CTL)}:{os.environ['PATH']}",
+                env={**BARE_ENVIRONMENT,
                      "QUORATECTL_SERVER": f"127.0.0.1:{self.nodes[0].admin_port}"})
             with self.subTest(command=line):
                 self.assertEqual(done.returncode, 0, done.stderr)
@@ -80,7 +80,7 @@ class Runbook(ClusterCase):
         done = subprocess.run(
             ["bash", os.path.join(ROOT, "helm", "quorate", "files", "backup.sh")],
             capture_output=True, text=True, timeout=120, check=False,
-            env={"PATH": f"{os.path.dirname(CTL)}:{os.environ['PATH']}", "FOLDER": folder,
+            env={**BARE_ENVIRONMENT, "FOLDER": folder,
                  "KEEP": "2", "NAME": "n", "NODES": "nodes", "REPLICAS": "3",
                  "QUORATECTL_SERVER": f"127.0.0.1:{self.nodes[1].admin_port}"})
         self.assertEqual(done.returncode, 0, done.stderr)

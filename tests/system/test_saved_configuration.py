@@ -10,7 +10,7 @@ from unittest import mock
 from lib.broker import BINARY, Broker, command_line
 from lib.case import quorate_only
 from lib.file_broker import FileBroker
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT, CTL
 
 TEXT = """\
 ---
@@ -86,7 +86,8 @@ class SavedConfiguration(unittest.TestCase):
                                        (b"[" * 100_000, False, "limit of 64")):
                 file.write_bytes(saved)
                 done = subprocess.run([CTL, "context", "list"], capture_output=True, text=True,
-                                      env={"QUORATECTL_CONFIG": str(file)}, timeout=30, check=False)
+                                      env={**BARE_ENVIRONMENT, "QUORATECTL_CONFIG": str(file)},
+                                      timeout=30, check=False)
                 self.assertEqual(done.returncode == 0, good, done.stderr)
                 self.assertIn(words, done.stdout + done.stderr)
 

@@ -11,7 +11,7 @@ from lib.broker import command_line
 from lib.case import quorate_only
 from lib.certs import make_leaf, run
 from lib.file_broker import FileBroker
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.tokens import jwt, key_set, url64
 from lib.users import UsersCase, ctl, hashed
 
@@ -81,7 +81,8 @@ class Canaries(UsersCase):
     def trace(self, broker):
         tail = self.enterContext(subprocess.Popen(
             [CTL, "--server", f"127.0.0.1:{broker.admin_port}", "-o", "json",
-             "--timeout", "120", "trace", "tail"], env={"QUORATECTL_TOKEN": TOKEN},
+             "--timeout", "120", "trace", "tail"],
+            env={**BARE_ENVIRONMENT, "QUORATECTL_TOKEN": TOKEN},
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
         self.addCleanup(tail.kill)
         self.assertIn("tracing", tail.stderr.readline())

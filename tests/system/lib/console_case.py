@@ -1,14 +1,13 @@
 """Base class of the tests of the console's pages: Chromium against three real nodes."""
 
 import json
-import os
 import subprocess
 import unittest
 import urllib.parse
 
 from lib.browser import DESKTOP, MISSING, PHONE, Browser
 from lib.cluster_case import ClusterCase
-from lib.nodes import CTL
+from lib.nodes import BARE_ENVIRONMENT
 from lib.wait import wait_until
 
 # A valid client ID, and how a page has to show it. A topic cannot have its control characters.
@@ -82,7 +81,7 @@ class ConsoleCase(ClusterCase):
         done = subprocess.run(
             ["bash", "-c", command], input=stdin, capture_output=True, text=True, timeout=120,
             cwd=cwd or node.home, check=False,
-            env={"PATH": f"{os.path.dirname(CTL)}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8",
+            env={**BARE_ENVIRONMENT, "LC_ALL": "C.UTF-8",
                  "QUORATECTL_SERVER": f"127.0.0.1:{node.admin_port}"})
         self.assertEqual(done.returncode, 0, f"{command}: {done.stderr}")
         return done.stdout

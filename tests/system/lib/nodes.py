@@ -11,6 +11,11 @@ from lib.wait import wait_until
 # The administration tool beside the server under test.
 CTL = os.path.join(os.path.dirname(os.path.abspath(BINARY)), "quoratectl")
 
+# For a program that must not see the test's variables: the path and a sanitizer's options.
+BARE_ENVIRONMENT = {
+    "PATH": f"{os.path.dirname(CTL)}:{os.environ['PATH']}",
+    **{name: value for name, value in os.environ.items() if re.match("(A|L|T|UB)SAN_", name)}}
+
 FORM_DEADLINE = 60.0
 # A quorum is lost for about an election with what follows it; a loaded machine takes longer.
 MOVE_DEADLINE = 30.0

@@ -1,1 +1,4 @@
-quorate_test(hook_test SOURCES answer_cache_test.cpp auth_hook_test.cpp DEPS quorate_hook quorate_wire)
+quorate_test(hook_test
+    SOURCES answer_cache_test.cpp auth_hook_test.cpp
+            "${PROJECT_SOURCE_DIR}/cluster/link/system/tsan_annotations.cpp"
+    DEPS quorate_hook quorate_wire)
