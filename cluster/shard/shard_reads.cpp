@@ -454,6 +454,7 @@ std::optional<ShardState::GroupView> ShardState::group(std::string_view name) co
     if (group == nullptr) return std::nullopt;
     GroupView view;
     view.group = group->name;
+    view.id = group->id;
     view.members = group->members;
     view.any_durable = group->any_durable();
     view.next = group->next;

@@ -357,6 +357,7 @@ class ShardState {
     // Shared groups.
     struct GroupView {
         std::string_view group;
+        uint64_t id = 0;                   // another one after the group has had no member
         std::vector<GroupMember> members;  // in the order of joining
         bool any_durable = false;
         MessageNumber first;

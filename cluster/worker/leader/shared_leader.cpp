@@ -110,6 +110,8 @@ void SharedLeader::load(Group& group, const ShardState& state) {
     const auto view = state.group(group.name);
     std::vector<GroupMember> members;
     if (view) members = view->members;
+    // A group that has lost its last member and got a new one numbers its messages from 1 again.
+    if (view && std::exchange(group.queue_id, view->id) != view->id) group.picked = {};
     // Connections of an earlier start of this node: their NodeDown is on its way.
     std::erase_if(members, [this](const GroupMember& member) {
         return !member.durable() &&

@@ -70,6 +70,7 @@ struct LedSharedGroup {
     bool drops_oldest = false;          // when it is full and no member is connected
     std::deque<WaitingShared> waiting;  // memory only
     uint64_t waiting_bytes = 0;
+    uint64_t queue_id = 0;            // GroupView::id of the queue that `picked` is about
     MessageNumber picked;             // of the replicated queue, up to here
     std::set<MessageNumber> picking;  // picks on their way through the log
     uint32_t early_picks = 0;         // the same, of messages that are not in the queue

@@ -270,6 +270,19 @@ class Queues(FlowCase):
         back = self.subscriber("c", topic, client_id=members[1])
         self.assertEqual(download(back, 600), list(range(600)))
 
+    def test_a_shared_group_delivers_after_its_only_member_is_replaced_at_once(self):
+        topic = self.topic()
+        group = f"$share/g/{topic}"
+        leaving, joining = self.subscriber("c", group), self.durable()
+        for _ in range(10):
+            self.fill(topic, range(100))
+            self.assertEqual(sorted(download(leaving, 100)), list(range(100)))
+            leaving.send(wire.unsubscribe(1, [group]))
+            joining.send(wire.subscribe(1, [(group, 1)]))
+            self.assertEqual([each.read_packet().kind for each in (leaving, joining)],
+                             [wire.UNSUBACK, wire.SUBACK])
+            leaving, joining = joining, leaving
+
     def test_a_hung_member_of_a_shared_group_holds_no_more_than_its_window(self):
         topic = self.topic()
         hung = self.subscriber("c", f"$share/g/{topic}", window=5)

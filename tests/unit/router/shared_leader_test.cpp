@@ -249,6 +249,24 @@ TEST_CASE("What is queued in a group is given to a member once", "[R-5]") {
     CHECK(setup.proposed == Texts{command_name(GroupPick{}), command_name(GroupPick{})});
 }
 
+TEST_CASE("A group whose only member is replaced within a turn picks from its new queue", "[R-5]") {
+    Setup setup;
+    for (const char* client : {"first", "second"}) {
+        const AttachResult session = setup.node.attach(client, 1);
+        const Destination durable = Destination::to_session(ShardId(0), session.session);
+        setup.node.member(kFilter, durable, 1);
+        setup.node.shard.apply(setup.node.shard.header(), EnqueueGroup{kGroup, flat("t", "m"), {}},
+                               false);
+        setup.leader.touch(kGroup);
+        setup.work();
+        REQUIRE(setup.picks.size() == 1);
+        CHECK(setup.picks[0].member == durable);
+        setup.picks.clear();
+        setup.leader.on_pick(setup.tokens.back(), AnswerCode::Applied);
+        setup.node.member(kFilter, durable, 2, true);
+    }
+}
+
 TEST_CASE("A refused pick leaves its message to be picked again", "[R-5]") {
     Setup setup;
     const AttachResult session = setup.node.attach("c", 1);
