@@ -67,10 +67,12 @@ WorkerParcel& RemoteOutbound::worker(const PortRef& port) {
 void RemoteOutbound::flush() {
     for (const auto& [port, gathered] : loops_)
         send(port, gathered.parcel);
-    for (auto& [port, gathered] : workers_)
-        send(port, gathered.parcel);
+    // Answers last, as within a node: a shared group that is told that a message has reached its
+    // member must know by then how much room the member has left.
     for (auto& [node, gathered] : leaders_)
         send(node, gathered.parcel);
+    for (auto& [port, gathered] : workers_)
+        send(port, gathered.parcel);
     loops_.clear();
     workers_.clear();
     leaders_.clear();

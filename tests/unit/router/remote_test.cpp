@@ -161,6 +161,25 @@ TEST_CASE("A parcel that has grown large leaves before more is added", "[remote]
     CHECK(a.sent.size() == 4);
 }
 
+TEST_CASE("A group hears of a member's room before it hears that a message has used it",
+          "[remote][G11]") {
+    TestNode a(1);
+    TestNode b(2);
+    a.leaders.learn(kGroup, Term(1), NodeId(2));
+    const WorkerId worker = b.exchange_.worker_of(kGroup);
+    GroupAnswer handed_over;
+    handed_over.group = kGroup;
+    a.worker->answers({b.incarnation, b.exchange_.port_of(worker)}).push_back(handed_over);
+    a.worker->leader(kGroup).presence.push_back(
+        {kShard, "g/t", Destination::to_session(kShard, SessionId(1)), true, 0U, Term(1)});
+    a.worker->flush();
+    deliver(a, b);
+    const auto& arrived = b.to_worker[worker.value()];
+    REQUIRE(arrived.size() == 2);
+    CHECK(arrived[0]->presence.size() == 1);
+    CHECK(arrived[1]->answers.size() == 1);
+}
+
 TEST_CASE(
     "However much is answered in a turn, it comes in items that a link takes, behind messages",
     "[remote][R-3][R-9]") {
