@@ -91,8 +91,16 @@ bool PostOffice::admit_large(LargeUse use, std::size_t bytes) {
 void PostOffice::pump() {
     ItemDoor* door = door_.load(std::memory_order_acquire);
     if (door == nullptr) return;
+    if (skipped_.any()) ask_for_skipped();
     if (any_waiting_.load(std::memory_order_acquire)) drain_all(*door);
     door->flush();
+}
+
+void PostOffice::ask_for_skipped() {
+    for (const NodeId node : skipped_.take_due(context_.clock->now())) {
+        again(node);
+        post(node, std::string(1, static_cast<char>(kSendAgain)));
+    }
 }
 
 void PostOffice::drain_all(ItemDoor& door) {
@@ -182,10 +190,9 @@ bool PostOffice::take_fragment(const link::StreamId& from, std::string_view frag
                  "unless it has QoS 0"},
                 {{"from", node.value()}, {"limit", "limits.memory_high_water"}});
         }
-        if (raft) return true;  // Raft resends by itself
-        again(node);
-        post(node, std::string(1, static_cast<char>(kSendAgain)));
-        pump();
+        if (!raft) skipped_.skipped(node, context_.clock->now());  // Raft resends by itself
+    } else if (!raft && skipped_.any()) {
+        skipped_.fragment_arrived(node, context_.clock->now());
     }
     if (step != Step::Complete) return step != Step::Malformed;
     std::string item = incoming.reassembler.take();

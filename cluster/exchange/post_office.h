@@ -35,6 +35,7 @@
 #include "cluster/exchange/leaders.h"
 #include "cluster/exchange/peers.h"
 #include "cluster/exchange/remote_outbound.h"
+#include "cluster/exchange/skipped_parcels.h"
 #include "cluster/group/group_post.h"
 #include "cluster/link/link.h"
 #include "proto/base/environment.h"
@@ -132,6 +133,7 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     void drain_all(ItemDoor& door);
     void drain(ItemDoor& door, NodeId to, Waiting& waiting);
     void again(NodeId node);
+    void ask_for_skipped();
     void take(const link::StreamId& from, std::string_view item);
     // False: it is malformed.
     [[nodiscard]] bool take_fragment(const link::StreamId& from, std::string_view fragment);
@@ -145,6 +147,7 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     std::atomic<bool> any_waiting_{false};
     std::map<std::pair<NodeId, TrafficClass>, Incoming> incoming_;  // of the link thread
     LargeMessageGate gate_;
+    SkippedParcels skipped_;
     std::atomic<uint64_t> refused_{0};
     std::atomic<uint64_t> dropped_{0};
 };

@@ -34,13 +34,19 @@ struct Door final : ItemDoor {
     }
 };
 
+struct HandClock final : Clock {
+    std::chrono::nanoseconds time{};
+    [[nodiscard]] std::chrono::nanoseconds now() const override { return time; }
+    [[nodiscard]] std::chrono::milliseconds wall() const override { return {}; }
+};
+
 struct Office {
     Leaders leaders{16};
     Peers peers;
     GroupPost groups{[](ReplicaId) { return NodeId(); }};
     std::vector<std::string> leases;
     uint64_t free_memory = UINT64_MAX;
-    SystemClock clock;
+    HandClock clock;
     PostOffice office{{leaders, peers, groups,
                        [this](NodeId, std::string item) { leases.push_back(std::move(item)); },
                        [](const link::QuestionView&, link::AnswerDoor) {}, nullptr,
@@ -134,7 +140,7 @@ TEST_CASE("A large item needs the feature level, and keeps its place", "[remote]
     CHECK((node.taken() == Items{large, "b", large + "y"}));
 }
 
-TEST_CASE("An item without memory is skipped, and both nodes send again", "[remote][R-9]") {
+TEST_CASE("Items without memory are skipped, and both nodes send again once", "[remote][R-9]") {
     Office node;
     const std::string item = std::string(1, static_cast<char>(kLeaseItem)) + "in fragments";
     const auto send = [&] {
@@ -146,7 +152,17 @@ TEST_CASE("An item without memory is skipped, and both nodes send again", "[remo
     };
     REQUIRE(node.office.admit_large(LargeUse::Parcel, link::kLargeItemBytesMax));
     node.free_memory = 0;
-    send();
+    // As long as they keep coming, up to a limit.
+    const std::chrono::nanoseconds lasts = GENERATE(0, 1) * SkippedParcels::kDelayMax;
+    for (int i = 0; i < 3 || node.clock.time < lasts; ++i) {
+        node.office.pump();
+        REQUIRE(node.taken().empty());
+        send();
+        node.clock.time += SkippedParcels::kQuiet / 2;
+    }
+    if (lasts.count() == 0) node.clock.time += SkippedParcels::kQuiet / 2;
+    node.office.pump();
+    node.office.pump();
     CHECK(node.leases.empty());
     CHECK(node.taken() == Items{std::string(1, static_cast<char>(PostOffice::kSendAgain))});
     CHECK(node.peers.all().at(kPeer).links == 1);
