@@ -58,6 +58,19 @@ class Rejoin(ClusterCase):
         for node in self.nodes:
             self.assertEqual(node.terminate(), 0)
 
+    def test_a_node_that_is_still_starting_tells_another_that_it_was_marked_down(self):
+        restarted, fenced, lost = self.nodes
+        fenced.process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: any("event=node_marked_down" in each.output() for each in self.nodes),
+                   "it is marked down", MOVE_DEADLINE)
+        self.connect_when_possible(restarted, self.new_id()).disconnect()
+        lost.kill()
+        restarted.kill()
+        restarted.launch()
+        fenced.process.send_signal(signal.SIGCONT)
+        self.nodes.await_ready([restarted, fenced])
+        self.assertEqual(self.client(fenced).publish(self.topic(), "x", 1).code, 0x10)
+
     def test_a_rejoin_keeps_what_is_in_force(self):
         node = self.nodes[0]
         acl = os.path.join(node.home, "acl")

@@ -11,6 +11,8 @@
 
 namespace quorate::sim::whole {
 
+constexpr Micros kPublishTimeout_us = 10 * kSecond_us;
+
 bool is_retained(std::string_view topic) {
     return topic.starts_with("r/");
 }
@@ -36,7 +38,10 @@ MessageNo Ledger::will(uint32_t client, std::string_view topic, mqtt::QoS qos) {
 }
 
 void Ledger::sent_again(MessageNo number) {
-    messages_[number - 1].sent_again = stage_.now();
+    Message& message = messages_[number - 1];
+    message.sent_again = stage_.now();
+    // It may have been refused, on a connection that its publisher no longer read.
+    if (stage_.now() - message.sent >= kPublishTimeout_us) given_up(number);
 }
 
 // Whether a topic may retain it after `newer`: its publisher, who does not know that it arrived,
@@ -164,7 +169,7 @@ std::string Ledger::text_of(MessageNo number) const {
 }
 
 void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
-                       std::string_view payload, mqtt::QoS qos, bool retained) {
+                       std::string_view payload, mqtt::QoS qos, bool retained, bool dup) {
     MessageNo number = 0;
     if (payload.starts_with("m")) {
         std::from_chars(payload.data() + 1, payload.data() + payload.size(), number);
@@ -184,6 +189,8 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     message.came = true;
     if (message.forbidden) forbidden_came(number);
     if (message.will && !session.had.contains(number)) ++stage_.counts[Count::Wills];
+    // QoS 1 repeats what was not acknowledged, and the newer value behind it too (G5).
+    if (retained && !session.read.insert(number).second && dup) return;
     if (retained) return read_retained(client, session, number);
     ++stage_.counts[Count::Delivered];
     if (!session.durable) ++stage_.counts[Count::MemoryDelivered];

@@ -27,6 +27,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -91,7 +92,7 @@ class Ledger {
 
     // A PUBLISH that the client takes for new (QoS 2), or has got (others).
     void delivered(uint32_t client, uint32_t node, std::string_view topic, std::string_view payload,
-                   mqtt::QoS qos, bool retained);
+                   mqtt::QoS qos, bool retained, bool dup);
 
     // When nothing is under way any more.
     void judge();
@@ -132,6 +133,7 @@ class Ledger {
         std::vector<Subscription> subscriptions;  // the oldest first
         std::map<MessageNo, uint32_t> had;        // how often
         std::map<std::string, MessageNo> newest;  // by publisher, topic and QoS
+        std::set<MessageNo> read;                 // as retained messages
     };
     [[nodiscard]] Subscription* newest(uint32_t client, const std::string& filter);
     void read_retained(uint32_t client, Session& session, MessageNo number);

@@ -105,6 +105,7 @@ class SimClient final : private LineEnd {
         std::string payload;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         bool retained = false;
+        bool dup = false;
     };
     void hear(const Heard& message);
     void tell(const Heard& message);

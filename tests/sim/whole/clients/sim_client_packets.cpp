@@ -126,7 +126,8 @@ void SimClient::on_publish(const mqtt::Frame& frame) {
                                 again ? " again" : ""));
     }
     if (!again) {
-        hear({std::string(packet.topic), std::string(packet.payload), packet.qos, packet.retain});
+        hear({std::string(packet.topic), std::string(packet.payload), packet.qos, packet.retain,
+              packet.dup});
     }
     if (packet.qos == mqtt::QoS::AtLeastOnce) answer(mqtt::PacketType::Puback, packet.packet_id);
     if (packet.qos == mqtt::QoS::ExactlyOnce) answer(mqtt::PacketType::Pubrec, packet.packet_id);
@@ -135,7 +136,8 @@ void SimClient::on_publish(const mqtt::Frame& frame) {
 void SimClient::tell(const Heard& message) {
     if (!v5())
         ++stage_.counts[durable_ ? Count::Mqtt3DurableDelivered : Count::Mqtt3CleanDelivered];
-    ledger_.delivered(index_, node_, message.topic, message.payload, message.qos, message.retained);
+    ledger_.delivered(index_, node_, message.topic, message.payload, message.qos, message.retained,
+                      message.dup);
 }
 
 void SimClient::hear(const Heard& message) {

@@ -20,6 +20,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "cluster/control/group_keeper.h"
@@ -139,6 +140,7 @@ class Process final : public LinkEnds,
     [[nodiscard]] cluster::NodeCondition condition() const;
     void keep_house();
     [[nodiscard]] uint64_t free_memory();
+    void refuse_consensus(uint32_t from, Incarnation start);
 
     void send(GroupId group, raft::Message message) override;
     [[nodiscard]] NodeId node_of(ReplicaId replica) const override {
@@ -173,6 +175,8 @@ class Process final : public LinkEnds,
     cluster::Peers peers_;
     cluster::GroupPost group_post_;  // never connected: Raft's messages go by the Links
     cluster::GracePeriod grace_;
+    using LargeAppend = std::tuple<uint32_t, GroupId, Term, LogIndex>;
+    std::set<LargeAppend> large_appends_;  // that have not crossed their link yet
     cluster::MetaRunner meta_;
     Rights rights_;
     cluster::PostOffice office_;

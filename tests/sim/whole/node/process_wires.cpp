@@ -49,21 +49,38 @@ void Process::send(GroupId group, raft::Message message) {
     const uint32_t to = index_of(cluster::node_of(message.to));
     const std::size_t bytes = entry_bytes(message);
     const bool large = bytes > link::kItemBytesMax;
-    Work arrives = [this_of = world_.process_of, to, group, bytes, large, start = incarnation_,
-                    held = std::move(message)] {
+    const LargeAppend key =
+        large ? LargeAppend(to, group, message.term,
+                            std::get<raft::AppendEntries>(message.body).previous.index)
+              : LargeAppend();
+    if (large && !large_appends_.insert(key).second) return;
+    Work arrives = [this_of = world_.process_of, from = world_.node, to, group, bytes, large,
+                    start = incarnation_, held = std::move(message)] {
         Process& there = *this_of(to);
-        if (there.refuses(start)) return;
+        if (there.refuses(start)) return there.refuse_consensus(from, start);
         if (large && !there.office_.admit_large(cluster::LargeUse::Append, bytes)) return;
         there.raft_arrived(group, held);
     };
     if (!large) return world_.links.send(world_.node, to, purpose_of(group), std::move(arrives));
-    // As GroupPost::send_large: on a connection of its own, so later messages overtake it.
+    // As GroupPost::send_large: on a connection of its own, so later messages overtake it, and
+    // not while the same one is queued.
     ++world_.stage.counts[Count::LargeAppends];
     expect_pause(bytes);
     world_.stage.after(bytes / Links::kBytesPerMicrosecond, world_.node,
-                       [this, to, group, held = std::move(arrives)] {
+                       [this, to, group, key, held = std::move(arrives)] {
+                           large_appends_.erase(key);
                            world_.links.send(world_.node, to, purpose_of(group), held);
                        });
+}
+
+// A node without an incarnation has only this link to tell another that it is marked down.
+void Process::refuse_consensus(uint32_t from, Incarnation start) {
+    if (incarnation_ != Incarnation()) return;
+    world_.links.send(world_.node, from, Purpose::Tables,
+                      [process_of = world_.process_of, from, start, fencing = refusal(start)] {
+                          Process& there = *process_of(from);
+                          if (there.incarnation_ == start) there.told_to_end(fencing);
+                      });
 }
 
 // As GroupPost::expect_pause.
