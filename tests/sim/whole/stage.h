@@ -62,6 +62,8 @@ class Stage {
         ended_[node] = incarnation;
         ended_at_[node] = now_;
     }
+    // It may have taken clients after its incarnation had ended.
+    void fenced(uint32_t node) { ended_at_[node] = now_; }
     [[nodiscard]] bool ended_since(uint32_t node, Micros time) const {
         return ended_at_[node] >= time;
     }

@@ -189,9 +189,7 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     message.came = true;
     if (message.forbidden) forbidden_came(number);
     if (message.will && !session.had.contains(number)) ++stage_.counts[Count::Wills];
-    // QoS 1 repeats what was not acknowledged, and the newer value behind it too (G5).
-    if (retained && !session.read.insert(number).second && dup) return;
-    if (retained) return read_retained(client, session, number);
+    if (retained) return read_retained(client, session, number, dup);
     ++stage_.counts[Count::Delivered];
     if (!session.durable) ++stage_.counts[Count::MemoryDelivered];
     if (message.node != node) ++stage_.counts[Count::FromOtherNode];
@@ -267,9 +265,11 @@ void Ledger::check_order(uint32_t client, Session& session, MessageNo number,
         fmt::format("M3: client {} gets {} after {}", client, text_of(number), text_of(last)));
 }
 
-void Ledger::read_retained(uint32_t client, Session& session, MessageNo number) {
+void Ledger::read_retained(uint32_t client, Session& session, MessageNo number, bool dup) {
     const Message& message = messages_[number - 1];
     ++stage_.counts[Count::RetainedRead];
+    // QoS 1 repeats what was not acknowledged, and the newer value behind it too (G5).
+    const bool repeated = !session.read.insert(number).second && dup;
     bool wanted = false;
     uint32_t matching = 0;
     for (Subscription& each : session.subscriptions) {
@@ -278,7 +278,7 @@ void Ledger::read_retained(uint32_t client, Session& session, MessageNo number) 
         MessageNo& newest_here = each.newest[message.topic];
         // What an earlier subscription had asked for may still come, and proves nothing of this
         // one.
-        if (++matching > 1 || message.qos != mqtt::QoS::AtLeastOnce) continue;
+        if (++matching > 1 || repeated || message.qos != mqtt::QoS::AtLeastOnce) continue;
         if (number < newest_here && !may_follow(number, newest_here)) {
             stage_.violate(fmt::format("M5: client {} gets the retained {} after {}", client,
                                        text_of(number), text_of(newest_here)));

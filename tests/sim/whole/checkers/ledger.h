@@ -136,7 +136,7 @@ class Ledger {
         std::set<MessageNo> read;                 // as retained messages
     };
     [[nodiscard]] Subscription* newest(uint32_t client, const std::string& filter);
-    void read_retained(uint32_t client, Session& session, MessageNo number);
+    void read_retained(uint32_t client, Session& session, MessageNo number, bool dup);
     void read_shared(uint32_t client, MessageNo number);
     [[nodiscard]] bool lacks(const Session& session, const Subscription& by,
                              MessageNo number) const;

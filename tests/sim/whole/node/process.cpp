@@ -152,6 +152,7 @@ void Process::make_machines() {
     steward(kWildcardsGroup, &wildcards_lease_);
     cluster::ShardOptions options;
     options.flow_control = world_.stage.plan.flow_control;
+    if (world_.stage.plan.large) options.queue_bytes_max = cluster::kDefaultQueueLimits.bytes_max;
     if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
     if (world_.stage.plan.flow_mistake == FlowMistake::NeverPaces) options.pace_delay_max = {};
     for (uint32_t s = 0; s < layout_.shards; ++s) {

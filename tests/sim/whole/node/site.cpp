@@ -41,6 +41,7 @@ void Site::open(bool rejoins) {
 void Site::fenced(const link::Fencing& fencing) {
     Stage& stage = world_.stage;
     ++stage.counts[Count::Fenced];
+    stage.fenced(world_.node);
     if (stage.tracing())
         stage.note(fmt::format("node {} is fenced: {}", world_.node + 1, fencing.why));
     // It exits, and its supervisor starts it again.
