@@ -2,17 +2,18 @@
 # Quorate from nothing, on each system that the README names. In a bare root with only git, a clone
 # from a local git URL runs deploy/quickstart.sh, the first message, `cmake --install` and cpack.
 # The installed programs then do the main job without the checkout, and so does the package in a
-# second bare root. On Debian 12, systemd runs the service. On each system, tests/run.sh passes.
+# second bare root. On Debian 12, systemd runs the service. On each system, tests/run.sh passes for
+# an ordinary user.
 #
 # Run it by `tests/run.sh clean-root`. Needs root, debootstrap, a Debian mirror (the one of this
 # machine's apt sources, or CLEAN_ROOT_MIRROR), about 8 GB in CLEAN_ROOT_DIR (default /var/tmp) and
 # up to an hour and a half on two processors. CLEAN_ROOT_SUITE names the systems (default: bookworm
-# trixie), CLEAN_ROOT_TESTS the suites to run (default: style unit; may be empty), CLEAN_ROOT_CCACHE
-# a compiler cache to lend the root. Exit codes: 0 proven, 1 not, 77 cannot run here.
+# trixie), CLEAN_ROOT_TESTS the arguments of tests/run.sh (empty: no tests), CLEAN_ROOT_CCACHE a
+# compiler cache to lend the root. Exit codes: 0 proven, 1 not, 77 cannot run here.
 set -euo pipefail
 project=$(cd "$(dirname "$0")/../.." && pwd)
 read -r -a suites <<<"${CLEAN_ROOT_SUITE:-bookworm trixie}"
-read -r -a tests <<<"${CLEAN_ROOT_TESTS-style unit}"
+read -r -a tests <<<"${CLEAN_ROOT_TESTS---seed 1}"
 cache=${CLEAN_ROOT_CCACHE:-}
 
 skip() { printf 'skipped: %s\n' "$*"; exit 77; }
@@ -40,7 +41,10 @@ inside() {
         CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=time_macros)
     # shellcheck disable=SC2016  # the inner shell expands them
     unshare --mount --pid --fork --kill-child bash -ec '
+        mount --bind "$1" "$1"
         mount -t proc proc "$1/proc"
+        mount --mkdir -t tmpfs shm "$1/dev/shm"
+        mount --mkdir -t devpts -o newinstance,ptmxmode=666 pts "$1/dev/pts"
         [ -z "$2" ] || mount --mkdir --bind "$2" "$1/var/cache/lent"
         chroot "$1" "${@:3}"' inside "$root" "$cache" \
         env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
@@ -79,8 +83,16 @@ from_source() {
     say "quickstart, installation and package, without a network"
     isolated "$root" /srv/checks/from_source.sh
     if [ ${#tests[@]} -gt 0 ]; then
+        apt_install "$root" sudo
+        inside "$root" useradd --create-home tester
+        echo 'tester ALL=NOPASSWD: ALL' >"$root/etc/sudoers.d/tester"
+        # As a container image has it: a package must not start its service.
+        printf '#!/bin/sh\nexit 101\n' | install -m 755 /dev/stdin "$root/usr/sbin/policy-rc.d"
+        [ ! -d "$root/root/.cache" ] || mv "$root/root/.cache" "$root/home/tester"
+        inside "$root" chown -R tester: /srv/quorate /home/tester
         say "tests/run.sh ${tests[*]}"
-        inside "$root" /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
+        inside "$root" runuser -u tester -- env PATH=/usr/bin:/bin \
+            /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
             { tail -n 200 "$work/log"; return 1; }
         tail -n 2 "$work/log"
     fi
