@@ -1,11 +1,11 @@
 #include "broker/admin/admin_answers.h"
 
-#include <charconv>
-
 #include <grpcpp/grpcpp.h>
 #include <quorate/v1/admin.pb.h>
 
 #include <fmt/format.h>
+
+#include "proto/base/number.h"
 
 namespace quorate::broker {
 namespace {
@@ -131,13 +131,10 @@ void fill(const GroupSummary& from, bool stale, v1::Group& to) {
 }
 
 const NodeSummary* find_node(const ClusterSummary& summary, const std::string& text) {
-    uint32_t number = 0;
-    const char* end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, number);
-    const bool by_id = parsed.ec == std::errc() && parsed.ptr == end;
+    const auto number = parse_number<uint32_t>(text);
     const NodeSummary* found = nullptr;
     for (const NodeSummary& each : summary.nodes) {
-        if (by_id && each.node.value() == number) return &each;
+        if (each.node.value() == number) return &each;
         const bool taken = found != nullptr && found->state != cluster::NodeState::Gone &&
                            found->replaced_by.value() == 0;
         if (each.name == text && !taken) found = &each;

@@ -1,7 +1,6 @@
 #include "broker/auth/password_hash.h"
 
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include <argon2.h>
@@ -13,6 +12,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/base64.h"
 #include "proto/base/hash.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker {
 namespace {
@@ -37,9 +37,7 @@ std::string scram_head(ScramHash hash) {
 
 std::optional<uint32_t> number(std::string_view text, uint32_t min, uint32_t max) {
     uint32_t value = 0;
-    const char* const end = text.data() + text.size();
-    const auto [stopped, failure] = std::from_chars(text.data(), end, value);
-    if (failure != std::errc() || stopped != end || value < min || value > max) return std::nullopt;
+    if (!read_number(text, value) || value < min || value > max) return std::nullopt;
     return value;
 }
 

@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "proto/base/ascii.h"
+#include "proto/base/number.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -115,18 +116,12 @@ std::optional<bool> parse_boolean(std::string_view text) {
 }
 
 std::optional<uint64_t> parse_count(std::string_view text) {
-    uint64_t value = 0;
-    const char* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, value);
-    return error == std::errc() && stop == end ? std::optional(value) : std::nullopt;
+    return parse_number<uint64_t>(text);
 }
 
 std::optional<uint64_t> parse_integer(std::string_view text) {
     if (!text.starts_with("0x")) return parse_count(text);
-    uint64_t value = 0;
-    const char* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data() + 2, end, value, 16);
-    return error == std::errc() && stop == end ? std::optional(value) : std::nullopt;
+    return parse_number<uint64_t>(text.substr(2), 16);
 }
 
 std::optional<long double> parse_milliseconds(std::string_view text) {

@@ -2,7 +2,6 @@
 #include "broker/config/yaml_loader.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 #include <system_error>
 #include <utility>
@@ -21,6 +20,7 @@
 #include "broker/net/address_range.h"
 #include "proto/base/ascii.h"
 #include "proto/base/edit_distance.h"
+#include "proto/base/number.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker {
@@ -406,9 +406,7 @@ class Reader {
     void read_mode(const YAML::Node& node, const std::string& here, uint32_t& out) {
         std::string_view digits = node.IsScalar() ? node.Scalar() : std::string_view();
         if (digits.starts_with("0o")) digits.remove_prefix(2);
-        const char* end = digits.data() + digits.size();
-        const auto [stop, error] = std::from_chars(digits.data(), end, out, 8);
-        if (error != std::errc() || stop != end || out > 0777) {
+        if (!read_number(digits, out, 8) || out > 0777) {
             wrong_value(node, here, "octal permissions such as 0660, at most 0777");
         }
     }

@@ -1,13 +1,13 @@
 #include "broker/console/router.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "broker/console/json_text.h"
 #include "proto/base/ascii.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::console {
 namespace {
@@ -49,9 +49,7 @@ std::optional<Authority> parse_authority(std::string_view text) {
     Authority out;
     const std::size_t colon = text.rfind(':');
     if (colon != std::string_view::npos && !text.ends_with(']')) {
-        const char* const end = text.data() + text.size();
-        const auto read = std::from_chars(text.data() + colon + 1, end, out.port);
-        if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
+        if (!read_number(text.substr(colon + 1), out.port)) return std::nullopt;
         text = text.substr(0, colon);
     }
     out.host = plain_host(text);

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <deque>
 #include <map>
@@ -22,6 +21,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "proto/base/hex.h"
 #include "proto/base/json_text.h"
 #include "proto/base/text_file.h"
 #include "proto/base/warnings.h"
@@ -91,20 +91,6 @@ const char* scan_fault(std::string_view payload) {
     if (scan == JsonScan::TooDeep)
         return "payload is nested deeper than the limit of 64 JSON levels";
     return scan == JsonScan::HasNul ? kNotJson : nullptr;
-}
-
-// RFC 3986 §2.1. A % without two hexadecimal digits stands for itself.
-std::string percent_decoded(std::string_view text) {
-    std::string out;
-    for (; !text.empty(); text.remove_prefix(1)) {
-        uint8_t byte = 0;
-        const bool escape =
-            text.size() >= 3 && text[0] == '%' &&
-            std::from_chars(&text[1], text.data() + 3, byte, 16).ptr == text.data() + 3;
-        out += escape ? static_cast<char>(byte) : text[0];
-        if (escape) text.remove_prefix(2);
-    }
-    return out;
 }
 
 // valijson takes 1.0 for no integer, and 2^63 and more for negative.

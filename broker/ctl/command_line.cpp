@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <concepts>
@@ -20,6 +19,7 @@
 #include "broker/ctl/durations.h"
 #include "broker/ctl/manual.h"
 #include "broker/ctl/text.h"
+#include "proto/base/number.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
@@ -183,9 +183,7 @@ const char* store(Number& to, const std::string& text, std::string_view type) {
         to = parse_seconds(text).value_or(0);
         return to != 0 ? nullptr : "a duration of at least 1s, such as 90s, 1h30m or 30d";
     }
-    const char* const end = text.data() + text.size();
-    const auto read = std::from_chars(text.data(), end, to);
-    return read.ec == std::errc() && read.ptr == end ? nullptr : "a whole number";
+    return quorate::read_number(text, to) ? nullptr : "a whole number";
 }
 
 std::string did_you_mean(const Words& choices) {

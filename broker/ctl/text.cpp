@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "proto/base/text_file.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::ctl {
@@ -110,10 +111,8 @@ std::string replaced(std::string_view text, char what, std::string_view with) {
 
 std::vector<std::string> split(std::string_view text, char separator) {
     std::vector<std::string> out;
-    for (std::size_t at = 0; at <= text.size();) {
-        const std::size_t end = std::min(text.find(separator, at), text.size());
-        if (end > at) out.emplace_back(text.substr(at, end - at));
-        at = end + 1;
+    for (const std::string_view field : split_fields(text, separator)) {
+        if (!field.empty()) out.emplace_back(field);
     }
     return out;
 }

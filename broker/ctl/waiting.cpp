@@ -1,7 +1,6 @@
 #include "broker/ctl/waiting.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <thread>
 
@@ -11,6 +10,7 @@
 
 #include "broker/ctl/replies.h"
 #include "broker/ctl/text.h"
+#include "proto/base/number.h"
 
 namespace quorate::ctl {
 namespace {
@@ -37,9 +37,7 @@ std::optional<Goal> goal_of(const std::string& text) {
     if (text.starts_with("version=") && !value.empty()) return Goal{Goal::Kind::Version, 0, value};
     if (!text.starts_with("nodes=") && !text.starts_with("members=")) return std::nullopt;
     Goal goal{text.starts_with("nodes=") ? Goal::Kind::Nodes : Goal::Kind::Members, 0};
-    const char* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data(), end, goal.nodes);
-    if (parsed.ec != std::errc() || parsed.ptr != end || goal.nodes == 0) return std::nullopt;
+    if (!read_number(value, goal.nodes) || goal.nodes == 0) return std::nullopt;
     return goal;
 }
 

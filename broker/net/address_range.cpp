@@ -1,11 +1,11 @@
 #include "broker/net/address_range.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <arpa/inet.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker {
 namespace {
@@ -40,11 +40,8 @@ std::optional<AddressRange> AddressRange::parse(std::string_view text) {
         return std::nullopt;
     }
     if (slash != std::string_view::npos) {
-        const std::string_view digits = text.substr(slash + 1);
         uint32_t bits = 0;
-        const char* const end = digits.data() + digits.size();
-        const auto [rest, failure] = std::from_chars(digits.data(), end, bits);
-        if (failure != std::errc() || rest != end || bits > range.bits) return std::nullopt;
+        if (!read_number(text.substr(slash + 1), bits) || bits > range.bits) return std::nullopt;
         range.bits = bits;
     }
     PeerAddress cut = range.first;

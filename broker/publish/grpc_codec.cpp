@@ -11,6 +11,7 @@
 #include "broker/publish/codec.h"
 #include "broker/publish/grpc_body.h"
 #include "proto/base/assert.h"
+#include "proto/base/hex.h"
 
 namespace quorate::broker::publish {
 namespace {
@@ -44,15 +45,6 @@ std::string_view grpc_status(StatusCode status) {
             break;
     }
     return "14";  // UNAVAILABLE
-}
-
-std::string percent_encoded(std::string_view text) {
-    std::string out;
-    for (const char c : text) {
-        const bool plain = c >= ' ' && c <= '~' && c != '%';
-        out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<uint8_t>(c));
-    }
-    return out;
 }
 
 // nghttp2 copies both texts and changes neither.
@@ -322,7 +314,9 @@ class GrpcCodec final : public Codec {
         GrpcCall& call = calls_.at(stream);
         waiting_.erase(stream);
         drop_body(call);
-        const std::string message = percent_encoded(why.error);
+        std::string message;
+        append_percent_encoded(message, why.error,
+                               [](char c) { return c >= ' ' && c <= '~' && c != '%'; });
         // A client that does not speak gRPC would take 200 for success.
         const std::array headers{http2_header(":status", call.grpc ? "200" : "415"),
                                  http2_header("content-type", "application/grpc"),

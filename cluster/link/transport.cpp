@@ -1,7 +1,6 @@
 #include "cluster/link/transport.h"
 
 #include <atomic>
-#include <charconv>
 #include <mutex>
 #include <utility>
 
@@ -18,6 +17,7 @@
 
 #include "cluster/link/system/tls_files.h"
 #include "cluster/link/wire/batch.h"
+#include "proto/base/number.h"
 #include "proto/pem/pem_mirror.h"
 
 namespace quorate::link {
@@ -234,9 +234,7 @@ HostAndPort split_address(const std::string& address) {
     const std::size_t colon = address.rfind(':');
     if (colon == std::string::npos || colon == 0) return {};
     HostAndPort out{address.substr(0, colon), 0};
-    const char* end = address.data() + address.size();
-    const auto [at, error] = std::from_chars(address.data() + colon + 1, end, out.port);
-    if (error != std::errc() || at != end) return {};
+    if (!read_number(address.substr(colon + 1), out.port)) return {};
     if (out.host.front() == '[' && out.host.back() == ']') {
         out.host = out.host.substr(1, out.host.size() - 2);
     } else if (out.host.find(':') != std::string::npos) {

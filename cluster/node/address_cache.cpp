@@ -1,13 +1,14 @@
 #include "cluster/node/address_cache.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
 #include <utility>
+
+#include "proto/base/number.h"
 
 namespace quorate::cluster {
 namespace {
@@ -25,8 +26,7 @@ CachedAddresses parse_address_cache(std::string_view text) {
         const std::size_t blank = line.find(' ');
         if (blank == std::string_view::npos || blank + 1 == line.size()) continue;
         uint32_t node = 0;
-        const auto [rest, error] = std::from_chars(line.data(), line.data() + blank, node);
-        if (error != std::errc() || rest != line.data() + blank || node == 0) continue;
+        if (!read_number(line.substr(0, blank), node) || node == 0) continue;
         out[NodeId(node)] = line.substr(blank + 1);
     }
     return out;

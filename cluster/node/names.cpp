@@ -1,19 +1,13 @@
 #include "cluster/node/names.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
+#include "proto/base/number.h"
+
 namespace quorate::cluster {
 namespace {
-
-template <typename Number>
-bool read_number(std::string_view text, int base, Number& out) {
-    const char* end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, out, base);
-    return parsed.ec == std::errc() && parsed.ptr == end;
-}
 
 Incarnation last_start(NodeId id, const MetaNode& node) {
     return node.next_incarnation > 1 ? make_incarnation(id, node.next_incarnation - 1)
@@ -33,10 +27,9 @@ std::optional<DiskName> decode_disk_name(std::string_view text) {
     const auto middle = text.rfind('-', last - 1);
     if (middle == std::string_view::npos) return std::nullopt;
     DiskName name;
-    const bool read =
-        read_number(text.substr(0, middle), 16, name.cluster_id) &&
-        read_number(text.substr(middle + 1, last - middle - 1), 10, name.layout.shards) &&
-        read_number(text.substr(last + 1), 10, name.layout.topic_hash_levels);
+    const bool read = read_number(text.substr(0, middle), name.cluster_id, 16) &&
+                      read_number(text.substr(middle + 1, last - middle - 1), name.layout.shards) &&
+                      read_number(text.substr(last + 1), name.layout.topic_hash_levels);
     if (!read || name.layout.shards == 0) return std::nullopt;
     return name;
 }

@@ -185,6 +185,13 @@ Result<std::string> read_secret_line(const std::string& file, std::size_t bytes_
     return read_secret_line(*in, file, bytes_max);
 }
 
+std::vector<std::string_view> split_fields(std::string_view text, char separator) {
+    std::vector<std::string_view> fields;
+    for (std::size_t at = 0; at <= text.size(); at += fields.back().size() + 1)
+        fields.push_back(text.substr(at, text.find(separator, at) - at));
+    return fields;
+}
+
 std::string_view trim_blanks(std::string_view text) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of(kBlanks)));
     return text.substr(0, text.find_last_not_of(kBlanks) + 1);

@@ -32,6 +32,8 @@ namespace quorate {
 
 // Without leading and trailing spaces and tabs.
 [[nodiscard]] std::string_view trim_blanks(std::string_view text);
+// Empty fields too, so there is at least one.
+[[nodiscard]] std::vector<std::string_view> split_fields(std::string_view text, char separator);
 
 inline constexpr std::size_t kLineBytesMax = 128U << 10U;  // holds the longest MQTT string
 

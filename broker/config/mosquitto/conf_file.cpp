@@ -1,13 +1,13 @@
 #include "broker/config/mosquitto/conf_file.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "proto/base/ascii.h"
+#include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/base/text_file.h"
 
@@ -117,9 +117,7 @@ class ConfReader {
             }
             text = setting.number != 0 ? "true" : "false";
         } else if (syntax == Syntax::Number) {
-            const char* const end = text.data() + text.size();
-            const auto [stop, failure] = std::from_chars(text.data(), end, setting.number);
-            if (failure != std::errc() || stop != end) {
+            if (!read_number(text, setting.number)) {
                 return fmt::format("expected a whole number without a unit, got \"{}\"", text);
             }
         } else if (setting.directive->name == "accept_protocol_versions") {

@@ -1,7 +1,6 @@
 #include "broker/connector/definition/section.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -10,6 +9,7 @@
 #include "broker/config/units.h"
 #include "broker/connector/definition/reading.h"
 #include "proto/base/ascii.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -34,9 +34,7 @@ std::optional<T> within(const std::optional<T>& value, const Section::Range<T>& 
 std::optional<double> parse_real(std::string_view text) {
     if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
     double value = 0;
-    const char* end = text.data() + text.size();
-    const auto [stop, failure] = std::from_chars(text.data(), end, value);
-    if (failure != std::errc() || stop != end || !std::isfinite(value)) return std::nullopt;
+    if (!read_number(text, value) || !std::isfinite(value)) return std::nullopt;
     return value;
 }
 

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "broker/connector/http/curl_client.h"
 #include "broker/connector/http/request_encoder.h"
 #include "proto/base/ascii.h"
+#include "proto/base/number.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
@@ -168,8 +168,7 @@ InfluxPoint read_influx_point(Section& http, const Template& url) {
 void read_http_responses(Section& http, HttpSinkSettings& out) {
     for (const std::string& text : http.texts("reject_statuses")) {
         long status = 0;
-        const char* const end = text.data() + text.size();
-        if (std::from_chars(text.data(), end, status).ptr != end || status < 400 || status > 599)
+        if (!read_number(text, status) || status < 400 || status > 599)
             http.fail("reject_statuses", "reject_statuses takes statuses from 400 to 599");
         out.reject_statuses.push_back(status);
     }

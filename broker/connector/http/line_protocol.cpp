@@ -1,13 +1,13 @@
 #include "broker/connector/http/line_protocol.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <iterator>
 #include <optional>
 
 #include <fmt/format.h>
 
+#include "proto/base/number.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
@@ -28,26 +28,17 @@ void append_backslashed(std::string& out, std::string_view text, std::string_vie
     }
 }
 
-template <typename Number>
-std::optional<Number> whole_text_as(std::string_view text) {
-    Number number{};
-    const char* const end = text.data() + text.size();
-    const auto result = std::from_chars(text.data(), end, number);
-    if (result.ec != std::errc() || result.ptr != end) return std::nullopt;
-    return number;
-}
-
 bool only_digits(std::string_view text) {
     return text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 // Each of these returns why the value does not fit, or null.
 const char* append_float_field(std::string& out, std::string_view text) {
-    const std::optional<double> real = whole_text_as<double>(text);
+    const std::optional<double> real = parse_number<double>(text);
     if (!real || !std::isfinite(*real))
         return "the value is not a number; `types` declares fields of other types";
     if (only_digits(text.substr(text.starts_with('-') ? 1 : 0))) {
-        const std::optional<int64_t> whole = whole_text_as<int64_t>(text);
+        const std::optional<int64_t> whole = parse_number<int64_t>(text);
         if (!whole || *whole > kExactInDoubleMax || *whole < -kExactInDoubleMax)
             return "a float would round this integer";
     }
@@ -56,9 +47,9 @@ const char* append_float_field(std::string& out, std::string_view text) {
 }
 
 const char* append_integer_field(std::string& out, std::string_view text) {
-    std::optional<int64_t> whole = whole_text_as<int64_t>(text);
+    std::optional<int64_t> whole = parse_number<int64_t>(text);
     if (!whole) {
-        const std::optional<double> real = whole_text_as<double>(text);
+        const std::optional<double> real = parse_number<double>(text);
         if (!real || std::trunc(*real) != *real ||
             std::abs(*real) >= static_cast<double>(kExactInDoubleMax))
             return "the value is not a 64-bit integer";
@@ -136,7 +127,7 @@ Status append_field_set(const InfluxPoint& point, Fields& fields, std::string& o
 std::optional<int64_t> scaled_to_ns(std::string_view text, int64_t unit_ns) {
     const std::string_view digits = text.substr(0, text.find('.'));
     const std::string_view fraction = text.substr(std::min(text.size(), digits.size() + 1));
-    const std::optional<int64_t> whole = whole_text_as<int64_t>(digits);
+    const std::optional<int64_t> whole = parse_number<int64_t>(digits);
     if (!whole || !only_digits(digits) || !only_digits(fraction) || *whole >= INT64_MAX / unit_ns)
         return std::nullopt;
     int64_t total = *whole * unit_ns;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
-#include "broker/connector/http/escapes.h"
+#include "proto/base/hex.h"
 #include "proto/mqtt/properties.h"
 #include "proto/mqtt/topic.h"
 #include "proto/mqtt/utf8.h"
@@ -22,12 +22,16 @@ Error unroutable(std::string cause) {
     return {ErrorCode::InvalidArgument, std::move(cause)};
 }
 
+bool fits_header(char c) {
+    return c > ' ' && c <= '~' && c != '%' && c != '"' && c != ',' && c != ';' && c != '\\';
+}
+
 Result<std::string> url_of(const Template& source, Fields& fields) {
     std::string url;
     bool lacks = false;
     const Status expanded = source.expand(fields, url, [&](std::string& out, const Value& value) {
         lacks = lacks || value.text.empty();
-        append_url_escaped(out, value.text);
+        append_percent_encoded(out, value.text);
     });
     if (!expanded) return unroutable("url: " + expanded.error().message);
     if (lacks) return unroutable("url: the message has no value for a placeholder");
@@ -123,9 +127,10 @@ Result<RequestRoute> route_of(const HttpSinkSettings& settings, Fields& fields) 
     route.url = std::move(*url);
     for (const auto& [name, source] : settings.headers) {
         std::string text;
-        const Status expanded = source.expand(
-            fields, text,
-            [](std::string& out, const Value& value) { append_header_escaped(out, value.text); });
+        const Status expanded =
+            source.expand(fields, text, [](std::string& out, const Value& value) {
+                append_percent_encoded(out, value.text, fits_header);
+            });
         if (!expanded) return unroutable("header " + name + ": " + expanded.error().message);
         if (text.size() > kHeaderValueBytesMax && !source.constant())
             return unroutable("header " + name + ": longer than 4096 bytes");

@@ -1,9 +1,10 @@
 #include "broker/connector/kafka/kafka_settings.h"
 
 #include <array>
-#include <charconv>
 #include <cstdint>
 #include <string_view>
+
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -14,9 +15,7 @@ bool is_kafka_address(std::string_view text) {
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
     const std::size_t colon = text.rfind(':');
     if (colon == std::string_view::npos || colon == 0) return false;
-    const char* const end = text.data() + text.size();
-    uint16_t port = 0;
-    if (std::from_chars(text.data() + colon + 1, end, port).ptr != end || port == 0) return false;
+    if (parse_number<uint16_t>(text.substr(colon + 1)).value_or(0) == 0) return false;
     const std::string_view host = text.substr(0, colon);
     if (host.size() > 2 && host.starts_with('[') && host.ends_with(']'))
         return host.find_first_not_of("0123456789abcdefABCDEF:.", 1) == host.size() - 1;

@@ -1,9 +1,9 @@
 #include "broker/connector/modbus/device_settings.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
+#include "proto/base/number.h"
 #include "proto/mqtt/topic.h"
 
 namespace quorate::broker::connector::modbus {
@@ -31,9 +31,7 @@ bool parse_address(std::string_view text, DeviceAddress& out) {
     if (!is_word(out.host, bracketed ? ":.%_-" : "._-", kHostBytesMax)) return false;
     text.remove_prefix(out.host.size() + (bracketed ? 1 : 0));
     if (text.empty()) return true;
-    const char* last = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data() + 1, last, out.port);
-    return text[0] == ':' && parsed.ec == std::errc() && parsed.ptr == last && out.port != 0;
+    return text[0] == ':' && read_number(text.substr(1), out.port) && out.port != 0;
 }
 
 DeviceAddress read_address(Section& device) {

@@ -1,6 +1,5 @@
 #include "broker/connector/postgres/copy_row.h"
 
-#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <cstdlib>
@@ -13,6 +12,7 @@
 #include "proto/base/hex.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector::postgres {
 namespace {
@@ -34,19 +34,11 @@ void append_escaped(std::string& out, std::string_view text) {
     out.append(text, begin);
 }
 
-template <typename Number>
-std::optional<Number> number_of(std::string_view text) {
-    Number number{};
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-    return number;
-}
-
 // The unit follows from the magnitude, which is unambiguous from March 1973 to the year 5138.
 std::optional<int64_t> unix_microseconds(const Value& value) {
-    const std::optional<double> real = number_of<double>(value.text);
+    const std::optional<double> real = parse_number<double>(value.text);
     if (!real || !(std::abs(*real) < 9e18)) return std::nullopt;
-    const std::optional<int64_t> whole = number_of<int64_t>(value.text);
+    const std::optional<int64_t> whole = parse_number<int64_t>(value.text);
     const double size = std::abs(*real);
     if (size >= 1e17) return whole ? *whole / 1000 : std::llround(*real / 1000);
     const int64_t scale = size < 1e11 ? 1'000'000 : size < 1e14 ? 1000 : 1;
@@ -72,7 +64,7 @@ Status append_unix_time(std::string& out, const Value& value) {
 // JSON has one kind of number, so 21.0 is an integer. The server refuses 21.5.
 void append_whole(std::string& out, std::string_view text) {
     constexpr double kExactMax = 9'007'199'254'740'991.0;
-    const std::optional<double> real = number_of<double>(text);
+    const std::optional<double> real = parse_number<double>(text);
     if (real && std::abs(*real) <= kExactMax && std::trunc(*real) == *real) {
         out += std::to_string(static_cast<int64_t>(*real));
     } else {

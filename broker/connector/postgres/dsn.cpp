@@ -6,22 +6,13 @@
 #include <libpq-fe.h>
 #include <sys/stat.h>
 
+#include "proto/base/text_file.h"
+
 namespace quorate::broker::connector::postgres {
 namespace {
 
 Error bad_dsn(std::string cause) {
     return {ErrorCode::InvalidArgument, std::move(cause)};
-}
-
-std::vector<std::string> split_at_commas(std::string_view list) {
-    std::vector<std::string> items;
-    if (list.empty()) return items;
-    for (std::size_t begin = 0; begin <= list.size();) {
-        const std::size_t end = std::min(list.find(',', begin), list.size());
-        items.emplace_back(list.substr(begin, end - begin));
-        begin = end + 1;
-    }
-    return items;
 }
 
 }  // namespace
@@ -46,7 +37,8 @@ Result<Dsn> Dsn::parse(const std::string& text) {
                      : key == "port"     ? &ports
                                          : nullptr;
         if (list != nullptr) {
-            *list = split_at_commas(option->val);
+            const auto items = split_fields(option->val, ',');
+            if (*option->val != '\0') list->assign(items.begin(), items.end());
         } else {
             dsn.options.emplace_back(key, option->val);
         }

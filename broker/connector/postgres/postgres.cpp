@@ -1,13 +1,13 @@
 #include "broker/connector/postgres/postgres.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "broker/connector/postgres/catalog.h"
 #include "broker/connector/sink/sink.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace postgres {
@@ -85,11 +85,8 @@ class PostgresSink final : public Sink {
             return Error{ErrorCode::Unavailable, std::move(cause)};
         }
         if (rows->empty()) return cursor_.on_claimed(std::nullopt);
-        const std::string& text = rows->front().front();
-        uint64_t last = 0;
-        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), last);
-        if (error != std::errc() || end != text.data() + text.size())
-            return Error{ErrorCode::Unavailable, "the cursor is not a message number"};
+        const auto last = parse_number<uint64_t>(rows->front().front());
+        if (!last) return Error{ErrorCode::Unavailable, "the cursor is not a message number"};
         return cursor_.on_claimed(last);
     }
 

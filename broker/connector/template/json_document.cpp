@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 #include <utility>
 
@@ -11,6 +10,7 @@
 
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -29,11 +29,7 @@ std::string unescape_pointer_token(std::string_view token) {
 
 std::optional<uint32_t> array_index(std::string_view token) {
     if (token.size() > 1 && token.front() == '0') return std::nullopt;
-    uint32_t index = 0;
-    const char* end = token.data() + token.size();
-    const auto [stop, failure] = std::from_chars(token.data(), end, index);
-    if (failure != std::errc() || stop != end) return std::nullopt;
-    return index;
+    return parse_number<uint32_t>(token);
 }
 
 }  // namespace

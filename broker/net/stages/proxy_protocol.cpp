@@ -1,12 +1,14 @@
 #include "broker/net/stages/proxy_protocol.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 #include <string_view>
 #include <vector>
 
 #include <arpa/inet.h>
+
+#include "proto/base/number.h"
+#include "proto/base/text_file.h"
 
 namespace quorate::broker {
 
@@ -23,8 +25,7 @@ uint16_t big_endian(const uint8_t* bytes) {
 
 bool parse_port(std::string_view text, uint16_t& port) {
     if (text.empty() || text.size() > 5 || (text.size() > 1 && text[0] == '0')) return false;
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-    return error == std::errc() && end == text.data() + text.size();
+    return read_number(text, port);
 }
 
 bool parse_host(std::string_view text, PeerAddress::Family family, PeerAddress& into) {
@@ -44,16 +45,6 @@ PeerAddress unmapped(const PeerAddress& address) {
     PeerAddress four{{}, address.port, PeerAddress::Family::V4};
     std::memcpy(four.bytes.data(), &address.bytes[kPrefix.size()], 4);
     return four;
-}
-
-std::vector<std::string_view> split(std::string_view line) {
-    std::vector<std::string_view> fields;
-    while (true) {
-        std::size_t space = line.find(' ');
-        fields.push_back(line.substr(0, space));
-        if (space == std::string_view::npos) return fields;
-        line.remove_prefix(space + 1);
-    }
 }
 
 }  // namespace
@@ -99,7 +90,7 @@ bool ProxyParser::step_text() {
 
 void ProxyParser::parse_text() {
     std::string_view line(reinterpret_cast<const char*>(header_.data()), size_ - 2);
-    std::vector<std::string_view> fields = split(line.substr(kTextStart.size()));
+    std::vector<std::string_view> fields = split_fields(line.substr(kTextStart.size()), ' ');
     if (fields[0] == "UNKNOWN") {
         state_ = State::Done;
         return;

@@ -4,6 +4,8 @@
 #include "proto/base/base64.h"
 #include "proto/base/hex.h"
 #include "proto/base/json_string.h"
+#include "proto/base/number.h"
+#include "proto/base/text_file.h"
 #include "tests/unit/catch.h"
 
 namespace quorate {
@@ -44,6 +46,28 @@ TEST_CASE("hex with a stray character or half a byte is refused", "[base]") {
         INFO(text);
         CHECK_FALSE(decode_hex(text));
     }
+}
+
+TEST_CASE("percent-encoding keeps what a URL may have, and a stray % is text", "[base]") {
+    std::string out;
+    append_percent_encoded(out, "aZ9-._~ /%\xC3");
+    CHECK(out == "aZ9-._~%20%2F%25%C3");
+    CHECK(percent_decoded(out) == "aZ9-._~ /%\xC3");
+    CHECK(percent_decoded("%2f%-1%zz%4") == "/%-1%zz%4");
+}
+
+TEST_CASE("a number is all of its text, and fits its type", "[base]") {
+    CHECK(parse_number<uint16_t>("65535") == 65535);
+    CHECK(parse_number<uint16_t>("ff", 16) == 255);
+    CHECK(parse_number<double>("-1.5e1") == -15.0);
+    for (const char* text : {"", "65536", "-1", "+1", " 1", "1 ", "1.0"})
+        CHECK_FALSE(parse_number<uint16_t>(text));
+}
+
+TEST_CASE("empty fields count", "[base]") {
+    using Fields = std::vector<std::string_view>;
+    CHECK(split_fields("", ',') == Fields{""});
+    CHECK(split_fields(",a,,bc,", ',') == Fields{"", "a", "", "bc", ""});
 }
 
 TEST_CASE("the styles of a JSON string differ only in control characters", "[base]") {

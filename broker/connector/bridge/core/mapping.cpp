@@ -1,7 +1,6 @@
 #include "broker/connector/bridge/core/mapping.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "proto/base/hex.h"
 #include "proto/mqtt/topic.h"
@@ -36,19 +35,6 @@ bool has_via(std::string_view properties, const Test& test) {
             return true;
     }
     return false;
-}
-
-std::string url_decode(std::string_view text) {
-    std::string out;
-    while (!text.empty()) {
-        uint8_t byte = 0;
-        const bool escape =
-            text.size() >= 3 && text[0] == '%' &&
-            std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr == text.data() + 3;
-        out += escape ? static_cast<char>(byte) : text[0];
-        text.remove_prefix(escape ? 3 : 1);
-    }
-    return out;
 }
 
 std::string hub_inbox(std::string_view device) {
@@ -129,15 +115,7 @@ void Via::mark_entering(std::string& properties) const {
 
 std::string url_encode(std::string_view text) {
     std::string out;
-    for (const char c : text) {
-        if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-            c == '-' || c == '_' || c == '.' || c == '~') {
-            out += c;
-        } else {
-            out += '%';
-            append_hex(out, {&c, 1}, HexCase::Upper);
-        }
-    }
+    append_percent_encoded(out, text);
     return out;
 }
 
@@ -170,8 +148,8 @@ std::optional<HubMessage> parse_hub_topic(std::string_view device, std::string_v
         const std::string_view pair = bag.substr(0, bag.find('&'));
         bag.remove_prefix(std::min(bag.size(), pair.size() + 1));
         const std::size_t equals = std::min(pair.find('='), pair.size());
-        const std::string name = url_decode(pair.substr(0, equals));
-        const std::string value = url_decode(pair.substr(std::min(equals + 1, pair.size())));
+        const std::string name = percent_decoded(pair.substr(0, equals));
+        const std::string value = percent_decoded(pair.substr(std::min(equals + 1, pair.size())));
         if (name.empty() || !mqtt::valid_utf8(name) || !mqtt::valid_utf8(value)) continue;
         if (name == "topic" && mqtt::valid_topic_name(value)) {
             out.topic = value;

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
+
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -60,9 +61,7 @@ Result<Endpoint> parse_endpoint(std::string_view url) {
         out.host.find_first_not_of(kHostCharacters) != std::string::npos)
         return bad_url("url needs a host name or an address, such as tcp://broker:1883");
     if (url.empty()) return out;
-    const char* const end = url.data() + url.size();
-    const auto [stop, failure] = std::from_chars(url.data() + 1, end, out.port);
-    if (url[0] != ':' || failure != std::errc() || stop != end || out.port == 0)
+    if (url[0] != ':' || !read_number(url.substr(1), out.port) || out.port == 0)
         return bad_url("the port of url must be between 1 and 65535");
     return out;
 }
