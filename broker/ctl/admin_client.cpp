@@ -86,6 +86,13 @@ ExitCode exit_code_of(grpc::StatusCode code) {
     }
 }
 
+// Now and then gRPC 1.51 fails a TCP connect that is in progress with ENOENT. Nothing was sent.
+bool may_be_stale_errno(const grpc::Status& status) {
+    const std::string text = status.error_message();
+    return text.starts_with(kTransportErrors.front()) &&
+           text.find("No such file") != std::string::npos;
+}
+
 // One call to one server.
 struct Exchange {
     std::shared_ptr<grpc::Channel> channel;
@@ -194,6 +201,7 @@ std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
     if (server == connected_) return channel_;
     grpc::ChannelArguments arguments;
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+    arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);  // a new channel connects anew
     arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
     if (!endpoint_.server_name.empty()) arguments.SetSslTargetNameOverride(endpoint_.server_name);
     connected_ = server;
@@ -210,7 +218,12 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
     for (std::size_t tries = 0; tries < endpoint_.servers.size(); ++tries) {
         const std::string& server = endpoint_.servers[at_];
         Exchange exchange{connect(server), token_, deadline};
-        const grpc::Status status = exchange.run(what, request, reply);
+        grpc::Status status = exchange.run(what, request, reply);
+        if (may_be_stale_errno(status)) {
+            connected_.clear();
+            exchange.channel = connect(server);
+            status = exchange.run(what, request, reply);
+        }
         if (status.ok()) return std::nullopt;
         const grpc::StatusCode code = status.error_code();
         const std::string text = status.error_message();

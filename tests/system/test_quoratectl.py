@@ -8,12 +8,27 @@ import subprocess
 import tempfile
 import unittest
 
+from lib.broker import Broker
 from lib.nodes import BARE_ENVIRONMENT, CTL
 from lib.ports import free_port
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 OK, USAGE, NOT_FOUND, UNAVAILABLE = 0, 2, 3, 5
 CRITICAL, UNKNOWN = 2, 3
+STALE_ERRNO = """
+#include <errno.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+extern "C" int connect(int socket, const void* address, unsigned length) {
+    static bool done = false;
+    const int result = syscall(SYS_connect, socket, address, length);
+    if (result < 0 && errno == EINPROGRESS && !done) {
+        done = write(2, "stale\\n", 6) > 0;
+        errno = ENOENT;
+    }
+    return result;
+}
+"""
 
 
 class Alone(unittest.TestCase):
@@ -21,11 +36,11 @@ class Alone(unittest.TestCase):
         self.home = tempfile.mkdtemp()
         self.addCleanup(shutil.rmtree, self.home)
 
-    def ctl(self, *arguments):
+    def ctl(self, *arguments, **variables):
         """(exit code, output, complaint)"""
         done = subprocess.run([CTL, *arguments], capture_output=True, text=True, timeout=60,
                               check=False, stdin=subprocess.DEVNULL,
-                              env={**BARE_ENVIRONMENT, "HOME": self.home})
+                              env={**BARE_ENVIRONMENT, "HOME": self.home, **variables})
         return done.returncode, done.stdout, done.stderr
 
     def test_a_cluster_is_named_once_and_asked_by_name(self):
@@ -52,6 +67,17 @@ class Alone(unittest.TestCase):
         self.assertEqual((code, out[:10]), (CRITICAL, "CRITICAL -"))
         code, out, _ = self.ctl(*server, "check", "quorum")
         self.assertEqual((code, out[:9]), (UNKNOWN, "UNKNOWN -"))
+
+    def test_a_connect_that_fails_with_a_stale_errno_is_repeated(self):
+        library = os.path.join(self.home, "stale_errno.so")
+        subprocess.run(["g++", "-shared", "-fPIC", "-x", "c++", "-", "-o", library],
+                       input=STALE_ERRNO, text=True, check=True)
+        broker = Broker()
+        self.addCleanup(broker.stop)
+        broker.start()
+        code, _, err = self.ctl("--server", f"127.0.0.1:{broker.admin_port}", "node", "list",
+                                LD_PRELOAD=library)
+        self.assertEqual((code, err), (OK, "stale\n"))
 
     def test_its_version_needs_no_server(self):
         self.assertEqual(self.ctl("version"), self.ctl("--version"))
