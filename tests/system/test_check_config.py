@@ -68,7 +68,7 @@ class CheckAndStart(unittest.TestCase):
             ({"listeners": [f"tcp://localhost:{port}", f"ws://127.0.0.1:{port}"]}, 1, "overlaps"),
             ({"metrics.listen": f"127.0.0.1:{port}"}, 1, "overlaps"),
             ({"admin.listen": f"127.0.0.1:{port}"}, 1, "overlaps"),
-            ({**self.link_options("old", "-1"), "node.data_dir": "linked"}, 1, "has expired")])
+            ({**self.link_options("old", "0"), "node.data_dir": "linked"}, 1, "has expired")])
 
     def test_a_data_directory_in_use_passes_and_one_that_does_not_fit_is_refused(self):
         self.broker.options["admin.socket"] = os.path.join(self.broker.data_dir, "admin.sock")

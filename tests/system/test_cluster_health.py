@@ -24,7 +24,9 @@ GROUPS = 6
 
 
 def asked(node, *words):
-    return json.loads(node.ctl("-o", "json", *words)[1])
+    code, out, err = node.ctl("-o", "json", *words)
+    assert out, f"{words} ended with {code}: {err}"
+    return json.loads(out)
 
 
 def helm_test(node, replicas):

@@ -38,7 +38,7 @@ class Roamer(threading.Thread):
         self.nodes, self.at, self.filters = list(nodes), 0, filters
         self.received, self.subscribed, self.stopping = [], threading.Event(), False
         self.visited = []
-        self.client = paho.Client(client_id, protocol=paho.MQTTv5)
+        self.client = paho.Client(client_id=client_id, protocol=paho.MQTTv5)
         self.client.on_connect = self.on_connect
         self.client.on_subscribe = lambda *_: self.subscribed.set()
         self.client.on_message = lambda c, u, message: self.received.append(

@@ -127,6 +127,7 @@ class Failures(KafkaCase):
             requests.append(request[request.index(b"\0\1t\0\0\0\1"):])  # from the topic on
             if len(requests) == 1:
                 raise ConnectionError("lost")
+        self.kafka.limit_version(kafka.PRODUCE, 7)  # later ones are laid out otherwise
         relay, requests = self.relay(), []
         relay.on_produce = lose_first
         self.define(self.section(relay))

@@ -18,7 +18,7 @@ from lib.wait import DEADLINE, wait_until
 
 LIBRARY = ctypes.util.find_library("rdkafka")
 MISSING = "librdkafka or kcat is not installed"
-PRODUCE, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 17, 18, 36
+PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 3, 17, 18, 36
 UNKNOWN_TOPIC, MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS, TOPIC_AUTHORIZATION_FAILED = 3, 10, 19, 29
 OUT_OF_ORDER_SEQUENCE, SASL_AUTHENTICATION_FAILED, INVALID_RECORD = 45, 58, 87
 
@@ -69,8 +69,14 @@ class MockKafka:
         self.call("mock_topic_create", self.cluster, name.encode(), partitions, self.count)
         self.topics.append(name)
 
+    def limit_version(self, request, highest):
+        self.call("mock_set_apiversion", self.cluster, *map(ctypes.c_int16, (request, 0, highest)))
+
     def set_topic_error(self, name, code):
-        """What metadata says of the topic; 0 ends it."""
+        """What metadata says of the topic; 0 ends it. Call it before a client connects."""
+        # Unlike Kafka, the mock lists the partitions of such a topic, and librdkafka 2.8 crashes
+        # if they have leader epochs, which came with version 7.
+        self.limit_version(METADATA, 2)
         self.library.rd_kafka_mock_topic_set_error(self.cluster, name.encode(), code)
 
     def fail_produce(self, *codes):

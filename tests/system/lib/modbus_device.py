@@ -7,7 +7,13 @@ import threading
 from typing import Any
 
 from pymodbus.datastore import ModbusServerContext, ModbusSlaveContext, ModbusSparseDataBlock
-from pymodbus.server.async_io import ModbusTcpServer
+
+try:
+    from pymodbus.server.async_io import ModbusTcpServer
+    OLD_API = True  # Debian 12 has pymodbus 3.0, Debian 13 has 3.8
+except ImportError:
+    from pymodbus.server import ModbusTcpServer
+    OLD_API = False
 
 from lib.ports import free_port
 from lib.wait import DEADLINE
@@ -15,20 +21,28 @@ from lib.wait import DEADLINE
 logging.getLogger("pymodbus").setLevel(logging.CRITICAL)
 
 Table = dict[int, int]
+FIRST = 1  # where pymodbus keeps address 0
 
 
 class Tables(ModbusSlaveContext):
     """Only the given addresses exist; any other raises exception 2."""
 
     def __init__(self, **tables: Table) -> None:
-        blocks = {key: ModbusSparseDataBlock(table or {65535: 0}) for key, table in tables.items()}
-        super().__init__(zero_mode=True, **blocks)
+        super().__init__(**{
+            key: ModbusSparseDataBlock({FIRST + at: value
+                                        for at, value in (table or {65535: 0}).items()})
+            for key, table in tables.items()})
         self.requests: list[tuple[int, int, int]] = []
         self.writes: list[tuple[int, int, list[int]]] = []
 
     def validate(self, fc_as_hex: int, address: int, count: int = 1) -> bool:
         self.requests.append((fc_as_hex, address, count))
         return super().validate(fc_as_hex, address, count)
+
+    def getValues(self, fc_as_hex: int, address: int, count: int = 1) -> Any:
+        if not OLD_API and fc_as_hex in (1, 2):  # which pymodbus 3.8 does not validate
+            self.requests.append((fc_as_hex, address, count))
+        return super().getValues(fc_as_hex, address, count)
 
     def setValues(self, fc_as_hex: int, address: int, values: list[int]) -> None:
         self.writes.append((fc_as_hex, address, [int(each) for each in values]))
@@ -55,20 +69,28 @@ class ModbusDevice:
     def call(self, coroutine: Any) -> None:
         asyncio.run_coroutine_threadsafe(coroutine, self.loop).result(DEADLINE)
 
+    def replacement(self, function_code: int) -> bytes | None:
+        return b"" if not self.confirms_writes and function_code in (5, 6, 16) else self.answer
+
     def manipulate(self, response: Any) -> tuple[Any, bool]:
-        if not self.confirms_writes and response.function_code in (5, 6, 16):
-            return b"", True
-        answer = self.answer
+        answer = self.replacement(response.function_code)
         return (response, False) if answer is None else (answer, True)
+
+    def trace(self, sending: bool, packet: bytes) -> bytes:
+        answer = self.replacement(packet[7]) if sending else None
+        return packet if answer is None else answer
 
     def start(self) -> None:
         async def listen() -> None:
-            self.server = ModbusTcpServer(
-                ModbusServerContext({1: self.tables}, single=False),
-                address=("127.0.0.1", self.port), allow_reuse_address=True,
-                response_manipulator=self.manipulate)
-            self.serving = asyncio.create_task(self.server.serve_forever())
-            await self.server.serving
+            options = ({"allow_reuse_address": True, "response_manipulator": self.manipulate}
+                       if OLD_API else {"trace_packet": self.trace})
+            self.server = ModbusTcpServer(ModbusServerContext({1: self.tables}, single=False),
+                                          address=("127.0.0.1", self.port), **options)
+            if OLD_API:
+                self.serving = asyncio.create_task(self.server.serve_forever())
+                await self.server.serving
+            else:
+                await self.server.serve_forever(background=True)
         self.call(listen())
 
     def drop_connections(self) -> None:
@@ -79,8 +101,11 @@ class ModbusDevice:
 
     def stop(self) -> None:
         async def end() -> None:
-            self.serving.cancel()
-            await asyncio.wait([self.serving])
+            if OLD_API:
+                self.serving.cancel()
+                await asyncio.wait([self.serving])
+            else:
+                await self.server.shutdown()
         self.call(end())
         self.drop_connections()
 
@@ -98,7 +123,7 @@ class ModbusDevice:
 
     def set_holding(self, address: int, *words: int) -> None:
         async def store() -> None:
-            self.tables.store["h"].setValues(address, list(words))
+            self.tables.store["h"].setValues(FIRST + address, list(words))
         self.call(store())
 
 

@@ -1,20 +1,15 @@
 """A TCP relay on loopback whose connections can fall silent while its port goes on accepting."""
 
 import contextlib
-import ctypes
 import socket
-import struct
 import threading
 
-SO_ATTACH_FILTER = 26
-BPF_RETURN = 0x06
+IP_MINTTL = 21
 
 
 def drop_packets(sock: socket.socket) -> None:
     """The kernel discards what arrives for this socket, and so acknowledges nothing."""
-    program = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
-    sock.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER,
-                    struct.pack("HP", 1, ctypes.addressof(program)))
+    sock.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255)
 
 
 class SilentRelay:

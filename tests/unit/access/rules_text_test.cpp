@@ -173,8 +173,12 @@ TEST_CASE("a name with a slash fills several levels in patterns of mosquitto onl
 }
 
 TEST_CASE("a rule that never matches is told with its line and a remedy", "[access]") {
-    using Catch::Matchers::Contains;
     using Catch::Matchers::StartsWith;
+    const auto containing = [](const std::string& part) {
+        return Catch::Matchers::Predicate<std::string>(
+            [part](const std::string& text) { return text.find(part) != std::string::npos; },
+            "contains " + part);
+    };
     for (const auto& [rule, hint] : std::vector<std::pair<std::string, std::string>>{
              {"{deny: all, topic: d/%c/x}", "${clientid}"},
              {"{deny: all, topic: \"d/{clientid}\"}", "${clientid}"},
@@ -188,7 +192,7 @@ TEST_CASE("a rule that never matches is told with its line and a remedy", "[acce
              {"{deny: all, topic: \"u/${username}\", anonymous: true}", "never matches"},
              {"{deny: publish, topic: \"a/${clientid}/x\", user: bob}", "line 2 allows"}}) {
         const std::string told = only_warning("rules:\n- {allow: all, topic: a/#}\n- " + rule);
-        CHECK_THAT(told, StartsWith("acl:3: ") && Contains(hint));
+        CHECK_THAT(told, StartsWith("acl:3: ") && containing(hint));
     }
     for (const auto& [line, hint] : std::vector<std::pair<std::string, std::string>>{
              {"topic deny d/%c", "only in pattern lines"},
@@ -197,7 +201,7 @@ TEST_CASE("a rule that never matches is told with its line and a remedy", "[acce
              {"topic deny", "allows the topic named"},
              {"user bob, eve", "a user line for each"},
              {"user bob #x", "lines of their own"}}) {
-        CHECK_THAT(only_warning("topic a\n" + line), StartsWith("acl:2: ") && Contains(hint));
+        CHECK_THAT(only_warning("topic a\n" + line), StartsWith("acl:2: ") && containing(hint));
     }
     CHECK(accepted("rules:\n- {allow: all, user: \"CN=a,O=b\"}\n- {allow: all, topic: a/+}\n"
                    "- {allow: publish}\n- {deny: all, topic: a/#}\n- {deny: all}\n")

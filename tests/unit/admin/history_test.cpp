@@ -138,8 +138,8 @@ TEST_CASE("percentiles come from the summed buckets", "[history]") {
     REQUIRE(reply.samples_size() == 1);
     CHECK(reply.samples(0).received() == 20);
     CHECK(reply.samples(0).acks() == 100);
-    CHECK(reply.samples(0).ack_p50_ms() == Approx(0.755).epsilon(0.001));
-    CHECK(reply.samples(0).ack_p99_ms() == Approx(75));
+    CHECK_THAT(reply.samples(0).ack_p50_ms(), Catch::Matchers::WithinRel(0.755, 0.001));
+    CHECK_THAT(reply.samples(0).ack_p99_ms(), Catch::Matchers::WithinRel(75.0, 1e-5));
 
     AckBuckets buckets{};
     CHECK(ack_percentile_ms(buckets, 0.5) == 0);
