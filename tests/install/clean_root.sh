@@ -91,7 +91,9 @@ from_source() {
         [ ! -d "$root/root/.cache" ] || mv "$root/root/.cache" "$root/home/tester"
         inside "$root" chown -R tester: /srv/quorate /home/tester
         say "tests/run.sh ${tests[*]}"
+        # A lent cache belongs to root.
         inside "$root" runuser -u tester -- env PATH=/usr/bin:/bin \
+            ${cache:+CCACHE_READONLY=1 CCACHE_NOSTATS=1 CCACHE_TEMPDIR=/tmp} \
             /srv/quorate/tests/run.sh "${tests[@]}" >"$work/log" 2>&1 ||
             { tail -n 200 "$work/log"; return 1; }
         tail -n 2 "$work/log"

@@ -75,7 +75,7 @@ class MockKafka:
     def set_topic_error(self, name, code):
         """What metadata says of the topic; 0 ends it. Call it before a client connects."""
         # Unlike Kafka, the mock lists the partitions of such a topic, and librdkafka 2.8 crashes
-        # if they have leader epochs, which came with version 7.
+        # if they have leader epochs, which early versions of the request lack.
         self.limit_version(METADATA, 2)
         self.library.rd_kafka_mock_topic_set_error(self.cluster, name.encode(), code)
 
