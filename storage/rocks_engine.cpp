@@ -62,8 +62,8 @@ Status make_directory(const std::string& path) {
 
 std::optional<std::string> read_small_file(const std::string& path) {
     constexpr std::size_t kBytesMax = 4096;
-    const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!file.open()) return std::nullopt;
+    const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    if (!file) return std::nullopt;
     std::string content(kBytesMax, '\0');
     const ssize_t size = ::read(file.get(), content.data(), content.size());
     if (size < 0) return std::nullopt;
@@ -301,7 +301,7 @@ class RocksEngine::Impl {
     Status lock() {
         const std::string path = options_.data_dir + "/LOCK";
         lock_.emplace(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-        if (!lock_->open()) return system_error(path);
+        if (!*lock_) return system_error(path);
         if (::flock(lock_->get(), LOCK_EX | LOCK_NB) != 0) {
             return Error{ErrorCode::Locked, options_.data_dir + " is used by another process"};
         }
@@ -386,7 +386,7 @@ class RocksEngine::Impl {
 
     const StorageOptions options_;
     StorageCounts counts_;
-    std::optional<Descriptor> lock_;
+    std::optional<UniqueFd> lock_;
     std::string cluster_id_;
     std::shared_ptr<rocksdb::FileSystem> files_;
     std::optional<CompactionReserve> reserve_;

@@ -26,6 +26,30 @@
 namespace quorate::broker {
 namespace {
 
+struct ListSyntax {
+    const char* items;
+    const char* item;
+    bool (*accepts)(const std::string&);
+};
+
+bool names_peer(const std::string& text) {
+    const Result<HostPort> at = parse_host_port(text);
+    return at.ok() && at->host != kDualStackHost;
+}
+
+ListSyntax list_syntax(ListOf kind) {
+    if (kind == ListOf::TopicFilters) {  // their syntax is MQTT's: see check_surroundings
+        return {"topic filters, such as [\"a/#\"]", "a topic filter, in quotes if it begins with #",
+                [](const std::string& text) { return !text.empty(); }};
+    }
+    if (kind != ListOf::Hosts)
+        return {"host:port addresses, such as [a:7400, b:7400]", "host:port", names_peer};
+    return {"hosts, such as [mqtt.example.com]",
+            "a host name or IP address without scheme and port", [](const std::string& host) {
+                return HostPort{host}.numeric() || names_peer(host + ":1");
+            }};
+}
+
 constexpr size_t kProblemsMax = 20;
 constexpr size_t kShownBytesMax = 64;
 constexpr size_t kFileBytesMax = 1U << 20U;
@@ -170,8 +194,6 @@ class Reader {
         if (auto* const* list = std::get_if<std::vector<ListenerConfig>*>(&ref)) {
             assign_listeners(row, node, **list);
         } else if (auto* const* texts = std::get_if<std::vector<std::string>*>(&ref)) {
-            if (row.items == ListOf::TopicFilters) return assign_filters(row, node, **texts);
-            if (row.items == ListOf::Hosts) return assign_hosts(row, node, **texts);
             assign_list(row, node, **texts);
         } else if (auto* const* methods = std::get_if<std::vector<AuthMethodOption>*>(&ref)) {
             read_methods(node, row.path, **methods);
@@ -212,67 +234,20 @@ class Reader {
 
     void assign_list(const OptionRow& row, const YAML::Node& node,
                      std::vector<std::string>& value) {
+        const ListSyntax syntax = list_syntax(row.items);
         const auto items = list_items(node, row.max);
         if (!items) {
-            wrong_value(
-                node, row.path,
-                fmt::format("a list of at most {} host:port addresses, such as [a:7400, b:7400]",
-                            row.max));
-            return;
+            return wrong_value(node, row.path,
+                               fmt::format("a list of at most {} {}", row.max, syntax.items));
         }
-        std::vector<std::string> out;
+        value.clear();
         for (const YAML::Node& item : *items) {
-            const Result<HostPort> at = parse_host_port(item.IsScalar() ? item.Scalar() : "");
-            if (at.ok() && at->host != kDualStackHost) {
-                out.push_back(item.Scalar());
+            if (item.IsScalar() && syntax.accepts(item.Scalar())) {
+                value.push_back(item.Scalar());
             } else {
-                wrong_value(item, row.path, "host:port");
+                wrong_value(item, row.path, syntax.item);
             }
         }
-        value = std::move(out);
-    }
-
-    void assign_hosts(const OptionRow& row, const YAML::Node& node,
-                      std::vector<std::string>& value) {
-        const auto items = list_items(node, row.max);
-        if (!items) {
-            wrong_value(
-                node, row.path,
-                fmt::format("a list of at most {} hosts, such as [mqtt.example.com]", row.max));
-            return;
-        }
-        std::vector<std::string> out;
-        for (const YAML::Node& item : *items) {
-            const std::string host = item.IsScalar() ? item.Scalar() : "";
-            const Result<HostPort> at = parse_host_port(host + ":1");
-            if (HostPort{host, 0}.numeric() || (at.ok() && at->host != kDualStackHost)) {
-                out.push_back(host);
-            } else {
-                wrong_value(item, row.path, "a host name or IP address without scheme and port");
-            }
-        }
-        value = std::move(out);
-    }
-
-    // Their syntax is MQTT's: see check_surroundings.
-    void assign_filters(const OptionRow& row, const YAML::Node& node,
-                        std::vector<std::string>& value) {
-        const auto items = list_items(node, row.max);
-        if (!items) {
-            wrong_value(
-                node, row.path,
-                fmt::format("a list of at most {} topic filters, such as [\"a/#\"]", row.max));
-            return;
-        }
-        std::vector<std::string> out;
-        for (const YAML::Node& item : *items) {
-            if (item.IsScalar() && !item.Scalar().empty()) {
-                out.push_back(item.Scalar());
-            } else {
-                wrong_value(item, row.path, "a topic filter, in quotes if it begins with #");
-            }
-        }
-        value = std::move(out);
     }
 
     void read_methods(const YAML::Node& node, std::string_view option,

@@ -107,14 +107,4 @@ Answer<std::string> output_path(const Request& request, const std::string& name)
     return Refusal{ExitCode::Usage, "the directory " + parent + " does not exist"};
 }
 
-bool write_all(int file, std::string_view bytes) {
-    while (!bytes.empty()) {
-        const ssize_t wrote = ::write(file, bytes.data(), bytes.size());
-        if (wrote < 0 && errno == EINTR) continue;
-        if (wrote <= 0) return false;
-        bytes.remove_prefix(static_cast<std::size_t>(wrote));
-    }
-    return true;
-}
-
 }  // namespace quorate::ctl

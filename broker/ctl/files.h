@@ -10,6 +10,7 @@
 
 #include "broker/ctl/request.h"
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 
 namespace quorate::ctl {
 
@@ -34,6 +35,5 @@ using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
 [[nodiscard]] Answer<std::string> rereadable(const std::string& path);
 // The new file to write: `request.file`, or `name` in it if that is a directory.
 [[nodiscard]] Answer<std::string> output_path(const Request& request, const std::string& name);
-[[nodiscard]] bool write_all(int file, std::string_view bytes);
 
 }  // namespace quorate::ctl

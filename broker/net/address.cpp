@@ -5,18 +5,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "proto/base/hash.h"
 
 namespace quorate::broker {
-
-void UniqueFd::reset() {
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = -1;
-}
 
 std::string_view to_string(TransportKind kind) {
     switch (kind) {
@@ -82,18 +76,18 @@ PeerAddress PeerAddress::from(const sockaddr& address) {
         sockaddr_in6 v6{};
         std::memcpy(&v6, &address, sizeof(v6));
         peer.port = ntohs(v6.sin6_port);
-        // An IPv4 client of a socket for both families is the same client.
-        if (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) {
-            std::memcpy(peer.bytes.data(), &v6.sin6_addr.s6_addr[12], 4);
-            peer.family = Family::V4;
-        } else {
-            std::memcpy(peer.bytes.data(), &v6.sin6_addr, 16);
-            peer.family = Family::V6;
-        }
+        std::memcpy(peer.bytes.data(), &v6.sin6_addr, 16);
+        peer.family = Family::V6;
     } else if (address.sa_family == AF_UNIX) {
         peer.family = Family::Unix;
     }
-    return peer;
+    return peer.unmapped();
+}
+
+PeerAddress PeerAddress::unmapped() const {
+    constexpr std::array<uint8_t, 12> kPrefix = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
+    if (family != Family::V6 || std::memcmp(bytes.data(), kPrefix.data(), 12) != 0) return *this;
+    return {{bytes[12], bytes[13], bytes[14], bytes[15]}, port, Family::V4};
 }
 
 std::string PeerAddress::host() const {

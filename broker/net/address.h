@@ -1,4 +1,4 @@
-// Addresses: where a listener listens, the address of a peer, and the owner of a file descriptor.
+// Addresses: where a listener listens, and the address of a peer.
 #pragma once
 
 #include <array>
@@ -10,31 +10,11 @@
 #include <utility>
 
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 
 struct sockaddr;
 
 namespace quorate::broker {
-
-// Owns a file descriptor; -1 is none. Thread: any, one at a time: it may be posted to another loop.
-class UniqueFd {
-  public:
-    UniqueFd() = default;
-    explicit UniqueFd(int fd) : fd_(fd) {}
-    UniqueFd(UniqueFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-    UniqueFd& operator=(UniqueFd&& other) noexcept {
-        std::swap(fd_, other.fd_);
-        return *this;
-    }
-    ~UniqueFd() { reset(); }
-
-    [[nodiscard]] int get() const { return fd_; }
-    [[nodiscard]] int release() { return std::exchange(fd_, -1); }
-    void reset();
-    explicit operator bool() const { return fd_ >= 0; }
-
-  private:
-    int fd_ = -1;
-};
 
 // One of a number of things that are counted while they exist: raises the count when made, lowers
 // it when destroyed. Thread: any. Requires: the counter outlives it.
@@ -99,6 +79,8 @@ struct PeerAddress {
     Family family = Family::Unknown;
 
     [[nodiscard]] static PeerAddress from(const sockaddr& address);
+    // A dual-stack socket reports an IPv4 client as ::ffff:a.b.c.d (RFC 4291 §2.5.5.2).
+    [[nodiscard]] PeerAddress unmapped() const;
     // "192.0.2.1", "2001:db8::1", "unix", "unknown": without port, for logs, bans and limits.
     [[nodiscard]] std::string host() const;
     // "192.0.2.1:5012", "[2001:db8::1]:5012", "unix", "unknown".

@@ -9,7 +9,7 @@
 #include <chrono>
 #include <optional>
 
-#include "storage/files/durable_file.h"
+#include "proto/base/unique_fd.h"
 
 namespace quorate::cluster {
 
@@ -24,9 +24,9 @@ class Alarm {
     void set(std::optional<std::chrono::nanoseconds> deadline, std::chrono::nanoseconds now);
 
   private:
-    const storage::Descriptor poll_;
-    const storage::Descriptor bell_;
-    const storage::Descriptor timer_;
+    const UniqueFd poll_;
+    const UniqueFd bell_;
+    const UniqueFd timer_;
     std::optional<std::chrono::nanoseconds> deadline_;
     std::atomic<bool> expired_{false};
 };

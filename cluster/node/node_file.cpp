@@ -4,12 +4,11 @@
 #include <string_view>
 #include <utility>
 
-#include <fcntl.h>
-#include <sys/types.h>
 #include <unistd.h>
 
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
+#include "proto/base/text_file.h"
 #include "storage/files/durable_file.h"
 
 namespace quorate::cluster {
@@ -27,29 +26,14 @@ Error damaged(const std::string& path, const char* what) {
             "join as a new node, or restore the file from a backup of this directory"};
 }
 
-Result<std::string> read_all(int fd, const std::string& path) {
-    std::string content;
-    char part[4096];
-    for (;;) {
-        const ssize_t size = ::read(fd, part, sizeof(part));
-        if (size < 0 && errno == EINTR) continue;
-        if (size < 0) return storage::system_error(path);
-        if (size == 0) return content;
-        content.append(part, static_cast<std::size_t>(size));
-        if (content.size() > kBytesMax) return damaged(path, "is too large");
-    }
-}
-
 }  // namespace
 
 Result<std::optional<NodeRecord>> NodeFile::read() const {
     const std::string path = directory_ + "/" + kName;
-    const storage::Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-    if (file.get() < 0) {
-        if (errno == ENOENT) return std::optional<NodeRecord>();
-        return storage::system_error(path);
-    }
-    const Result<std::string> content = read_all(file.get(), path);
+    if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) return std::optional<NodeRecord>();
+    const Result<std::string> content = read_file_bytes(path, kBytesMax);
+    if (!content.ok() && content.error().code != ErrorCode::Io)
+        return damaged(path, "is too large");
     if (!content.ok()) return content.error();
     RecordReader in(*content);
     const uint8_t version = in.u8();

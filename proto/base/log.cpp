@@ -19,6 +19,8 @@
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/sink.h>
 
+#include "proto/base/unique_fd.h"
+
 namespace quorate {
 namespace {
 
@@ -42,7 +44,7 @@ class DescriptorSink final : public spdlog::sinks::sink {
         if (reopen_.exchange(false)) open_again();
         line_.assign(msg.payload.data(), msg.payload.size());
         line_ += '\n';
-        if (!write_all()) failed_.fetch_add(1);
+        if (!write_all(descriptor_, line_)) failed_.fetch_add(1);
         const std::lock_guard lock(mutex_);
         ++done_;
         recent_bytes_ += recent_.emplace_back(msg.payload.data(), msg.payload.size()).size();
@@ -70,16 +72,6 @@ class DescriptorSink final : public spdlog::sinks::sink {
     }
 
   private:
-    bool write_all() {
-        size_t sent = 0;
-        while (sent < line_.size()) {
-            const ssize_t n = ::write(descriptor_, line_.data() + sent, line_.size() - sent);
-            if (n < 0 && errno == EINTR) continue;
-            if (n <= 0) return false;
-            sent += static_cast<size_t>(n);
-        }
-        return true;
-    }
     void open_again() {
         if (file_.empty()) return;
         const int fresh = ::open(file_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);

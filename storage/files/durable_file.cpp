@@ -8,31 +8,14 @@
 #include <unistd.h>
 
 namespace quorate::storage {
-namespace {
-
-bool write_all(int fd, std::string_view bytes) {
-    while (!bytes.empty()) {
-        const ssize_t written = ::write(fd, bytes.data(), bytes.size());
-        if (written < 0 && errno == EINTR) continue;
-        if (written < 0) return false;
-        bytes.remove_prefix(static_cast<std::size_t>(written));
-    }
-    return true;
-}
-
-}  // namespace
-
-Descriptor::~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-}
 
 Error system_error(const std::string& path) {
     return Error{ErrorCode::Io, path + ": " + std::strerror(errno)};
 }
 
 Status sync_directory(const std::string& path) {
-    const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!folder.open() || ::fsync(folder.get()) != 0) return system_error(path);
+    const UniqueFd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!folder || ::fsync(folder.get()) != 0) return system_error(path);
     return {};
 }
 
@@ -41,9 +24,9 @@ Status replace_file(const std::string& directory, const std::string& name,
     const std::string path = directory + "/" + name;
     const std::string temporary = path + ".new";
     {
-        const Descriptor file(
+        const UniqueFd file(
             ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-        if (!file.open() || !write_all(file.get(), content) || ::fsync(file.get()) != 0) {
+        if (!file || !write_all(file.get(), content) || ::fsync(file.get()) != 0) {
             return system_error(temporary);
         }
     }

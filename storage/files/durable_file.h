@@ -7,22 +7,9 @@
 #include <string_view>
 
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 
 namespace quorate::storage {
-
-// A descriptor that closes itself.
-class Descriptor {
-  public:
-    explicit Descriptor(int fd) : fd_(fd) {}
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-    ~Descriptor();
-    [[nodiscard]] int get() const { return fd_; }
-    [[nodiscard]] bool open() const { return fd_ >= 0; }
-
-  private:
-    int fd_;
-};
 
 // From errno.
 [[nodiscard]] Error system_error(const std::string& path);

@@ -35,18 +35,6 @@ bool parse_host(std::string_view text, PeerAddress::Family family, PeerAddress& 
     return inet_pton(kind, zero_ended.c_str(), into.bytes.data()) == 1;
 }
 
-// A proxy with a dual-stack socket reports an IPv4 client as ::ffff:a.b.c.d (RFC 4291 §2.5.5.2).
-PeerAddress unmapped(const PeerAddress& address) {
-    constexpr std::array<uint8_t, 12> kPrefix = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
-    if (address.family != PeerAddress::Family::V6 ||
-        !std::equal(kPrefix.begin(), kPrefix.end(), address.bytes.begin())) {
-        return address;
-    }
-    PeerAddress four{{}, address.port, PeerAddress::Family::V4};
-    std::memcpy(four.bytes.data(), &address.bytes[kPrefix.size()], 4);
-    return four;
-}
-
 }  // namespace
 
 bool ProxyParser::fail(const char* error) {
@@ -110,7 +98,7 @@ void ProxyParser::parse_text() {
         static_cast<void>(fail("PROXY header: malformed addresses"));
         return;
     }
-    source_ = unmapped(source);
+    source_ = source.unmapped();
     state_ = State::Done;
 }
 
@@ -164,7 +152,7 @@ void ProxyParser::parse_binary() {
         std::memcpy(source.bytes.data(), addresses, 16);
         source.port = big_endian(addresses + 32);
     }
-    source_ = unmapped(source);
+    source_ = source.unmapped();
     state_ = State::Done;
 }
 

@@ -20,6 +20,7 @@
 using namespace quorate::broker;
 using namespace quorate::broker::test;
 using quorate::ByteView;
+using quorate::UniqueFd;
 
 namespace {
 

@@ -21,6 +21,7 @@ using namespace quorate::broker::test;
 using quorate::ByteView;
 using quorate::LoopId;
 using quorate::SystemClock;
+using quorate::UniqueFd;
 
 namespace {
 

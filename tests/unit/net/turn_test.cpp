@@ -23,6 +23,7 @@ using quorate::as_bytes;
 using quorate::LoopId;
 using quorate::Mailbox;
 using quorate::SystemClock;
+using quorate::UniqueFd;
 
 namespace {
 

@@ -48,7 +48,7 @@ void Lines::accept(uint64_t number) {
            "there are descriptors");
     for (const int end : ends)
         ::setsockopt(end, SOL_SOCKET, SO_SNDBUF, &kSocketBytes, sizeof kSocketBytes);
-    line.socket = broker::UniqueFd(ends[0]);
+    line.socket = UniqueFd(ends[0]);
     loops_of_(line.node)->connect(line.loop, ends[1]);
     feed(line);
 }
@@ -134,7 +134,7 @@ void Lines::drain_one(uint64_t number, Line& line) {
 }
 
 void Lines::tell_lost(uint64_t number, Line& line, bool orderly) {
-    line.socket = broker::UniqueFd();
+    line.socket = UniqueFd();
     if (std::exchange(line.ended, true)) return;
     stage_.after(arrival(line.to_client), [this, number, orderly] {
         const auto found = lines_.find(number);

@@ -58,7 +58,7 @@ class Lines {
         LineEnd* end = nullptr;  // null: it listens no more
         uint32_t node = 0;
         uint32_t loop = 0;
-        broker::UniqueFd socket;  // none: not accepted yet, or ended by the server
+        UniqueFd socket;          // none: not accepted yet, or ended by the server
         std::string waiting;      // for the line to be accepted, or for room in its socket,
         std::size_t written = 0;  // but for so many bytes
         Micros to_server = 0;     // the last arrival there,

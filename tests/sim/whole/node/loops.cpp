@@ -62,7 +62,7 @@ void Loops::tick(uint32_t loop) {
 
 void Loops::connect(uint32_t loop, int fd) {
     broker::Connection::Origin origin;
-    origin.socket = broker::UniqueFd(fd);
+    origin.socket = UniqueFd(fd);
     // A Unix socket's input is not gathered: the kernel would not say when it is enough.
     origin.kind = broker::TransportKind::Unix;
     loops_[loop]->loop.connections().add(std::move(origin), *loops_[loop]->front_end);
