@@ -457,6 +457,11 @@ void FrontEnd::on_mail() {
     receive();
 }
 
+void FrontEnd::after_poll() {
+    order_.after_poll();
+    end_turn();
+}
+
 void FrontEnd::receive() {
     loop_.receive();
     admission_.after_mail();

@@ -144,7 +144,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_wakeup() override;
     void on_mail() override;
     void before_poll() override { end_turn(); }
-    void after_poll() override { end_turn(); }
+    void after_poll() override;
     void on_tick(std::chrono::nanoseconds now) override;
 
     // Of ConnectionHandler:

@@ -47,6 +47,8 @@ class LoopContext {
     void after_event(Client& client);
     // Runs `task` on the loop. Thread: any.
     void post(Task task) { tasks.push_reserved(std::move(task)); }
+    // Makes the loop poll its sockets without waiting.
+    void wakeup() { loop_.wakeup(); }
     // Takes the mail of other threads.
     void receive() {
         mail_since_.reset();

@@ -142,10 +142,9 @@ void OrderDesk::on_outbox(const cluster::OutboxReport& report) {
     resume(*client);
 }
 
-bool OrderDesk::delays_takeover(Client& client) {
-    if (!client.order.has_waited || !client.channel().has_packets_left()) return false;
-    takeovers_.try_emplace(client.key(), loop_.now + kTakeoverWait);
-    return true;
+void OrderDesk::begin_takeover(const Client& client) {
+    takeovers_.try_emplace(client.key(), Takeover{loop_.now + kTakeoverWait});
+    loop_.wakeup();
 }
 
 bool OrderDesk::takeover_pending(const Client& client) const {
@@ -184,16 +183,49 @@ bool OrderDesk::watch_retained(Client& client, OutboxWait& state) {
     return false;
 }
 
+bool OrderDesk::watch_takeover(Client& client, const Takeover& state) {
+    if (state.polls_left > 0) return true;
+    if (client.channel().has_packets_left()) {
+        if (loop_.now < state.deadline) return true;
+        loop_.log_limit({{"ordered_packets_dropped",
+                          "packets dropped: the session was taken over while they waited for "
+                          "earlier messages"},
+                         client.channel().client_id(),
+                         "mqtt.ordered_topics"});
+    }
+    finish_takeover(client);
+    return false;
+}
+
+void OrderDesk::finish_takeover(Client& client) {
+    client.channel().let_go(loop_.now, mqtt::ReasonCode::SessionTakenOver);
+    loop_.after_event(client);
+}
+
+Client* OrderDesk::connected(ClientKey who) const {
+    Client* client = loop_.find(who);
+    const bool open = client != nullptr && client->channel().state() == Channel::State::Connected;
+    return open ? client : nullptr;
+}
+
+void OrderDesk::after_poll() {
+    for (auto& [who, state] : takeovers_) {
+        Client* client = connected(who);
+        if (state.polls_left == 0 || client == nullptr) continue;
+        // A turn that took too long leaves input unhandled.
+        const bool cut_short = loop_.channels.enough && client->channel().has_packets_left();
+        if ((cut_short && loop_.now < state.deadline) || --state.polls_left > 0) {
+            loop_.wakeup();
+        } else if (!client->order.has_waited) {
+            finish_takeover(*client);
+        }
+    }
+}
+
 void OrderDesk::tick() {
     const LoopTime now = loop_.now;
     while (!receipts_.empty() && receipts_.front().until <= now)
         on_receipt(first_receipt_);
-    const auto connected = [this](ClientKey who) {
-        Client* client = loop_.find(who);
-        const bool open =
-            client != nullptr && client->channel().state() == Channel::State::Connected;
-        return open ? client : nullptr;
-    };
     for (auto at = wills_.begin(); at != wills_.end();) {
         Client* client = connected(at->first);
         at =
@@ -204,20 +236,9 @@ void OrderDesk::tick() {
         const bool goes_on = client != nullptr && watch_retained(*client, at->second);
         at = goes_on ? std::next(at) : retained_.erase(at);
     }
-    std::erase_if(takeovers_, [&](const auto& entry) {
+    std::erase_if(takeovers_, [this](const auto& entry) {
         Client* client = connected(entry.first);
-        if (client == nullptr) return true;
-        if (client->channel().has_packets_left()) {
-            if (now < entry.second) return false;
-            loop_.log_limit({{"ordered_packets_dropped",
-                              "packets dropped: the session was taken over while they waited for "
-                              "earlier messages"},
-                             client->channel().client_id(),
-                             "mqtt.ordered_topics"});
-        }
-        client->channel().let_go(now, mqtt::ReasonCode::SessionTakenOver);
-        loop_.after_event(*client);
-        return true;
+        return client == nullptr || !watch_takeover(*client, entry.second);
     });
 }
 

@@ -63,11 +63,13 @@ class OrderDesk {
     void await_will(Client& client);
     void on_outbox(const cluster::OutboxReport& report);
 
-    // Another connection wants the session. True: this one has packets that wait for their turn,
-    // and the desk lets it go when they are taken, or after kTakeoverWait.
-    [[nodiscard]] bool delays_takeover(Client& client);
+    // Another connection wants the session. This one is closed once the loop has read its socket,
+    // which may hold a PUBLISH or a DISCONNECT that was sent before the other's CONNECT. Packets
+    // that wait for their turn get up to kTakeoverWait.
+    void begin_takeover(const Client& client);
     [[nodiscard]] bool takeover_pending(const Client& client) const;
 
+    void after_poll();
     void end_turn() { ++turn_; }
     // Ten times a second.
     void tick();
@@ -87,6 +89,10 @@ class OrderDesk {
         std::vector<uint64_t> topics{};  // of the wills; empty: unknown, so any topic may be one
         std::optional<LoopTime> blocked_since{};  // a PUBLISH on a will's topic waits
     };
+    struct Takeover {
+        LoopTime deadline{0};
+        int polls_left = 2;  // the first may have begun before the request came
+    };
 
     [[nodiscard]] bool will_allows(Client& client, std::string_view topic);
     [[nodiscard]] static bool wait(Client& client);
@@ -96,6 +102,10 @@ class OrderDesk {
     // False when the wait is over.
     [[nodiscard]] bool watch_will(Client& client, OutboxWait& state);
     [[nodiscard]] bool watch_retained(Client& client, OutboxWait& state);
+    [[nodiscard]] bool watch_takeover(Client& client, const Takeover& state);
+    void finish_takeover(Client& client);
+    // Null unless its channel is connected.
+    [[nodiscard]] Client* connected(ClientKey who) const;
 
     LoopContext& loop_;
     SessionDesk& sessions_;
@@ -104,7 +114,7 @@ class OrderDesk {
     uint64_t first_receipt_ = 1;
     std::map<ClientKey, OutboxWait> wills_;
     std::map<ClientKey, OutboxWait> retained_;
-    std::map<ClientKey, LoopTime> takeovers_;  // with their deadlines
+    std::map<ClientKey, Takeover> takeovers_;
 };
 
 }  // namespace quorate::broker

@@ -489,7 +489,7 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
             if (first && !client->session.woken &&
                 front_end_.admission().takeover_too_fast(*client))
                 return;  // the shard asks again
-            if (first && front_end_.order().delays_takeover(*client)) return;
+            if (first) return front_end_.order().begin_takeover(*client);
             client->channel().let_go(loop_.now, mqtt::ReasonCode::SessionTakenOver);
             loop_.after_event(*client);
             return;

@@ -6,6 +6,7 @@
 #include "proto/base/hash.h"
 #include "tests/unit/app/front_end_rig.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/channel/notation.h"
 
 namespace quorate::broker::test {
 namespace {
@@ -334,6 +335,20 @@ TEST_CASE("A holder that is asked lets go: 0x8E, and Detached", "[R-7][MQTT-3.1.
     const cluster::CommandBody body = rig.command("detached").body();
     CHECK(std::get<cluster::Detached>(body).how == cluster::DetachHow::TakenOver);
     CHECK(rig.until([&] { return client->ended(); }));
+}
+
+TEST_CASE("Packets that are still in the socket are read before a takeover",
+          "[R-7][G6][MQTT-3.14.4-3]") {
+    FrontEndRig rig(FrontEndRig::anonymous(), true);
+    const auto client = rig.durable_client("c1");
+    // In one segment: Nagle's algorithm would hold a second one back.
+    const std::string last = bytes_of(mqtt::ProtocolVersion::V5, "PUBLISH a x") +
+                             bytes_of(mqtt::ProtocolVersion::V5, "DISCONNECT");
+    REQUIRE(client->socket().send(last) == last.size());
+    rig.front_end.sessions().on_let_go(let_go(0));  // as mail that is taken before the next poll
+    const cluster::CommandBody body = rig.command("detached").body();
+    CHECK(std::get<cluster::Detached>(body).how == cluster::DetachHow::Normal);
+    CHECK(rig.port->publishes.size() == 1);
 }
 
 TEST_CASE("A holder whose publish nobody answers lets go all the same, soon", "[R-7]") {
