@@ -12,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace quorate::link {
@@ -19,6 +20,8 @@ namespace {
 
 // Without room: gRPC gets the time to let go of what was closed.
 constexpr std::chrono::milliseconds kPause{5};
+// A connection that gRPC never closes must not take a place for good.
+constexpr std::chrono::seconds kClosingMax{5};
 
 void set_option(int socket, int level, int name, int value) {
     (void)::setsockopt(socket, level, name, &value, sizeof(value));
@@ -47,6 +50,13 @@ std::string peer_of(int socket) {
     (void)::getnameinfo(address, size, host.data(), NI_MAXHOST, port.data(), NI_MAXSERV,
                         NI_NUMERICHOST | NI_NUMERICSERV);
     return plain_name(host.data(), port.data());
+}
+
+// 0 if it is closed. By its path, because the descriptor belongs to another thread.
+ino_t inode_of(int descriptor) {
+    struct stat status {};
+    const std::string path = "/proc/self/fd/" + std::to_string(descriptor);
+    return ::stat(path.c_str(), &status) == 0 ? status.st_ino : 0;
 }
 
 }  // namespace
@@ -142,9 +152,26 @@ bool BoundedPort::make_room() {
     const std::lock_guard lock(mutex_);
     if (strangers_.size() < connections_max_) return false;
     ::shutdown(strangers_.front().socket, SHUT_RDWR);
+    note_closing(strangers_.front());
     strangers_.erase(strangers_.begin());
     ++ended_.pushed_out;
     return true;
+}
+
+void BoundedPort::note_closing(const Stranger& stranger) {
+    if (const ino_t inode = inode_of(stranger.socket); inode != 0) {
+        closing_.push_back(
+            {stranger.grpc_socket, inode, std::chrono::steady_clock::now() + kClosingMax});
+    }
+}
+
+bool BoundedPort::too_many_closing() {
+    if (closing_.size() < connections_max_) return false;
+    const auto now = std::chrono::steady_clock::now();
+    std::erase_if(closing_, [now](const Closing& each) {
+        return now >= each.deadline || inode_of(each.grpc_socket) != each.inode;
+    });
+    return closing_.size() >= connections_max_;
 }
 
 int BoundedPort::accept_one() {
@@ -158,7 +185,7 @@ int BoundedPort::accept_one() {
     }
     {
         const std::lock_guard lock(mutex_);
-        strangers_.push_back({accepted, peer_of(accepted)});
+        strangers_.push_back({accepted, connection.fd, peer_of(accepted)});
     }
     acceptor_->HandleNewConnection(&connection);
     return accepted;
@@ -175,6 +202,7 @@ void BoundedPort::run() noexcept {
                 ++ended_.unheard;
                 ended_.last_unheard = found->peer;
             }
+            note_closing(*found);
             strangers_.erase(found);
         }
         ::shutdown(connection.fd, SHUT_RDWR);
@@ -188,6 +216,10 @@ void BoundedPort::run() noexcept {
             return over;
         });
         if (watched.front().revents != POLLIN) continue;
+        if (too_many_closing()) {
+            std::this_thread::sleep_for(kPause);
+            continue;
+        }
         if (make_room()) std::this_thread::sleep_for(kPause);
         if (const int accepted = accept_one(); accepted >= 0) {
             watched.push_back({accepted, POLLRDHUP, 0});

@@ -2,12 +2,14 @@
 //
 // gRPC accepts without limit, so strangers could take the descriptors that the stores need, which
 // ends the node. Beyond the bound the oldest connection is closed: silent ones lock nobody out.
-// Those that its owner has vouched for neither count nor are closed.
+// Those that its owner has vouched for neither count nor are closed. gRPC frees an ended connection
+// only when it next polls, so accepting pauses while it holds as many of those as the bound.
 //
 // Thread: its owner's, and one of its own that accepts. Owner: whoever has the server; stopped
 // before that is shut down. Errors: listen() answers false.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -69,12 +71,21 @@ class BoundedPort {
   private:
     struct Stranger {
         int socket = -1;
+        int grpc_socket = -1;
         std::string peer;  // host:port
         bool heard = false;
+    };
+    // A stranger's connection that has ended, and that gRPC may still hold.
+    struct Closing {
+        int grpc_socket = -1;
+        uint64_t inode = 0;  // tells it from a later use of the descriptor
+        std::chrono::steady_clock::time_point deadline;
     };
 
     void run() noexcept;
     [[nodiscard]] bool make_room();
+    void note_closing(const Stranger& stranger);
+    [[nodiscard]] bool too_many_closing();
     // Its descriptor; negative: none.
     [[nodiscard]] int accept_one();
 
@@ -85,6 +96,7 @@ class BoundedPort {
     std::vector<Stranger> strangers_;  // the oldest first; guarded by mutex_
     Ended ended_;                      // guarded by mutex_
     std::vector<int> left_open_;       // by the thread when it ended
+    std::vector<Closing> closing_;     // of the thread
     std::thread thread_;
 };
 
