@@ -246,9 +246,11 @@ void Owner::distribute(uint64_t token, const mqtt::MessageView& message) {
         ++cut_off_;
         if (committed) return arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
     }
-    const bool here = !operation.skip_loops && destinations_.loops != 0 &&
-                      (source == nullptr || host_.first_time(*source));
-    if (here) {
+    const bool here = !operation.skip_loops && destinations_.loops != 0;
+    const bool repeat = source != nullptr && (here || !committed) && !host_.first_time(*source);
+    // A QoS 0 will travels on without its source, so no destination would know it again.
+    if (repeat && !committed) return arrived(token, 0, mqtt::ReasonCode::Success);
+    if (here && !repeat) {
         for (uint64_t loops = destinations_.loops; loops != 0; loops &= loops - 1) {
             if (committed) ++operation.awaited;
             host_.to_loop(LoopId(static_cast<uint16_t>(std::countr_zero(loops))),

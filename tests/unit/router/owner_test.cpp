@@ -25,6 +25,7 @@ class FakeHost final : public OwnerHost {
     uint64_t dropped = 0;
     bool lasting_refusals = false;
     bool later_owner = false;
+    bool seen = false;  // an outbox entry
     bool retained_full = false;
     bool live_waits = false;
     bool cut_off = false;           // the match, unless asked for whole
@@ -67,6 +68,7 @@ class FakeHost final : public OwnerHost {
     void pass_on(Incarnation node, std::string_view run, ShardId of) override {
         note_run("node " + std::to_string(node.value()) + " of " + std::to_string(of.value()), run);
     }
+    bool first_time(const OutboxSource& /*source*/) override { return !std::exchange(seen, true); }
     void note_run(std::string line, std::string_view run) {
         for_each_series(run, [&](const Series& series) {
             series.for_each([&](const auto& message) { line.append(" ").append(message.payload); });
@@ -455,6 +457,25 @@ TEST_CASE("An outbox entry is done when all have it, also when a limit dropped i
     setup.owner.on_command(token, enqueued(0, 0, 1));
     CHECK(setup.host.log.empty());
     setup.owner.on_taken({token, 1, mqtt::ReasonCode::Success});
+    CHECK(setup.host.take() == Log{"done 3/7"});
+}
+
+TEST_CASE("A QoS 0 will that is handed over again is not distributed again", "[R-5][G6]") {
+    Setup setup;
+    setup.host.destinations.shards = {{ShardId(1), mqtt::QoS::AtLeastOnce}};
+    setup.host.destinations.groups = {{ShardId(2), "g/t"}};
+    setup.host.destinations.nodes = {Incarnation(5)};
+    HandOver entry;
+    entry.source.stream.source = ShardId(3);
+    entry.source.number = OutboxNumber(7);
+    std::string flat;
+    mqtt::encode_message(flat, message("t", "m", mqtt::QoS::AtMostOnce));
+    entry.message = SharedBytes(as_bytes(flat));
+    setup.owner.hand_over(entry);
+    const std::string to_node =
+        "node 5 of " + std::to_string(shard_of_topic("t", ShardLayout{4, 0}).value()) + " m";
+    CHECK(setup.host.take() == Log{"live 1 m", to_node, "group g/t m", "done 3/7"});
+    setup.owner.hand_over(entry);
     CHECK(setup.host.take() == Log{"done 3/7"});
 }
 
