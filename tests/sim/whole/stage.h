@@ -64,6 +64,9 @@ class Stage {
     }
     // It may have taken clients after its incarnation had ended.
     void fenced(uint32_t node) { ended_at_[node] = now_; }
+    // It has refused a publish after mqtt.publish_timeout.
+    void timed_out(uint32_t node) { timed_out_at_[node] = now_; }
+    [[nodiscard]] Micros timed_out_at(uint32_t node) const { return timed_out_at_[node]; }
     [[nodiscard]] bool ended_since(uint32_t node, Micros time) const {
         return ended_at_[node] >= time;
     }
@@ -125,6 +128,7 @@ class Stage {
     std::array<Micros, kNodesMax> alone_since_{};
     std::array<Incarnation, kNodesMax> ended_{};  // the last of each node,
     std::array<Micros, kNodesMax> ended_at_{};    // and when that was known
+    std::array<Micros, kNodesMax> timed_out_at_{};
     std::string violation_;
 };
 

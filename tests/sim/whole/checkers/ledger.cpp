@@ -11,7 +11,7 @@
 
 namespace quorate::sim::whole {
 
-constexpr Micros kPublishTimeout_us = 10 * kSecond_us;
+constexpr Micros kPublishTimeout_us = 9 * kSecond_us;  // 10 s on the fastest clock
 
 bool is_retained(std::string_view topic) {
     return topic.starts_with("r/");
@@ -37,11 +37,19 @@ MessageNo Ledger::will(uint32_t client, std::string_view topic, mqtt::QoS qos) {
     return number;
 }
 
-void Ledger::sent_again(MessageNo number) {
+void Ledger::sent_again(MessageNo number, uint32_t node) {
     Message& message = messages_[number - 1];
     message.sent_again = stage_.now();
-    // It may have been refused, on a connection that its publisher no longer read.
-    if (stage_.now() - message.sent >= kPublishTimeout_us) given_up(number);
+    message.attempts.try_emplace(message.node, message.sent);
+    message.attempts.try_emplace(node, stage_.now());
+}
+
+// Its publisher would not know, if it no longer read that connection.
+bool Ledger::may_have_timed_out(const Message& message) const {
+    return std::ranges::any_of(message.attempts, [&](const auto& attempt) {
+        const Micros due = attempt.second + kPublishTimeout_us;
+        return message.sent_again >= due && stage_.timed_out_at(attempt.first) >= due;
+    });
 }
 
 // Whether a topic may retain it after `newer`: its publisher, who does not know that it arrived,
@@ -198,7 +206,9 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
         return read_shared(client, number);
     bool wanted = false;
     bool steady = false;  // subscribed since before it was sent
-    bool twice = qos != mqtt::QoS::ExactlyOnce;
+    // A node knows a repeated will by its outbox number, also at QoS 1.
+    const bool numbered = message.will && !session.durable && qos == mqtt::QoS::AtLeastOnce;
+    bool twice = qos != mqtt::QoS::ExactlyOnce && !numbered;
     for (Subscription& each : session.subscriptions) {
         if (!mqtt::filter_matches(each.filter, topic)) continue;
         if (each.ended == 0 && is_retained(topic)) {
@@ -227,7 +237,8 @@ void Ledger::delivered(uint32_t client, uint32_t node, std::string_view topic,
     // Where QoS 0 was asked for a copy may be lost, and a later one be the first to come; what is
     // sent again may be matched by a subscription that was made meanwhile.
     const bool lossy = qos == mqtt::QoS::AtMostOnce && message.qos != mqtt::QoS::AtMostOnce;
-    if (times == 1 && steady && !lossy && !message.will && !message.given_up)
+    const bool refused = message.given_up || may_have_timed_out(message);
+    if (times == 1 && steady && !lossy && !message.will && !refused)
         check_order(client, session, number, message);
     const bool ordered = stage_.plan.ordered && (topic.starts_with("t/") || is_retained(topic));
     if (ordered && times == 1 && steady && qos == message.qos && !message.by_outbox)

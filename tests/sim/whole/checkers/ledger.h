@@ -65,7 +65,7 @@ class Ledger {
     // By a node, to which it was sent at that time.
     void acknowledged(MessageNo message, uint32_t node, Micros sent);
     // By a publisher that had no answer, on a later connection.
-    void sent_again(MessageNo number);
+    void sent_again(MessageNo number, uint32_t node);
     // Its session ended with the connection, before it was answered: it is never sent again, and
     // what was on its way may arrive at any time (G7). Or it was refused. Either way it has no
     // place in the order.
@@ -113,9 +113,10 @@ class Ledger {
         bool will = false;
         bool by_outbox = false;  // QoS 2 of a durable session
         bool given_up = false;
-        bool forbidden = false;            // it must not come
-        bool came = false;                 // to anybody
-        std::optional<uint32_t> member{};  // of the shared group, the last that got it
+        std::map<uint32_t, Micros> attempts;  // if it was sent again: the first time, by node
+        bool forbidden = false;               // it must not come
+        bool came = false;                    // to anybody
+        std::optional<uint32_t> member{};     // of the shared group, the last that got it
     };
     struct Subscription {
         std::string filter;
@@ -136,6 +137,7 @@ class Ledger {
         std::set<MessageNo> read;                 // as retained messages
     };
     [[nodiscard]] Subscription* newest(uint32_t client, const std::string& filter);
+    [[nodiscard]] bool may_have_timed_out(const Message& message) const;
     void read_retained(uint32_t client, Session& session, MessageNo number, bool dup);
     void read_shared(uint32_t client, MessageNo number);
     [[nodiscard]] bool lacks(const Session& session, const Subscription& by,

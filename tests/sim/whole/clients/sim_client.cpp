@@ -161,7 +161,7 @@ void SimClient::connect() {
 }
 
 void SimClient::add_will(mqtt::Connect& packet, std::string& properties) {
-    const mqtt::QoS qos = random_.chance(1, 2) ? mqtt::QoS::AtLeastOnce : mqtt::QoS::ExactlyOnce;
+    const mqtt::QoS qos = any_qos(random_);
     will_topic_ = fmt::format("w/{}", index_);
     will_.message = ledger_.will(index_, will_topic_, qos);
     will_.delay_s = durable_ && random_.chance(1, 2) && v5() ? kWillDelay_s : 0;
@@ -312,7 +312,7 @@ std::size_t SimClient::draw_padding() {
 
 void SimClient::send_publish(Outgoing& message, bool dup) {
     message.sent = stage_.now();
-    if (dup) ledger_.sent_again(message.message);
+    if (dup) ledger_.sent_again(message.message, node_);
     mqtt::PublishFields fields;
     const std::string payload = ledger_.padded_payload_of(message.message);
     fields.topic = message.topic;

@@ -52,6 +52,8 @@ void Loops::turn(uint32_t loop) {
     if (stopped_) return;
     loops_[loop]->due = false;
     loops_[loop]->loop.run_once({});
+    const uint64_t timeouts = metrics_.value<Metric::PublishDropped>(DropReason::Timeout);
+    if (std::exchange(timeouts_, timeouts) != timeouts) place_.stage.timed_out(place_.node);
     place_.turned(loop);
 }
 

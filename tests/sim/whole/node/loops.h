@@ -57,6 +57,7 @@ class Loops {
     Metrics metrics_;
     broker::NodeStatus status_;
     std::vector<std::unique_ptr<One>> loops_;
+    uint64_t timeouts_ = 0;
     bool stopped_ = false;
 };
 
