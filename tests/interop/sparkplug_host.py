@@ -29,7 +29,9 @@ const birth = () => { edge.publishNodeBirth(next()); each(edge.publishDeviceBirt
 edge.on("birth", () => {
   birth();
   each(edge.publishDeviceData);
-  edge.subscribeTopic("spBv1.0/plant/NCMD/edge/#", {qos: 0}, () => console.log("born"));
+  // Without `resubscribe`, MQTT.js calls back at once for a filter that it has requested before.
+  edge.client.subscribe({"spBv1.0/plant/NCMD/edge/#": {qos: 0}, resubscribe: true},
+                        (error, granted) => console.log(granted?.length ? "born" : error));
 });
 edge.on("ncmd", birth);
 edge.on("close", () => {
@@ -128,6 +130,7 @@ def main():
     nodes = Nodes(3, {"sparkplug.aware": True, "sparkplug.replace_death_time": True})
     try:
         nodes.start()
+        nodes.await_balance()  # a new leader of its topic could repeat the NDEATH (G6)
         host = Host(connected(nodes[2], "spBv1.0/plant/#"))
         command = [sys.argv[1], "--input-type=commonjs", "-e", EDGE_NODE, str(DEVICES), str(ROUNDS),
                    *(str(node.ports["tcp"]) for node in nodes[:2])]
