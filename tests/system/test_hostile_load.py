@@ -234,8 +234,13 @@ class Retained(AttackCase):
         clients = [self.client(props={"receive_maximum": 5}) for _ in range(6)]
 
         def step(n):
-            for client in clients:
-                client.subscribe(base + "/#", "#", qos=n % 2)
+            for at, client in enumerate(clients):
+                try:
+                    client.subscribe(base + "/#", "#", qos=n % 2)
+                except AssertionError as error:  # it never acknowledges, so G11 ends it at last
+                    self.assertRegex(str(error), "DISCONNECT.code=151.*queue is full")
+                    client.close()
+                    clients[at] = self.client(props={"receive_maximum": 5})
                 client.inbox.clear()
         self.attack(step, 10)
         for client in clients:
