@@ -149,9 +149,11 @@ class Bridges:
             old = self.mosquitto(folder, store + recipe(self.nodes[0].ports["tcp"]))
             device = self.client_of(old, "device")
             news = [b"%d" % n for n in range(100)]
-            for payload in news:
-                device.publish("news", payload, qos=1)
-            self.assertEqual([each.payload for each in moved.messages(len(news))], news)
+            # mosquitto 2.0.21 itself reorders what is published while its bridge connects.
+            for check in (self.assertCountEqual, self.assertEqual):
+                for payload in news:
+                    device.publish("news", payload, qos=1)
+                check([each.payload for each in moved.messages(len(news))], news)
             device.publish("news", b"last", qos=2)
             last = moved.message()
             self.assertEqual((last.payload, last.qos), (b"last", 1))
