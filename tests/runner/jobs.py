@@ -87,7 +87,7 @@ class Costs:
     """The measured times of jobs. They decide the order, the overlap and the estimates."""
 
     HEADER = ("# Job, seconds, CPU seconds. Written by tests/run.sh --record-times; builds, with a "
-              "cold cache, by hand.\n")
+              "cold cache, and clean roots are estimates.\n")
     UNKNOWN = Cost(20, 10)
 
     def __init__(self, path: Path) -> None:
