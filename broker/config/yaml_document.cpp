@@ -256,7 +256,7 @@ YamlFault syntax_fault(std::string_view text, const YAML::Exception& failure) {
             return {number, fmt::format("invalid YAML: the line has {}", kNoBreakHint)};
         if (number != failed) continue;
         if (has("${")) hint = "; inside [] or {}, put a value with ${...} in quotes";
-        if (failure.msg == YAML::ErrorMsg::UNKNOWN_ANCHOR ||
+        if (failure.msg.starts_with(YAML::ErrorMsg::UNKNOWN_ANCHOR) ||  // 0.8 adds the name
             failure.msg == YAML::ErrorMsg::ALIAS_NOT_FOUND) {
             hint = "; put a value that starts with * in quotes";
         }
