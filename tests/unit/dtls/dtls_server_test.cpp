@@ -337,7 +337,9 @@ TEST_CASE("DTLS: an idle association holds no record buffers", "[dtls]") {
     const std::size_t before = mallinfo2().uordblks;
     for (uint16_t port = 1; port <= kClients; ++port)
         connect(port);
-    CHECK((mallinfo2().uordblks - before) / kClients < 56U << 10U);
+    // The buffers are 33 KiB. OpenSSL's other state is 35 KiB in 3.0, and 70 in 3.5.
+    constexpr std::size_t kKibMax = OPENSSL_VERSION_PREREQ(3, 2) ? 88 : 56;
+    CHECK((mallinfo2().uordblks - before) / kClients < kKibMax << 10U);
 }
 
 }  // namespace

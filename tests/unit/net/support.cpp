@@ -8,6 +8,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -32,6 +33,14 @@ std::string TempDir::file(std::string_view name) const {
 }
 
 namespace {
+
+// Some tests open thousands of connections, and an ordinary user's soft limit is 1,024.
+[[maybe_unused]] const bool kDescriptorLimitRaised = [] {
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
+    limit.rlim_cur = limit.rlim_max;
+    return ::setrlimit(RLIMIT_NOFILE, &limit) == 0;
+}();
 
 UniqueFd connected(int family, const void* address, socklen_t size) {
     UniqueFd fd(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));

@@ -218,7 +218,9 @@ TEST_CASE("the space of what is dropped comes back with the next flush, and noth
     }
     REQUIRE(store.write(batch).ok());
     REQUIRE(store.flush().ok());
-    REQUIRE(db->CompactRange(rocksdb::CompactRangeOptions(), nullptr, nullptr).ok());
+    rocksdb::CompactRangeOptions split;  // RocksDB 9 would only move the one file down
+    split.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+    REQUIRE(db->CompactRange(split, nullptr, nullptr).ok());
     const auto bytes = [db] {
         uint64_t size = 0;
         REQUIRE(db->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &size));
