@@ -469,6 +469,7 @@ struct Config {
     SparkplugConfig sparkplug{};
     ConsoleConfig console{};
     std::vector<ResolvedPath> resolved_paths{};
+    bool max_inflight_given = false;  // then the window of MQTT 3 clients is fixed too
 
     // auth.allow_anonymous with `auto` decided: true only while clients have no other way to
     // authenticate and every listener that does not say more itself is local.

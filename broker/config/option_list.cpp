@@ -229,7 +229,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "more gets 0x93 (Receive Maximum exceeded); an MQTT 3 client is paused at the limit."),
     OPTION(mqtt.max_inflight, 1, 65'535, Restart,
            "Maximum unacknowledged QoS 1 and 2 messages sent to one client. An MQTT 5 client can "
-           "lower it with Receive Maximum."),
+           "lower it with Receive Maximum. Unless this option is set, the window of an MQTT 3 "
+           "client follows its rate of acknowledgements, from 20 up to this value."),
     OPTION(mqtt.topic_alias_maximum, 0, 65'535, Restart,
            "Highest topic alias that a client may use. A higher one is refused with 0x94 (Topic "
            "Alias invalid)."),
@@ -304,7 +305,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "exceeded). An MQTT 3 client is disconnected instead."),
     OPTION(mqtt.max_outbox_messages, 1, kCountMax, Restart,
            "Maximum QoS 2 messages that a shard has accepted but not yet forwarded. More are "
-           "refused with 0x97 (Quota exceeded)."),
+           "refused with 0x97 (Quota exceeded). Wills always have room; while this many of them "
+           "wait, a CONNECT with a will is refused."),
     OPTION(mqtt.retained_max, 0, kNeverMax, Restart,
            "Maximum retained messages in the whole broker."),
     OPTION(mqtt.retained_max_per_user, 0, kNeverMax, Restart,
@@ -450,7 +452,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Regardless of this option, each event loop computes at most four handshakes per "
            "iteration."),
     OPTION(limits.takeover_rate, 0, kCountMax, Live,
-           "Maximum rate of session takeovers per client ID. Further takeovers are delayed."),
+           "Maximum rate of session takeovers per client ID. Further takeovers are delayed, unless "
+           "the old connection has been silent for 0.5 s."),
     OPTION(limits.flapping_rate, 0, kCountMax, Live,
            "Maximum rate of connects per client ID. Above it, connects are refused with 0x8A "
            "(Banned) until the rate allows another. Recommended for untrusted clients: `15/min`."),

@@ -184,6 +184,7 @@ class Reader {
 
     void assign(const OptionRow& row, const YAML::Node& node) {
         const OptionRef ref = row.at(config_);
+        if (row.path == "mqtt.max_inflight") config_.max_inflight_given = true;
         std::string& place = places_[std::string(row.path)];
         // Once with dots and once in its section.
         if (!assigned_.insert(row.path).second) {

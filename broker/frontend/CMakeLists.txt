@@ -3,7 +3,7 @@ quorate_library(quorate_frontend
             client_event_recorder.cpp client_history.cpp
             client_rates.cpp cluster_publisher.cpp front_end.cpp
             front_end_metrics.cpp gateway_desk.cpp
-            limit_events.cpp local_publisher.cpp local_subscriptions.cpp
+            limit_events.cpp live_holds.cpp local_publisher.cpp local_subscriptions.cpp
             loop_context.cpp memory_queues.cpp message_tracer.cpp node_mode.cpp order_desk.cpp
             publish_desk.cpp publish_pacer.cpp replay_schedule.cpp retained_desk.cpp
             route_cache.cpp session_deliveries.cpp session_desk.cpp sessionless_publisher.cpp

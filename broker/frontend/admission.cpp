@@ -293,7 +293,7 @@ void Admission::on_closed(Client& client) {
     if (client.rate.counted_address) loop_.status.budgets.leave(client.transport()->peer());
 }
 
-bool Admission::takeover_too_fast(const Client& client) {
+bool Admission::takeover_too_fast(Client& client) {
     // One takeover is a client that reconnects; a second one soon after is a fight.
     constexpr std::chrono::seconds kFightWithin{30};
     const std::string_view id = client.channel().client_id();
@@ -304,10 +304,17 @@ bool Admission::takeover_too_fast(const Client& client) {
              id,
              "limits.takeover_rate"});
     }
+    // A device on a bad link reconnects over its own dead connection. Silence that only a delay has
+    // caused does not count; the shard repeats its request every second.
+    constexpr LoopTime kSilence{500};
+    constexpr LoopTime kRepeatWithin{2'500};
+    const bool delayed = client.has_extras() && loop_.now < client.extras().takeover_delayed_until;
+    if (!delayed && loop_.now - client.channel().last_packet_at() >= kSilence) return false;
     if (loop_.status.takeovers.take(client.publisher(), loop_.options.takeovers,
                                     loop_.options.takeover_period, loop_.now)) {
         return false;
     }
+    client.extras().takeover_delayed_until = loop_.now + kRepeatWithin;
     loop_.metrics.add<Metric::Throttled>(LimitLabel::Takeovers);
     loop_.log_limit(
         {{"session_takeover_delayed", "takeover delayed: the session is taken over too often"},

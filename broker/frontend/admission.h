@@ -28,7 +28,7 @@ class Admission {
     void note_session_refused(Client& client);
     // True while this client id is taken over more often than limits.takeover_rate: then the holder
     // stays for a while (at most 10 s: see the shard's own bound).
-    [[nodiscard]] bool takeover_too_fast(const Client& client);
+    [[nodiscard]] bool takeover_too_fast(Client& client);
     // Counts it for its new address. False: that one has no room.
     [[nodiscard]] bool on_address_changed(Client& client, const PeerAddress& before);
     void on_closed(Client& client);

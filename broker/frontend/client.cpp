@@ -176,6 +176,7 @@ void Client::unsubscribe(UnsubscribeRequest&& request) {
 
 void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) {
     if (shared_ticket != 0) {
+        front_end_.shared().note_progress(*this);
         front_end_.shared().shared_settled(shared_ticket, kind);
     } else if (session.durable) {
         front_end_.sessions().acknowledge(*this, number, kind);
@@ -184,6 +185,14 @@ void Client::acknowledge(MessageNumber number, AckKind kind, uint64_t shared_tic
 
 void Client::window_open() {
     front_end_.sessions().window_open(*this);
+}
+
+void Client::watch_window() {
+    front_end_.windows().add(*this);
+}
+
+void Client::on_window_resized() {
+    front_end_.subscriptions().tell_window(*this);
 }
 
 PaceAccount& Client::pace_account() {

@@ -87,7 +87,8 @@ struct AclState {
 
 // Written by RetainedDesk.
 struct ReplayState {
-    bool waits = false;  // retained messages, for room
+    bool waits : 1 = false;  // retained messages, for room
+    bool holds : 1 = false;  // live messages; written by LiveHolds
 };
 
 // Written by FrontEnd.
@@ -107,6 +108,7 @@ class Client : public ChannelHost {
         uint32_t subscription_id = 0;
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
         bool retain_as_published = false;
+        uint16_t window = 0;  // as the group was told
     };
     struct OpenSpan {
         uint32_t ticket = 0;  // see InboundPublish
@@ -122,9 +124,11 @@ class Client : public ChannelHost {
         AccessKinds will_kind = 0;
         std::vector<OpenSpan> spans;  // of its publishes that wait for their answers
         std::unique_ptr<PaceAccount> pace;
-        uint64_t acks_sent = 0;  // to its shard, on this connection
-        LoopTime acks_since{0};  // of the oldest in `acks`
-        LoopTime held_since{0};  // see RateState::held
+        uint64_t acks_sent = 0;              // to its shard, on this connection
+        LoopTime acks_since{0};              // of the oldest in `acks`
+        LoopTime held_since{0};              // see RateState::held
+        LoopTime takes_shared_until{0};      // see SharedDeliveries::has_room()
+        LoopTime takeover_delayed_until{0};  // see Admission::takeover_too_fast()
     };
 
     Client(FrontEnd& front_end, ClientKey key, ClientPolicy policy = {});
@@ -192,6 +196,8 @@ class Client : public ChannelHost {
     void unsubscribe(UnsubscribeRequest&& request) override;
     void acknowledge(MessageNumber number, AckKind kind, uint64_t shared_ticket) override;
     void window_open() override;
+    void watch_window() override;
+    void on_window_resized() override;
     bool reads_output() const override;
     void on_dropped(DropCause cause, uint64_t count) override;
     void on_backlog(DropCause cause) override;

@@ -57,7 +57,7 @@ void FrontEnd::set_port(std::unique_ptr<cluster::LoopPort> port) {
     loop_.port = port_.get();
     mode_ = NodeMode::make(*this);
     loop_.mode = mode_.get();
-    publishes_ = mode_->make_publisher({local_, order_, access_, pacer_, tracer_});
+    publishes_ = mode_->make_publisher({local_, order_, access_, pacer_, tracer_, holds_});
     update_packet_limit();
 }
 
@@ -295,6 +295,7 @@ void FrontEnd::after_event(Client& client) {
         }
     }
     if (client.replay.waits) retained_.on_room(client);
+    if (client.replay.holds) holds_.advance(client);
     forget_if_over(client);
 }
 
@@ -509,6 +510,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     update_packet_limit();
     admission_.tick();
     shared_.tell_room();
+    windows_.tick();
     memory_queues_.tick();
     mode_->tick();
     order_.tick();
@@ -521,6 +523,7 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     mode_->sweep();
     sessions_.sweep();
     retained_.sweep();
+    holds_.sweep();
     sys_.sweep();
     if (auto full = retained_watch_.look_again(loop_.options.retained)) log_limit(*full);
     loop_.limit_log.tick(loop_.now);

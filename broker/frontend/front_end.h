@@ -32,6 +32,7 @@
 #include "broker/frontend/subscription_desk.h"
 #include "broker/frontend/sys_desk.h"
 #include "broker/frontend/time_wheel.h"
+#include "broker/frontend/window_watch.h"
 #include "broker/net/connection.h"
 #include "broker/net/listener.h"
 
@@ -92,6 +93,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] RetainedDesk& retained() { return retained_; }
     [[nodiscard]] SysDesk& sys() { return sys_; }
     [[nodiscard]] SharedDeliveries& shared() { return shared_; }
+    [[nodiscard]] LiveHolds& holds() { return holds_; }
+    [[nodiscard]] WindowWatch& windows() { return windows_; }
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
     [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
     [[nodiscard]] LocalSubscriptions& local() { return local_; }
@@ -202,10 +205,12 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     GatewayDesk gateways_{loop_, *this};
     OrderDesk order_{loop_, sessions_};
     AccessDesk access_{loop_, sessions_, subscriptions_};
-    RetainedDesk retained_{loop_, access_};
+    LiveHolds holds_{loop_, access_};
+    WindowWatch windows_{loop_};
+    RetainedDesk retained_{loop_, holds_};
     SysDesk sys_{loop_, access_};
     SubscriptionDesk subscriptions_{loop_, local_, retained_, sys_, sessions_, access_};
-    SharedDeliveries shared_{loop_, access_};
+    SharedDeliveries shared_{loop_, access_, subscriptions_};
     SparkplugDesk sparkplug_{loop_, admission_};
     std::unique_ptr<NodeMode> mode_;
     std::unique_ptr<PublishDesk> publishes_;

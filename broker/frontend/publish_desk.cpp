@@ -71,13 +71,14 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             message.retain && (own ? target.own_retain_as_published : target.retain_as_published);
         offer.subscription_ids = {plan.subscription_ids.data() + target.ids_begin,
                                   own ? target.own_ids_count : target.ids_count};
+        ++offered.receivers;
+        if (parts_.holds.keep(*client, offer, message.retain)) continue;
         const OfferResult result = client->channel().offer(now, offer);
         if (result == OfferResult::Queued) {
-            offered.hold_ms = std::max(offered.hold_ms, client->channel().pace(now));
+            offered.hold_ms = std::max(offered.hold_ms, client->channel().pace(now, &message));
         } else if (result == OfferResult::Rejected) [[unlikely]] {
             offered.code = mqtt::ReasonCode::QuotaExceeded;
         }
-        ++offered.receivers;
     }
     return offered;
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/live_holds.h"
 #include "broker/frontend/message_tracer.h"
 #include "broker/frontend/order_desk.h"
 #include "broker/frontend/route_cache.h"
@@ -27,6 +28,7 @@ class PublishDesk {
         AccessDesk& access;
         PublishPacer& pacer;
         MessageTracer& tracer;
+        LiveHolds& holds;
     };
 
     PublishDesk(LoopContext& loop, const Parts& parts)

@@ -5,7 +5,7 @@
 
 namespace quorate::broker {
 
-void ReplaySchedule::add(Who who, Replay&& replay) {
+uint64_t ReplaySchedule::add(Who who, Replay&& replay) {
     Client& client = clients_[who];
     const auto [first, last] = client.by_filter.equal_range(replay.entry.filter);
     const auto same =
@@ -13,24 +13,28 @@ void ReplaySchedule::add(Who who, Replay&& replay) {
     if (same != last) {
         const auto place = same->second;
         client.by_filter.erase(same);
+        const uint64_t later = std::exchange(replay.hold, place->hold);
         *place = std::move(replay);
         client.by_filter.emplace(place->entry.filter, place);
-        return;
+        return later;
     }
     const auto place = client.replays.insert(client.replays.end(), std::move(replay));
     client.by_filter.emplace(place->entry.filter, place);
     if (client.token == 0 && !waiting_.contains(who)) list(who, client);
+    return 0;
 }
 
-void ReplaySchedule::cancel(Who who, std::string_view filter) {
+std::vector<uint64_t> ReplaySchedule::cancel(Who who, std::string_view filter) {
+    std::vector<uint64_t> holds;
     const auto found = clients_.find(who);
-    if (found == clients_.end()) return;
+    if (found == clients_.end()) return holds;
     Client& client = found->second;
     const bool under_way = client.token != 0;
     if (under_way && client.replays.front().entry.filter == filter) client.cancelled = true;
     auto [named, last] = client.by_filter.equal_range(filter);
     while (named != last) {
         const auto place = named->second;
+        holds.push_back(std::exchange(place->hold, 0));
         if (under_way && place == client.replays.begin()) {
             ++named;
         } else {
@@ -43,6 +47,7 @@ void ReplaySchedule::cancel(Who who, std::string_view filter) {
     } else if (!under_way) {
         wake(who);
     }
+    return holds;
 }
 
 void ReplaySchedule::drop(Who who) {

@@ -37,6 +37,7 @@ class ReplaySchedule {
         bool whole_worker = false;
         bool all_shards = false;  // each is followed by the next, which is not in `todo` yet
         bool begun = false;
+        uint64_t hold = 0;  // see LiveHolds::begin
     };
     // What comes after a page.
     enum class Then : uint8_t {
@@ -45,9 +46,10 @@ class ReplaySchedule {
         Done,  // with this replay
     };
 
-    void add(Who who, Replay&& replay);
+    // Both answer the holds that no replay has any more; 0: none.
+    uint64_t add(Who who, Replay&& replay);
     // The subscription ended: a page of it that is under way is nobody's.
-    void cancel(Who who, std::string_view filter);
+    std::vector<uint64_t> cancel(Who who, std::string_view filter);
     // The client's end.
     void drop(Who who);
     [[nodiscard]] bool has(Who who, std::string_view filter) const;

@@ -32,8 +32,10 @@ Client* RetainedDesk::client_of(ReplaySchedule::Who who) {
     return client != nullptr && client->session.attached ? client : nullptr;
 }
 
-void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id) {
+void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id,
+                         uint64_t hold) {
     ReplaySchedule::Replay replay;
+    replay.hold = hold;
     replay.entry = entry;
     replay.subscription_id = subscription_id;
     if (const auto shard = cluster::shard_of_filter(entry.filter, loop_.port->layout())) {
@@ -45,8 +47,9 @@ void RetainedDesk::begin(Client& client, const SubscribeEntry& entry, uint32_t s
 }
 
 void RetainedDesk::go_on(Client& client, std::string_view filter,
-                         const cluster::PendingReplay& from) {
+                         const cluster::PendingReplay& from, uint64_t hold) {
     ReplaySchedule::Replay replay;
+    replay.hold = hold != 0 ? hold : holds_.begin(client, filter);
     replay.entry.filter = filter;
     replay.id = from.id;
     replay.noted = {from.shard, from.after};
@@ -57,16 +60,18 @@ void RetainedDesk::go_on(Client& client, std::string_view filter,
 void RetainedDesk::add(Client& client, ReplaySchedule::Replay&& replay) {
     ++begun_;
     if (schedule_.busy(loop_.options.subscriptions.scans_max)) ++delayed_;
-    schedule_.add(who_of(client), std::move(replay));
+    holds_.end(client, schedule_.add(who_of(client), std::move(replay)));
     ask_next();
 }
 
-void RetainedDesk::cancel(const Client& client, std::string_view filter) {
-    schedule_.cancel(who_of(client), filter);
+void RetainedDesk::cancel(Client& client, std::string_view filter) {
+    for (const uint64_t hold : schedule_.cancel(who_of(client), filter))
+        holds_.end(client, hold);
     ask_next();
 }
 
-void RetainedDesk::drop(const Client& client) {
+void RetainedDesk::drop(Client& client) {
+    holds_.drop(client);
     schedule_.drop(who_of(client));
 }
 
@@ -116,12 +121,15 @@ void RetainedDesk::on_page(const cluster::RetainedPage& page) {
         if (client == nullptr) {
             schedule_.drop(who);
         } else {
+            const uint64_t hold = replay->hold;
+            holds_.on_page(*client, page.output);
             const Then then = take(*client, *replay, page);
             client->replay.waits = then == Then::Wait;
             schedule_.settle(who, then);
             // Unless CONNECT was answered with it: there is not room for all.
             if (page.then && !schedule_.has(who, page.then->filter))
                 go_on(*client, page.then->filter, page.then->from);
+            if (then == Then::Done) holds_.end(*client, hold);
         }
     }
     ask_next();
@@ -166,14 +174,13 @@ void RetainedDesk::offer(Client& client, const ReplaySchedule::Replay& replay,
     const mqtt::MessageView message = read(flat);
     // [MQTT-3.8.3-3] has no exception for what is retained.
     if (replay.entry.no_local && message.publisher == client.publisher()) return;
-    if (!access_.may_deliver(client, message.topic)) return;
     Offer offer;
     offer.message = &message;
     offer.qos = std::min(message.qos, replay.entry.qos);
     offer.retain = true;
     offer.shared = &flat;
     if (replay.subscription_id != 0) offer.subscription_ids = {&replay.subscription_id, 1};
-    client.channel().offer(loop_.now, offer);
+    holds_.offer_retained(client, offer);
 }
 
 void RetainedDesk::on_room(Client& client) {

@@ -17,21 +17,27 @@
 #include <utility>
 
 #include "broker/frontend/access_desk.h"
+#include "broker/frontend/live_holds.h"
 #include "broker/frontend/replay_schedule.h"
 
 namespace quorate::broker {
 
 class RetainedDesk {
   public:
-    RetainedDesk(LoopContext& loop, AccessDesk& access) : loop_(loop), access_(access) {}
+    RetainedDesk(LoopContext& loop, LiveHolds& holds) : loop_(loop), holds_(holds) {}
+
+    // A SUBSCRIBE begins a hold, which the next two take over.
+    [[nodiscard]] LiveHolds& holds() { return holds_; }
 
     // Of a memory session. `entry.qos` is what was granted.
-    void begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id);
+    void begin(Client& client, const SubscribeEntry& entry, uint32_t subscription_id,
+               uint64_t hold);
     // Of a durable session, whose shard knows how far it has come: from the start after a
     // SUBSCRIBE, from anywhere after a CONNECT.
-    void go_on(Client& client, std::string_view filter, const cluster::PendingReplay& from);
-    void cancel(const Client& client, std::string_view filter);
-    void drop(const Client& client);
+    void go_on(Client& client, std::string_view filter, const cluster::PendingReplay& from,
+               uint64_t hold = 0);
+    void cancel(Client& client, std::string_view filter);
+    void drop(Client& client);
     void on_page(const cluster::RetainedPage& page);
     // Pages that were asked for at the shard may be lost: they are asked for again.
     void on_moved(ShardId shard);
@@ -64,7 +70,7 @@ class RetainedDesk {
     [[nodiscard]] Client* client_of(ReplaySchedule::Who who);
 
     LoopContext& loop_;
-    AccessDesk& access_;
+    LiveHolds& holds_;
     ReplaySchedule schedule_;
     uint64_t next_token_ = 1;
     uint64_t old_before_ = 1;  // lower tokens were given out before the last look

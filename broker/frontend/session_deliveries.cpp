@@ -52,7 +52,8 @@ void SessionDesk::send_want(Client& client) {
     extras.granted = extras.received + room;
     loop_.port->want({client.session.shard, client.session.id, client.session.epoch,
                       channel.next_number(), channel.credit(), extras.received, room,
-                      client.session.want_again});
+                      client.session.want_again,
+                      channel.window_reduced() ? channel.window() : uint16_t{0}});
     client.session.want_again = false;
 }
 
@@ -64,12 +65,14 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         if (client->session.epoch != view.epoch || !client->session.attached) return;
         if (view.number.value() == 0) {
             if (!loop_.mode->accepts_qos0(client->session.shard, view.term)) return;
-            if (!front_end_.access().may_deliver(*client, view.message.topic)) return;
             Offer offer;
             offer.message = &view.message;
             offer.retain = view.retain;
             offer.subscription_ids = view.subscription_ids;
-            client->channel().offer(now, offer);
+            if (view.replayed) return front_end_.holds().offer_retained(*client, offer);
+            if (!front_end_.access().may_deliver(*client, view.message.topic)) return;
+            if (!front_end_.holds().keep(*client, offer, view.published_retained))
+                client->channel().offer(now, offer);
             return;
         }
         const MessageNumber expected = client->channel().next_number();
@@ -89,6 +92,7 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
             client->session.gap_asked = false;
             return;
         }
+        if (client->replay.holds) front_end_.holds().before_queued(*client, view.message.topic);
         Delivery delivery;
         delivery.number = view.number;
         delivery.message = &view.message;
@@ -109,7 +113,11 @@ void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
         extras.received += cluster::delivery_bytes(view);
         extras.largest = std::max(extras.largest, cluster::delivery_bytes(view));
         const uint64_t reserve = loop_.channels.limits.max_output_bytes / 2;
-        if (result == DeliverResult::Settled || extras.received + reserve >= extras.granted) {
+        if (client->replay.holds) front_end_.holds().advance(*client);
+        // The shard takes skipped numbers from the credit of a reduced window.
+        const bool skipped = view.number > expected && client->channel().window_reduced();
+        if (result == DeliverResult::Settled || skipped ||
+            extras.received + reserve >= extras.granted) {
             window_open(*client);
         }
     });

@@ -39,7 +39,7 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
         case mqtt::ReasonCode::NotAuthorized:
             return "the session of this client ID belongs to another user";
         case mqtt::ReasonCode::QuotaExceeded:
-            return "there are too many sessions, or the disk is full";
+            return "there are too many sessions or pending wills, or the disk is full";
         case mqtt::ReasonCode::ServerBusy:
             return "another connection with this client ID took the session first";
         case cluster::kNotSleeping:
@@ -207,6 +207,8 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
         outcome.durable = result->durable;
         outcome.first_unacked = result->first_unacked;
         outcome.dropped = result->dropped;
+        outcome.fixed_window =
+            result->durable && !loop_.port->has(cluster::Feature::AdaptiveWindow);
     }
     if (client.session.detach_when_attached) {
         if (client.session.attached) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "broker/frontend/subscription_desk.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -44,8 +45,8 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
         if (answered) shared_settled(shared_ticket(delivery), AckKind::Denied);
         return;
     }
-    if (answered && !found->session.durable &&
-        (found->channel().credit() == 0 || found->channel().queued_messages() > 0)) {
+    if (member->window != found->channel().window()) subscriptions_.tell_window(*found);
+    if (answered && !found->session.durable && !has_room(*found)) {
         // Its window is full: another member shall have it.
         loop_.port->shared_ack(
             {delivery.shard, delivery.ticket, cluster::SharedAck::Kind::NoRoom, {}});
@@ -66,6 +67,24 @@ void SharedDeliveries::on_shared(const cluster::SharedDelivery& delivery) {
     if (answered && dropped) shared_settled(ticket, AckKind::Dropped);
 }
 
+// Other subscriptions share the member's window. While it makes progress a message waits here for
+// its turn, since a return costs two commits and the message's place.
+bool SharedDeliveries::has_room(Client& client) const {
+    const Channel& channel = client.channel();
+    if (channel.credit() > 0 && channel.queued_messages() == 0) return true;
+    const MemoryQueueLimits limits = channel.replay_limits();
+    std::size_t windows = 0;
+    for (const Client::SharedMembership& member : client.memberships())
+        windows += member.window;
+    return loop_.now < client.extras().takes_shared_until &&
+           channel.queued_messages() < std::min<std::size_t>(windows, limits.messages_max) &&
+           channel.queued_bytes() < limits.bytes_max;
+}
+
+void SharedDeliveries::note_progress(Client& client) const {
+    client.extras().takes_shared_until = loop_.now + LoopTime(1'000);
+}
+
 void SharedDeliveries::shared_settled(uint64_t ticket, AckKind kind) {
     if (kind == AckKind::Pubrec) return;
     cluster::SharedAck ack{ShardId(static_cast<uint32_t>(ticket & kShardMask)),
@@ -82,7 +101,9 @@ void SharedDeliveries::tell_room() {
     std::erase_if(no_room_, [this](const NoRoom& entry) {
         Client* found = loop_.find(entry.who);
         if (found == nullptr) return true;
-        if (found->channel().credit() == 0 || found->channel().queued_messages() > 0) return false;
+        if (!has_room(*found)) return false;
+        if (found->channel().credit() > 0 && found->channel().queued_messages() == 0)
+            note_progress(*found);
         loop_.port->shared_ack({entry.shard, 0, cluster::SharedAck::Kind::Room, found->ref()});
         return true;
     });

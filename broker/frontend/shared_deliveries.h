@@ -12,10 +12,13 @@ namespace quorate::broker {
 
 class SharedDeliveries {
   public:
-    SharedDeliveries(LoopContext& loop, AccessDesk& access) : loop_(loop), access_(access) {}
+    SharedDeliveries(LoopContext& loop, AccessDesk& access, SubscriptionDesk& subscriptions)
+        : loop_(loop), access_(access), subscriptions_(subscriptions) {}
 
     void on_shared(const cluster::SharedDelivery& delivery);
     void shared_settled(uint64_t ticket, AckKind kind);
+    // The member has settled a message, or has room again.
+    void note_progress(Client& client) const;
     // Tells groups whose member had no room that it has some again.
     void tell_room();
 
@@ -25,8 +28,11 @@ class SharedDeliveries {
         ShardId shard;
     };
 
+    [[nodiscard]] bool has_room(Client& client) const;
+
     LoopContext& loop_;
     AccessDesk& access_;
+    SubscriptionDesk& subscriptions_;
     std::vector<NoRoom> no_room_;
 };
 

@@ -98,6 +98,7 @@ void SubscriptionDesk::subscribe(Client& client, SubscribeRequest&& packet) {
     request.codes.assign(request.entries.size(), mqtt::ReasonCode::QuotaExceeded);
     request.is_new.assign(request.entries.size(), false);
     request.replays.assign(request.entries.size(), {});
+    request.holds.assign(request.entries.size(), 0);
     request.subscription_id = packet.subscription_id;
     request.partly.assign(request.entries.size(), false);
     request.rules = access_.rules_version();
@@ -131,6 +132,7 @@ bool SubscriptionDesk::take_slice(Client& client, uint64_t id, Request& request)
             "limits.memory_high_water");
         return slice.end == entries.size();  // the codes stay QuotaExceeded
     }
+    if (request.subscribe) begin_holds(client, request, slice);
     if (client.session.durable && request.subscribe) {
         subscribe_durable(client, id, request, slice);
     } else if (client.session.durable) {
@@ -262,26 +264,47 @@ void SubscriptionDesk::join_group(Client& client, uint64_t id, Request& request,
     }
     const std::string_view group = *cluster::shared_group_of(filter);
     const ShardId shard = cluster::shard_of_group(group, loop_.port->layout());
-    cluster::Route body;
-    body.filter = filter;
-    body.destination = cluster::Destination::to_connection(client.ref());
-    body.best_qos = entry.qos;
-    body.serial = RouteSerial(next_serial_++);
+    const cluster::Route body = member_route(client, filter, entry.qos);
     const uint64_t token = next_token();
     if (!loop_.port->command(shard, token, body)) return;
     request.is_new[index] = known == memberships.end();
     if (known == memberships.end()) {
         ++memberships_;
         memberships.push_back({filter, shard, hash64(group), request.subscription_id, entry.qos,
-                               entry.retain_as_published});
+                               entry.retain_as_published, body.window});
     } else {
         known->subscription_id = request.subscription_id;
         known->qos = entry.qos;
+        known->window = body.window;
         known->retain_as_published = entry.retain_as_published;
     }
     commands_[token] = {id, index};
     request.codes[index] = granted(entry.qos);
     ++request.awaited;
+}
+
+cluster::Route SubscriptionDesk::member_route(const Client& client, std::string_view filter,
+                                              mqtt::QoS qos) {
+    cluster::Route body;
+    body.filter = filter;
+    body.destination = cluster::Destination::to_connection(client.ref());
+    body.best_qos = qos;
+    body.serial = RouteSerial(next_serial_++);
+    if (loop_.port->has(cluster::Feature::StoredGroups)) body.window = client.channel().window();
+    return body;
+}
+
+void SubscriptionDesk::tell_window(Client& client) {
+    if (client.memberships().empty() || !loop_.port->has(cluster::Feature::StoredGroups)) return;
+    for (Client::SharedMembership& member : client.extras().memberships) {
+        if (member.window == client.channel().window()) continue;
+        const cluster::Route body = member_route(client, member.filter, member.qos);
+        if (loop_.port->command(member.shard, next_token(), body)) {
+            member.window = body.window;
+        } else {
+            untold_.insert(client.key());
+        }
+    }
 }
 
 // A member that stays though its connection is gone would be given messages for ever.
@@ -305,6 +328,9 @@ bool SubscriptionDesk::send(ShardId shard, const Leaving& leaving) {
 
 // Who has joined again meanwhile stays: a later serial counts.
 void SubscriptionDesk::on_credit() {
+    for (const ClientKey& key : std::exchange(untold_, {})) {
+        if (Client* client = loop_.find(key)) tell_window(*client);
+    }
     for (auto at = leaving_.begin(); at != leaving_.end();) {
         std::deque<Leaving>& waiting = at->second;
         while (!waiting.empty() && send(at->first, waiting.front()))
@@ -384,6 +410,7 @@ void SubscriptionDesk::drop_all(Client& client) {
     retained_.drop(client);
     sys_.drop(client);
     held_.erase(client.slot());
+    untold_.erase(client.key());
     reviews_.erase(client.slot());
     if (const auto left = backlog_.extract(client.slot())) {
         for (const uint64_t id : left.mapped()) {
@@ -487,6 +514,7 @@ void SubscriptionDesk::refuse_late(uint64_t id, Request& request) {
         loop_, *client,
         {"subscription_no_quorum", "subscription change refused: no quorum answered in time"},
         "mqtt.publish_timeout");
+    end_holds(*client, request);
     if (request.subscribe && !client->session.durable) undo_local(*client, id, request);
     // The slices that were answered already; on_answer() undoes the one that is not.
     for (Slice slice; request.subscribe && client->session.durable && slice.end < request.taken;) {
@@ -537,7 +565,7 @@ void SubscriptionDesk::undo_durable(uint64_t id, const Request& request, Slice s
 }
 
 void SubscriptionDesk::answer(uint64_t id) {
-    const Request request = close(id);
+    Request request = close(id);
     Client* client = loop_.find(request.client);
     if (client != nullptr) {
         if (request.subscribe) {
@@ -552,6 +580,7 @@ void SubscriptionDesk::answer(uint64_t id) {
             client->channel().on_unsubscribed(request.packet_id, request.codes);
         }
         tell_sys_desk(*client, request);
+        end_holds(*client, request);
         if (client->session.durable && client->session.attached) note_held(*client, request);
         loop_.after_event(*client);
     }
@@ -569,7 +598,23 @@ void SubscriptionDesk::tell_sys_desk(Client& client, const Request& request) {
     }
 }
 
-void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
+// Before the subscriptions exist: live messages can precede SUBACK.
+void SubscriptionDesk::begin_holds(Client& client, Request& request, Slice slice) {
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const SubscribeEntry& entry = request.entries[i];
+        if (request.codes[i] != mqtt::ReasonCode::NotAuthorized && entry.share_name.empty() &&
+            entry.retain_handling != mqtt::RetainHandling::DoNotSend) {
+            request.holds[i] = retained_.holds().begin(client, entry.filter);
+        }
+    }
+}
+
+void SubscriptionDesk::end_holds(Client& client, Request& request) {
+    for (uint64_t& hold : request.holds)
+        retained_.holds().end(client, std::exchange(hold, 0));
+}
+
+void SubscriptionDesk::replay_retained(Client& client, Request& request) {
     for (std::size_t i = 0; i < request.entries.size(); ++i) {
         SubscribeEntry entry = request.entries[i];
         if (mqtt::is_failure(request.codes[i]) || !entry.share_name.empty()) continue;
@@ -584,7 +629,8 @@ void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
             const cluster::ReplayId id = request.replays[i];
             if (id == cluster::ReplayId()) continue;
             const auto first = cluster::shard_of_filter(entry.filter, loop_.port->layout());
-            retained_.go_on(client, entry.filter, {id, first.value_or(ShardId()), {}});
+            retained_.go_on(client, entry.filter, {id, first.value_or(ShardId()), {}},
+                            std::exchange(request.holds[i], 0));
             continue;
         }
         if (entry.retain_handling == mqtt::RetainHandling::DoNotSend) continue;
@@ -594,7 +640,7 @@ void SubscriptionDesk::replay_retained(Client& client, const Request& request) {
         if (!scan_allowed(entry.filter, limits_.scan_levels_min)) continue;
         if (!subscribed(client, entry.filter)) continue;
         entry.qos = static_cast<mqtt::QoS>(request.codes[i]);
-        retained_.begin(client, entry, request.subscription_id);
+        retained_.begin(client, entry, request.subscription_id, std::exchange(request.holds[i], 0));
     }
 }
 

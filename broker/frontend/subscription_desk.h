@@ -16,6 +16,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -46,6 +47,8 @@ class SubscriptionDesk {
     // The connection's end: its own subscriptions and memberships end with it.
     void drop_all(Client& client);
 
+    // Tells the client's groups its present window, unless they know it.
+    void tell_window(Client& client);
     // A durable session is here again with these. What access rules have taken away meanwhile ends;
     // the client is told when it subscribes again.
     void resumed(Client& client, const std::vector<cluster::HeldSubscription>& held);
@@ -79,6 +82,7 @@ class SubscriptionDesk {
         std::vector<bool> is_new;
         std::vector<bool> partly;                // of memory sessions, see LocalSubscriber::partly
         std::vector<cluster::ReplayId> replays;  // of durable ones
+        std::vector<uint64_t> holds;             // until a replay takes them over; see LiveHolds
         std::size_t taken = 0;                   // entries of the slices so far
         uint32_t awaited = 0;
         uint64_t rules = 0;  // the version that judged it
@@ -152,6 +156,8 @@ class SubscriptionDesk {
     void unsubscribe_durable(Client& client, uint64_t id, Request& request, Slice slice);
     void subscribe_local(Client& client, uint64_t id, Request& request, std::size_t index);
     void join_group(Client& client, uint64_t id, Request& request, std::size_t index);
+    [[nodiscard]] cluster::Route member_route(const Client& client, std::string_view filter,
+                                              mqtt::QoS qos);
     void leave_group(Client& client, const std::string& filter, ShardId shard);
     [[nodiscard]] bool send(ShardId shard, const Leaving& leaving);
     void remove_route(const std::string& filter);
@@ -173,7 +179,9 @@ class SubscriptionDesk {
                                    const SubscribeEntry& entry) const;
     void tell_sys_desk(Client& client, const Request& request);
     // Unless an UNSUBSCRIBE has come before the answer.
-    void replay_retained(Client& client, const Request& request);
+    void replay_retained(Client& client, Request& request);
+    void begin_holds(Client& client, Request& request, Slice slice);
+    void end_holds(Client& client, Request& request);
     // Of a memory session.
     [[nodiscard]] bool subscribed(const Client& client, const std::string& filter);
     [[nodiscard]] uint64_t next_token();
@@ -211,6 +219,7 @@ class SubscriptionDesk {
     std::unordered_map<std::string, uint64_t> adding_;  // the last token, by filter
     uint64_t next_serial_ = 1;                          // of this loop's memberships
     uint64_t memberships_ = 0;
+    std::set<ClientKey> untold_;  // a lane had no room for their windows
 };
 
 }  // namespace quorate::broker

@@ -1,5 +1,8 @@
 // PUBACK, PUBREC and PUBCOMP of the client: progress of what was sent to it. PUBREL is in
 // publish.cpp. Spec: MQTT 5 §3.4 to §3.7, §4.3, §4.4, §4.9; rule R-6.
+#include <algorithm>
+#include <utility>
+
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/subscriber_flow.h"
 #include "proto/mqtt/decoder.h"
@@ -119,6 +122,7 @@ void Channel::settle(uint64_t number, AckKind kind) {
     window_.settle(number);
     --context_.counters.in_flight;
     acked_ = true;
+    ++context_.settled;
     if (flow_) ++flow_->acknowledged;
     tell(number, kind, ticket);
 }
@@ -131,7 +135,41 @@ void Channel::tell(uint64_t number, AckKind kind, uint64_t ticket) {
 void Channel::after_acks(LoopTime now) {
     if (!acked_) return;
     acked_ = false;
+    const uint32_t count = std::exchange(context_.settled, 0);
     if (state_ != State::Connected) return;
+    if (adapts_) {
+        const bool busy = window_.in_flight() >= AdaptiveWindow::kMin / 2;
+        resize_window(adaptive_.acknowledged(now, count, window(), busy));
+    }
+    fill_window(now);
+}
+
+void Channel::resize_window(uint32_t size) {
+    const auto limit = static_cast<uint16_t>(std::min<uint32_t>(size, window_size_));
+    if (limit == window()) return;
+    window_.set_limit(limit);
+    host_.on_window_resized();
+    start_window_watch();
+}
+
+void Channel::start_window_watch() {
+    if (window_watched_) return;
+    window_watched_ = true;
+    host_.watch_window();
+}
+
+bool Channel::watch_window(LoopTime now, LoopTime& full_since) {
+    if (state_ != State::Connected) return false;
+    const uint16_t before = window();
+    if (!window_.open() && adaptive_.stalled(now, full_since)) resize_window(2U * before);
+    if (window_.in_flight() == 0 && adaptive_.idle(now)) resize_window(AdaptiveWindow::kMin);
+    if (window_.open() || window() != before) full_since = now;
+    if (window() != before) fill_window(now);
+    window_watched_ = !window_.open() || window() > AdaptiveWindow::kMin;
+    return window_watched_;
+}
+
+void Channel::fill_window(LoopTime now) {
     if (durable_) {
         host_.window_open();
     } else {

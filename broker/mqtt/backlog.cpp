@@ -105,7 +105,7 @@ void Channel::pop_pending() {
     if (flow_ && pending_->empty()) flow_->pacer = {};
 }
 
-uint16_t Channel::pace(LoopTime now) {
+uint16_t Channel::pace(LoopTime now, const mqtt::MessageView* message) {
     const MemoryQueueLimits limits = queue_limits();
     if (limits.policy != QueueFull::Pace || !pending_) return 0;
     // A queue within one window is no backlog, unless it is large for its limits.
@@ -116,13 +116,16 @@ uint16_t Channel::pace(LoopTime now) {
     if (!is_long) return 0;
     QueuePacer& pacer = own_flow().pacer;
     const bool above = pacer.above_threshold();
-    const bool paced = pacer.pacing();
+    const bool was_pacing = pacer.pacing();
     pacer.observe(now, {{pending_->size(), pending_->bytes()},
                         {limits.messages_max, limits.bytes_max},
                         flow_->acknowledged,
                         context_.queue_pressure});
-    if ((pacer.above_threshold() && !above) || (pacer.pacing() && !paced))
+    if ((pacer.above_threshold() && !above) || (pacer.pacing() && !was_pacing))
         host_.on_backlog(limit_behind(pacer.cause()));
+    if (message != nullptr &&
+        !pacer.charge({message->publisher, message->topic.size() + message->payload.size()}))
+        return 0;
     return pacer.hold_ms(context_.limits.max_pace_delay);
 }
 

@@ -37,6 +37,7 @@ Channel::~Channel() {
     context_.counters.in_flight -= window_.in_flight();
     context_.counters.queued_bytes -= queued_bytes();
     context_.counters.queued_messages -= queued_messages();
+    set_unread(0);
     if (flow_) set_burst(0);
 }
 
@@ -97,8 +98,15 @@ std::size_t Channel::on_bytes(LoopTime now, ByteView in) {
     after_acks(now);
     if (ended()) done = in.size();
     if (output_stuck()) host_.await_drain();
-    unread_ = static_cast<uint32_t>(in.size() - done);
+    set_unread(static_cast<uint32_t>(in.size() - done));
     return done;
+}
+
+void Channel::set_unread(uint32_t bytes) {
+    if (unread_counted_) context_.counters.paced_input_bytes -= unread_;
+    unread_ = bytes;
+    unread_counted_ = bytes > context_.limits.max_look_ahead_bytes && (unread_counted_ || paced());
+    if (unread_counted_) context_.counters.paced_input_bytes += unread_;
 }
 
 // What is not MQTT is sent away at its first byte, unanswered. [MQTT-3.1.0-1]
@@ -115,8 +123,7 @@ bool Channel::starts_with_connect(ByteView in) {
 void Channel::look_ahead(LoopTime now, ByteView in) {
     if (in.empty() || !may_be_passed_over(static_cast<PacketType>(in[0] >> 4))) return;
     std::size_t at = std::max(waiting_size_, looked_at_);
-    while (state_ == State::Connected && at < in.size() &&
-           at - waiting_size_ < context_.limits.max_look_ahead_bytes) {
+    while (state_ == State::Connected && at < in.size()) {
         const ByteView rest = in.subspan(at);
         const FrameScan scan = mqtt::scan_frame(rest, packet_limit());
         if (scan.state != FrameScan::State::Complete) break;
@@ -212,7 +219,12 @@ bool Channel::wants_read() const {
         case State::Attaching:
             return unread_ < ahead;
         case State::Connected:
-            return !output_stuck() && (!blocked_ || unread_ < waiting_size_ + ahead);
+            if (output_stuck()) return false;
+            if (!blocked_ || unread_ < waiting_size_ + ahead) return true;
+            // A hold lasts seconds, so a PINGREQ further back would wait for minutes.
+            return paced() &&
+                   unread_ < waiting_size_ + ahead + ChannelLimits::kPacedLookAheadBytes &&
+                   context_.counters.paced_input_bytes < context_.limits.queue_memory_bytes / 8;
         case State::LettingGo:
         case State::Closed:
             return false;
@@ -237,12 +249,7 @@ void Channel::on_transport_closed(LoopTime /*now*/) {
 
 void Channel::on_output_drained(LoopTime now) {
     if (flow_) set_burst(0);
-    if (state_ != State::Connected) return;
-    if (durable_) {
-        host_.window_open();
-    } else {
-        pump(now);
-    }
+    if (state_ == State::Connected) fill_window(now);
 }
 
 void Channel::resume(LoopTime now) {
@@ -315,6 +322,10 @@ uint32_t Channel::unanswered_publishes() const {
 
 std::size_t Channel::queued_messages() const {
     return pending_ ? pending_->size() : 0;
+}
+
+uint64_t Channel::dequeued() const {
+    return pending_ ? pending_->popped() : 0;
 }
 
 std::size_t Channel::queued_bytes() const {

@@ -38,6 +38,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/mqtt/adaptive_window.h"
 #include "broker/mqtt/encoded_publish.h"
 #include "broker/mqtt/flow_control.h"
 #include "broker/mqtt/host.h"
@@ -169,7 +170,8 @@ class Channel {
     DeliverResult deliver(const Delivery& delivery);
     OfferResult offer(LoopTime now, const Offer& offer);
     // After OfferResult::Queued: how long the message's publisher shall be held, in ms (G11).
-    [[nodiscard]] uint16_t pace(LoopTime now);
+    // Without a message: the hold of those who fill the queue.
+    [[nodiscard]] uint16_t pace(LoopTime now, const mqtt::MessageView* message = nullptr);
     // Sends nothing more of the pending queue and tells the host to end the connection.
     void evict(DropCause cause);
     void set_queue_limits(const MemoryQueueLimits& limits);
@@ -184,6 +186,12 @@ class Channel {
     // on the window admits (R-6: Want{next number, credit}).
     [[nodiscard]] MessageNumber next_number() const { return MessageNumber(window_.next()); }
     [[nodiscard]] uint32_t credit() const { return window_.credit(); }
+    [[nodiscard]] uint16_t window() const { return window_.limit(); }
+    // An adaptive window is below its largest size.
+    [[nodiscard]] bool window_reduced() const { return window() < window_size_; }
+    // Widens a window that is full and unanswered, and narrows an idle one. The caller keeps
+    // `full_since` between calls. True: to be called again.
+    [[nodiscard]] bool watch_window(LoopTime now, LoopTime& full_since);
 
     // what it is
     [[nodiscard]] State state() const { return state_; }
@@ -194,12 +202,15 @@ class Channel {
     [[nodiscard]] std::string_view client_id() const { return client_id_; }
     [[nodiscard]] uint64_t publisher() const { return publisher_; }
     [[nodiscard]] bool durable() const { return durable_; }
+    [[nodiscard]] LoopTime last_packet_at() const { return last_packet_; }
     // PUBLISH packets of QoS 1 and 2 that the host called Pending and has not answered.
     [[nodiscard]] uint32_t unanswered_publishes() const;
     // A SUBSCRIBE or UNSUBSCRIBE is unanswered. Its answer resumes a PUBLISH that was Busy.
     [[nodiscard]] bool awaits_subscription() const { return subscribing_; }
     [[nodiscard]] std::size_t queued_messages() const;
     [[nodiscard]] std::size_t queued_bytes() const;
+    // Messages that have left the pending queue. It may start again at 0 once that is empty.
+    [[nodiscard]] uint64_t dequeued() const;
     [[nodiscard]] std::size_t inflight_out() const { return window_.in_flight(); }
     // Of this object and its parts.
     [[nodiscard]] std::size_t memory_bytes() const;
@@ -221,6 +232,10 @@ class Channel {
     }
     [[nodiscard]] bool reading() const;
     [[nodiscard]] bool output_stuck() const;
+    [[nodiscard]] bool paced() const {
+        return answers_qos1_.next_is_held() || answers_qos2_.next_is_held();
+    }
+    void set_unread(uint32_t bytes);
     [[nodiscard]] uint32_t packet_limit() const;
     [[nodiscard]] bool starts_with_connect(ByteView in);
     void look_ahead(LoopTime now, ByteView in);
@@ -287,6 +302,9 @@ class Channel {
     void settle(uint64_t number, AckKind kind);
     void tell(uint64_t number, AckKind kind, uint64_t ticket);
     void after_acks(LoopTime now);
+    void fill_window(LoopTime now);
+    void resize_window(uint32_t size);
+    void start_window_watch();
 
     // deliver.cpp: messages to the client
     DeliverResult withhold(const Delivery& delivery, AckKind why);
@@ -321,6 +339,7 @@ class Channel {
     ChannelContext& context_;
     std::string client_id_;
     OutgoingWindow window_;
+    AdaptiveWindow adaptive_;
     AnswerQueue answers_qos1_;
     AnswerQueue answers_qos2_;
     std::unique_ptr<PendingQueue> pending_;  // session of expiry 0: messages that wait
@@ -359,6 +378,9 @@ class Channel {
     bool subscribing_ : 1 = false;  // Operations::waiting is not empty
     bool left_ : 1 = false;         // LettingGo: its client had left before, see unread_farewell(),
     bool left_expiry_ : 1 = false;  // and has set session_expiry_
+    bool adapts_ : 1 = false;       // the window
+    bool window_watched_ : 1 = false;
+    bool unread_counted_ : 1 = false;  // in ChannelCounters::paced_input_bytes
 };
 
 }  // namespace quorate::broker

@@ -119,6 +119,7 @@ void Channel::fly(uint64_t number, Slot slot, uint64_t ticket, PacketId id) {
     window_.take(number, slot, ticket, id);
     ++context_.counters.in_flight;
     if (slot != Slot::AwaitPuback) host_.answer_awaited();
+    if (adapts_ && !window_.open()) start_window_watch();
 }
 
 bool Channel::output_full() const {
@@ -212,17 +213,10 @@ void Channel::pump(LoopTime now) {
             pop_pending();
             continue;
         }
-        entry.message.message_expiry_s = entry.expiry_s;
-        if (entry.expiry_s) {  // [MQTT-3.3.2-5] [MQTT-3.3.2-6]
-            const auto waited = std::chrono::duration_cast<std::chrono::seconds>(
-                std::max(LoopTime(0), now - entry.taken_at));
-            if (waited.count() >= int64_t{*entry.expiry_s}) {
-                drop(DropCause::Expired, AckKind::Dropped, entry.ticket);
-                pop_pending();
-                continue;
-            }
-            entry.message.message_expiry_s =
-                *entry.expiry_s - static_cast<uint32_t>(waited.count());
+        if (!entry.age(now)) {
+            drop(DropCause::Expired, AckKind::Dropped, entry.ticket);
+            pop_pending();
+            continue;
         }
         mqtt::PublishFields fields = fields_of(entry.message);
         fields.packet_id = OutgoingWindow::packet_id(window_.next_free());

@@ -37,7 +37,10 @@ class OutgoingWindow {
     void reset(uint64_t first, uint16_t limit);
 
     [[nodiscard]] uint64_t next() const { return next_; }
-    [[nodiscard]] uint32_t credit() const { return uint32_t{limit_} - in_flight_; }
+    [[nodiscard]] uint32_t credit() const { return open() ? uint32_t{limit_} - in_flight_ : 0; }
+    [[nodiscard]] uint16_t limit() const { return limit_; }
+    // What is in flight above a lower limit stays. Requires: limit > 0.
+    void set_limit(uint16_t limit) { limit_ = limit; }
     [[nodiscard]] bool open() const { return in_flight_ < limit_; }
     [[nodiscard]] uint32_t in_flight() const { return in_flight_; }
     // Whether take() would succeed.
@@ -126,6 +129,7 @@ class AnswerQueue {
     // Ends the hold of one answer, or of all.
     void release(uint32_t ticket);
     void release_all();
+    [[nodiscard]] bool next_is_held() const { return size_ != 0 && ring_[head_].held; }
     [[nodiscard]] bool next_is_success() const;
     // The oldest, when it is ready and not held.
     [[nodiscard]] std::optional<Answer> take_ready();

@@ -126,6 +126,7 @@ struct AttachOutcome {
     uint64_t dropped = 0;               // messages that limits dropped since its last connection
     std::string_view reason_string;     // for v5 clients that want problem information
     const char* text = "the session could not be opened";  // of a failure; static, never sent
+    bool fixed_window = false;  // its shard cannot follow an adaptive one
 };
 
 // A PUBLISH that passed every check of the protocol. `message.qos` and `message.retain` are as
@@ -251,6 +252,9 @@ class ChannelHost {
     // the output. Called at most once per on_bytes(), after its last packet, and by
     // on_output_drained().
     virtual void window_open() = 0;
+    // Of an adaptive window. After watch_window() the host calls Channel::watch_window().
+    virtual void watch_window() {}
+    virtual void on_window_resized() {}
     // Whether the client has taken output lately, or has had none to take.
     [[nodiscard]] virtual bool reads_output() const { return false; }
     // A limit dropped messages for this client.

@@ -57,6 +57,7 @@ struct ChannelLimits {
     bool validate_payload_format = false;   // check UTF-8 where Payload Format Indicator is 1: 0x99
     uint16_t receive_maximum = 1024;        // QoS 1 and 2 a client may have unanswered
     uint16_t max_inflight_out = 32;         // the same towards a client, at most its own maximum
+    bool adaptive_window = false;           // of MQTT 3 clients, up to that
     uint16_t topic_alias_maximum_out = 32;  // aliases used towards a client, at most its maximum
     std::chrono::seconds max_keep_alive = std::chrono::hours(1);  // 0: any, also none
     std::chrono::seconds server_keep_alive{0};  // the same for version 5, while that is 0
@@ -75,8 +76,9 @@ struct ChannelLimits {
     uint64_t queue_memory_bytes = UINT64_MAX;  // the node's budget for pending queues and bursts
     LoopTime max_pace_delay = std::chrono::seconds(5);
     uint32_t max_look_ahead_bytes = 64 << 10;  // read past a PUBLISH that has to wait
-    std::string response_topic_prefix;         // Response Information; empty: none is given
-    std::vector<std::string> auth_methods;     // of enhanced authentication; others get 0x8C
+    static constexpr uint32_t kPacedLookAheadBytes = 1U << 20U;  // in addition, while it is paced
+    std::string response_topic_prefix;      // Response Information; empty: none is given
+    std::vector<std::string> auth_methods;  // of enhanced authentication; others get 0x8C
 };
 
 // Why a message was not sent to this client, or an answer never will be.
@@ -105,6 +107,7 @@ struct ChannelCounters {
     uint64_t queued_bytes = 0;        // in pending queues now; falls as well
     uint64_t queued_messages = 0;     // the same, in messages
     uint64_t burst_bytes = 0;         // in the outputs that hold a burst of QoS 0 now; the same
+    uint64_t paced_input_bytes = 0;   // unread input of publishers that were paced; the same
     uint64_t redeliveries = 0;        // PUBLISH written with DUP 1
     uint64_t unknown_acks = 0;        // acknowledgements with a Packet Identifier not in use
     uint64_t repeated_publishes = 0;  // QoS 2 with a Packet Identifier not yet released
@@ -130,6 +133,7 @@ struct ChannelContext {
     bool direct = false;
     // Scratch of one event, never read after it: kept here so that hot paths allocate nothing.
     std::string scratch;
+    uint32_t settled = 0;  // messages that the client has acknowledged
     mqtt::Subscribe subscribe;
     mqtt::Unsubscribe unsubscribe;
 };

@@ -42,6 +42,17 @@ std::size_t head_size(const Offer& offer) {
 
 }  // namespace
 
+// [MQTT-3.3.2-5] [MQTT-3.3.2-6]
+bool PendingQueue::Entry::age(LoopTime now) {
+    message.message_expiry_s = expiry_s;
+    if (!expiry_s) return true;
+    const auto waited =
+        std::chrono::duration_cast<std::chrono::seconds>(std::max(LoopTime(0), now - taken_at));
+    if (waited.count() >= int64_t{*expiry_s}) return false;
+    message.message_expiry_s = *expiry_s - static_cast<uint32_t>(waited.count());
+    return true;
+}
+
 std::size_t PendingQueue::cost(const Offer& offer) {
     return head_size(offer) + (offer.shared != nullptr
                                    ? offer.shared->size() + sizeof(SharedBytes)
@@ -117,6 +128,7 @@ void PendingQueue::pop() {
     }
     head_ += record.size() + 4;
     --count_;
+    ++popped_;
     if (head_ < chunks_.front().size()) return;
     if (chunks_.front().capacity() <= 2 * kChunkBytes) {
         spare_ = std::move(chunks_.front());

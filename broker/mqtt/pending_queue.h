@@ -28,6 +28,9 @@ class PendingQueue {
         LoopTime taken_at{};
         std::optional<uint32_t> expiry_s;  // counted from taken_at
         std::vector<uint32_t> subscription_ids;
+
+        // Gives `message` the expiry that remains. False: none does.
+        [[nodiscard]] bool age(LoopTime now);
     };
 
     // How many bytes push() will add.
@@ -40,6 +43,7 @@ class PendingQueue {
 
     [[nodiscard]] bool empty() const { return count_ == 0; }
     [[nodiscard]] std::size_t size() const { return count_; }
+    [[nodiscard]] uint64_t popped() const { return popped_; }
     // Bytes of the messages, shared ones included.
     [[nodiscard]] std::size_t bytes() const { return bytes_; }
     [[nodiscard]] std::size_t heap_bytes() const;
@@ -52,6 +56,7 @@ class PendingQueue {
     std::string spare_;               // an emptied chunk, for the next one
     std::size_t head_ = 0;            // of the first record in the first chunk
     std::size_t count_ = 0;
+    uint64_t popped_ = 0;
     std::size_t bytes_ = 0;
 };
 

@@ -214,6 +214,7 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     limits.shared_available = mqtt.shared;
     limits.receive_maximum = static_cast<uint16_t>(mqtt.receive_maximum);
     limits.max_inflight_out = static_cast<uint16_t>(mqtt.max_inflight);
+    limits.adaptive_window = !config.max_inflight_given;
     limits.topic_alias_maximum_out = static_cast<uint16_t>(mqtt.topic_alias_maximum_out);
     limits.max_keep_alive =
         mqtt.max_keep_alive == kNever
@@ -298,6 +299,7 @@ cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
     shard.pace_delay_max = config.mqtt.max_pace_delay;
     options.queue_disk_bytes = config.limits.queue_disk_bytes.value;
     options.queue_index_bytes = memory_budget(config, config.limits.queue_index_bytes);
+    options.group_memory_bytes = memory_budget(config, config.limits.queue_memory_bytes) / 4;
     shard.queue_qos0 = config.mqtt.queue_qos0;
     shard.kept_qos0_max = config.mqtt.max_qos0_queue;
     // Four full queues of at most 64 MiB over all shards, so that many sessions that are away
@@ -322,7 +324,7 @@ EventLoopOptions event_loop_options(const Config& config) {
     EventLoopOptions options;
     options.input_bytes_max = std::max<std::size_t>(config.mqtt.max_packet_size.value,
                                                     config.mqtt.max_connect_packet_size.value) +
-                              131'072;
+                              131'072 + ChannelLimits::kPacedLookAheadBytes;
     options.write_stall_timeout = bounded(config.limits.slow_reader_timeout);
     options.handshakes_open_max = handshakes_open_max(config, loop_count(config));
     if (config.cluster.clustered()) options.linger = config.cluster.linger;

@@ -20,6 +20,7 @@ constexpr uint8_t kDup = 1;
 constexpr uint8_t kPubrecKnown = 2;
 constexpr uint8_t kRetain = 4;
 constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS; with Feature::FlowControl
+constexpr uint8_t kReplayed = 16;
 
 }  // namespace
 
@@ -92,7 +93,8 @@ void DeliveryBatch::add_head(const DeliveryView& delivery) {
     const bool own_id = delivery.packet_id.value() != 0;
     out.u8(static_cast<uint8_t>((delivery.dup ? kDup : 0) |
                                 (delivery.pubrec_known ? kPubrecKnown : 0) |
-                                (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0)));
+                                (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0) |
+                                (delivery.replayed ? kReplayed : 0)));
     out.u8(static_cast<uint8_t>(delivery.qos));
     if (own_id) out.id(delivery.packet_id);
     out.u32(static_cast<uint32_t>(delivery.subscription_ids.size()));
@@ -128,7 +130,7 @@ bool DeliveryBatch::check(RecordReader& in) {
     (void)in.raw(ids * sizeof(uint32_t));
     const auto message = mqtt::decode_message(in.text());
     return message.has_value() && !in.failed() &&
-           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId) &&
+           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId | kReplayed) &&
            qos <= static_cast<uint8_t>(mqtt::QoS::ExactlyOnce);
 }
 
@@ -153,6 +155,8 @@ DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) {
     const auto message = mqtt::decode_message(in.text());
     ASSERT(message.has_value() && !in.failed(), "a batch holds what this process encoded");
     delivery.message = *message;
+    delivery.replayed = (flags & kReplayed) != 0;
+    delivery.published_retained = message->retain;
     delivery.message.qos = delivery.qos;
     delivery.message.retain = delivery.retain;
     return delivery;

@@ -173,6 +173,8 @@ struct DeliveryView {
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     mqtt::MessageView message;
     std::span<const uint32_t> subscription_ids;
+    bool replayed = false;  // QoS 0 that follows a SUBSCRIBE; needs Feature::RetainedFirst
+    bool published_retained = false;  // of QoS 0, set by the reader: the publisher's retain flag
 };
 
 struct DeliveryBatch {
@@ -263,6 +265,9 @@ struct Want {
     uint64_t received = 0;
     uint64_t room = 0;
     bool again = false;  // from `next` on, also what was sent before: some of it was lost
+    // The connection's present window, if that is below the one of its Attach; else 0. Needs
+    // Feature::AdaptiveWindow.
+    uint16_t window = 0;
 };
 
 // What a numbered delivery takes of Want::room.
@@ -312,6 +317,7 @@ struct RetainedPage {
     bool full = false;                   // the durable session's queue: ask later
     bool noted = false;                  // its shard knows that `next` is where to go on
     std::optional<OwedReplay> then{};    // of the same session: see ReplayResult::then
+    ReplayOutput output{};
 };
 
 // A page that a worker of another node has read for a session in memory. It passes the worker here

@@ -161,7 +161,8 @@ void write_field(RecordWriter& out, const Want& want) {
     out.u32(want.credit);
     out.u64(want.received);
     out.u64(want.room);
-    out.u8(want.again ? 1 : 0);
+    out.u8(static_cast<uint8_t>((want.again ? 1U : 0U) | (want.window != 0 ? 2U : 0U)));
+    if (want.window != 0) out.u16(want.window);
 }
 void read_field(RecordReader& in, Want& want) {
     want.shard = in.id<ShardId>();
@@ -171,7 +172,11 @@ void read_field(RecordReader& in, Want& want) {
     want.credit = in.u32();
     want.received = in.u64();
     want.room = in.u64();
-    want.again = read_flag(in);
+    const uint8_t flags = in.u8();
+    want.again = (flags & 1U) != 0;
+    if (flags < 2) return;
+    want.window = in.u16();
+    if (flags > 3 || want.window == 0) in.fail();
 }
 
 void write_field(RecordWriter& out, const SharedAck& ack) {
@@ -267,7 +272,7 @@ void write_field(RecordWriter& out, const RetainedPage& page) {
     out.u32(static_cast<uint32_t>(page.messages.size()));
     for (const SharedBytes& flat : page.messages)
         out.text(flat.text());
-    write_flag(out, page.full);
+    write_output(out, page.full, page.output);
     write_flag(out, page.noted);
     write_flag(out, page.then.has_value());
     if (page.then) write_owed(out, *page.then);
@@ -280,7 +285,7 @@ void read_field(RecordReader& in, RetainedPage& page) {
     page.messages.reserve(count);
     for (uint32_t i = 0; i < count && !in.failed(); ++i)
         page.messages.push_back(read_message(in));
-    page.full = read_flag(in);
+    page.output = read_output(in, page.full);
     page.noted = read_flag(in);
     if (read_flag(in)) page.then = read_owed(in);
 }

@@ -29,10 +29,14 @@ enum class Feature : uint32_t {
     SleepingClients = 8,    // MQTT-SN: topic IDs, sleep and will updates of sessions
     BirthCertificates = 8,  // Sparkplug: retained messages that name their writer, and alias names
     TopicTree = 8,          // questions about levels of topics and their live values, on links
+    StoredGroups = 9,       // every shared group can commit; members' windows; room for wills
+    RetainedFirst = 9,      // durable sessions hold live messages behind retained ones
+    MessageClock = 9,       // messages also expire while their shard is down
+    AdaptiveWindow = 9,  // a connection tells its session's shard a window that changes, on links
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 8;  // of this build
+inline constexpr uint32_t kFeatureLevel = 9;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

@@ -123,6 +123,7 @@ void Cluster::Impl::make_threads() {
         options.shard.users = users.get();
     }
     QueueBudgetLimits limits{options.queue_disk_bytes, options.queue_index_bytes};
+    limits.group_memory = options.group_memory_bytes;
     if (limits.disk == 0)
         limits.disk = storage::disk_use(options.host.storage.data_dir).bytes_total / 2;
     if (limits.disk == 0) limits.disk = UINT64_MAX;  // the file system does not say

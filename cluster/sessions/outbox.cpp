@@ -24,6 +24,11 @@ void write_entry(RecordWriter& out, const OutboxTarget& target, OutboxNumber num
     out.u8(entry.qos);
     out.text(entry.group);
     entry.member.write(out);
+    if (entry.granted) out.u8(static_cast<uint8_t>(*entry.granted));
+}
+
+bool is_will(const OutboxEntry& entry) {
+    return (entry.awaited.value() & 1U) != 0;
 }
 
 }  // namespace
@@ -45,16 +50,33 @@ void Outbox::mark_dirty(const OutboxTarget& name, Target& target) {
     target.dirty = true;
 }
 
+void Outbox::Usage::count(const OutboxEntry& entry, bool added) {
+    entries = added ? entries + 1 : entries - 1;
+    bytes = added ? bytes + entry.bytes : bytes - entry.bytes;
+}
+
 void Outbox::account(const OutboxEntry& entry, bool added) {
+    all_.count(entry, added);
+    if (entry.member.kind == DestinationKind::Connection) for_connections_.count(entry, added);
+    if (entry.awaited == AwaitKey()) return;
+    if (is_will(entry)) wills_.count(entry, added);
     if (added) {
-        ++entries_;
-        bytes_ += entry.bytes;
-        if (entry.awaited != AwaitKey()) awaited_.emplace(entry.awaited, entry.body);
+        awaited_.emplace(entry.awaited, entry.body);
     } else {
-        --entries_;
-        bytes_ -= entry.bytes;
-        if (entry.awaited != AwaitKey()) awaited_.erase({entry.awaited, entry.body});
+        awaited_.erase({entry.awaited, entry.body});
     }
+}
+
+bool Outbox::exceeds(uint64_t bytes, uint64_t parts) const {
+    const Usage exempt = reserves_ ? for_connections_ : Usage();
+    const uint64_t used = all_.bytes - exempt.bytes;
+    return (all_.entries - exempt.entries) * parts >= limits_.entries_max ||
+           (used > 0 && (used + bytes) * parts > limits_.bytes_max);
+}
+
+uint64_t Outbox::size(const OutboxTarget& name) const {
+    const auto found = targets_.find(name);
+    return found == targets_.end() ? 0 : found->second.entries.size();
 }
 
 OutboxNumber Outbox::put(const OutboxTarget& name, OutboxEntry entry, storage::StateBatch& batch) {
@@ -179,6 +201,10 @@ Status Outbox::load_entry(std::string_view key, std::string_view value, MessageS
     entry.qos = in.u8();
     entry.group = in.text();
     entry.member = Destination::read(in);
+    if (name.kind == OutboxTargetKind::Node && !in.failed() && !in.rest().empty()) {
+        entry.granted = static_cast<mqtt::QoS>(in.u8());
+        if (entry.granted > mqtt::QoS::ExactlyOnce) in.fail();
+    }
     const auto target = targets_.find(name);
     if (!in.finished() || version != kVersion || entry.qos > 2 || number.value() == 0 ||
         target == targets_.end() || number >= target->second.next ||
@@ -219,6 +245,7 @@ void Outbox::index_loaded(const storage::StateStore& store, const MessageStore& 
             const auto message = flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
             if (!message || (message->author.empty() && !message->retain)) continue;
             entry.awaited = await_key(message->publisher, !message->author.empty());
+            if (is_will(entry)) wills_.count(entry, true);
             awaited_.emplace(entry.awaited, entry.body);
         }
     }

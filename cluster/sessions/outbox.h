@@ -10,6 +10,9 @@
 //              ▼
 //           handed over with (H, unfinished below H), so that receivers recognise repeats
 //
+// An entry for a connection stays until its client acknowledges it. The members' own windows bound
+// those, so a Node target has no window.
+//
 // Thread: the shard's worker. Owner: ShardState. Errors: load answers Corrupt with the key.
 // Spec: rules R-5.
 #pragma once
@@ -45,6 +48,7 @@ struct OutboxEntry {
     std::string group;   // of Group targets, and of Session and Node
     Destination member;  // of Session and Node
     AwaitKey awaited{};  // not stored: load() derives it from the body
+    std::optional<mqtt::QoS> granted{};  // of Node, with Feature::StoredGroups
 };
 
 class Outbox {
@@ -58,10 +62,18 @@ class Outbox {
     Outbox(ShardId source, const Limits& limits) : source_(source), limits_(limits) {}
     void set_entries_max(uint64_t entries) { limits_.entries_max = entries; }
 
+    // From now on entries for connections take no room, and picks leave half of it to others.
+    void reserve_room() { reserves_ = true; }
+
     // A message of any size goes into an empty outbox.
-    [[nodiscard]] bool full(uint64_t bytes) const {
-        return entries_ >= limits_.entries_max ||
-               (bytes_ > 0 && bytes_ + bytes > limits_.bytes_max);
+    [[nodiscard]] bool full(uint64_t bytes) const { return exceeds(bytes, 1); }
+    [[nodiscard]] bool takes_pick(const Destination& member, uint64_t bytes) const {
+        if (!reserves_) return !full(bytes);
+        return member.kind == DestinationKind::Connection || !exceeds(bytes, 2);
+    }
+    // Wills alone reach the limits. For the leader only: see OutboxEntry::awaited.
+    [[nodiscard]] bool full_of_wills() const {
+        return wills_.entries >= limits_.entries_max || wills_.bytes >= limits_.bytes_max;
     }
     // Takes over the caller's reference to the body. Limits are the caller's decision: what was
     // promised before goes in even when the outbox is full.
@@ -74,9 +86,15 @@ class Outbox {
     [[nodiscard]] std::vector<OutboxEntry> take_node(Incarnation node, std::size_t max,
                                                      storage::StateBatch& batch);
 
-    // Unfinished entries above `after` inside the window, in order, at most `max`.
+    // Unfinished entries above `after` inside the window, in order, at most `max`. The sources of a
+    // Node target do not say what is done.
     template <typename Visit>
     void window(const OutboxTarget& target, OutboxNumber after, uint32_t max, Visit&& visit) const;
+    // Requires: the target has an entry.
+    [[nodiscard]] OutboxSource source(const OutboxTarget& target, OutboxNumber number) const {
+        return source_of(target, targets_.at(target), number);
+    }
+    [[nodiscard]] uint64_t size(const OutboxTarget& target) const;
     // Targets with unfinished entries.
     [[nodiscard]] std::vector<OutboxTarget> targets() const;
     [[nodiscard]] std::vector<Incarnation> nodes() const;
@@ -87,8 +105,8 @@ class Outbox {
     [[nodiscard]] std::vector<BodyId> awaited(AwaitKey key, std::size_t max) const;
     [[nodiscard]] bool any_awaited() const { return !awaited_.empty(); }
 
-    [[nodiscard]] uint64_t size() const { return entries_; }
-    [[nodiscard]] uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] uint64_t size() const { return all_.entries; }
+    [[nodiscard]] uint64_t bytes() const { return all_.bytes; }
     [[nodiscard]] Generation generation() const { return generation_; }
     void set_generation(Generation generation) { generation_ = generation; }
     [[nodiscard]] uint64_t digest() const;
@@ -106,6 +124,13 @@ class Outbox {
         std::map<OutboxNumber, OutboxEntry> entries;
         bool dirty = false;
     };
+    struct Usage {
+        uint64_t entries = 0;
+        uint64_t bytes = 0;
+        void count(const OutboxEntry& entry, bool added);
+    };
+    // Whether one of `parts` equal parts of the limits has no room.
+    [[nodiscard]] bool exceeds(uint64_t bytes, uint64_t parts) const;
     static std::string key_of(Family family, const OutboxTarget& target, OutboxNumber number);
     [[nodiscard]] OutboxSource source_of(const OutboxTarget& name, const Target& target,
                                          OutboxNumber number) const;
@@ -119,8 +144,10 @@ class Outbox {
     std::map<OutboxTarget, Target> targets_;
     std::vector<OutboxTarget> dirty_;
     std::set<std::pair<AwaitKey, BodyId>> awaited_;
-    uint64_t entries_ = 0;
-    uint64_t bytes_ = 0;
+    Usage all_;
+    Usage for_connections_;
+    Usage wills_;
+    bool reserves_ = false;
 };
 
 template <typename Visit>
@@ -129,10 +156,14 @@ void Outbox::window(const OutboxTarget& name, OutboxNumber after, uint32_t max,
     const auto found = targets_.find(name);
     if (found == targets_.end() || found->second.entries.empty()) return;
     const Target& target = found->second;
-    const OutboxNumber end(target.entries.begin()->first.value() + limits_.window);
+    const bool node = name.kind == OutboxTargetKind::Node;
+    const OutboxNumber end(node ? UINT64_MAX
+                                : target.entries.begin()->first.value() + limits_.window);
     for (auto at = target.entries.upper_bound(after);
          at != target.entries.end() && at->first < end && max > 0; ++at, --max) {
-        if (!visit(source_of(name, target, at->first), at->second)) return;
+        OutboxSource source = node ? OutboxSource{{source_, generation_, name}, at->first, {}, {}}
+                                   : source_of(name, target, at->first);
+        if (!visit(std::move(source), at->second)) return;
     }
 }
 

@@ -15,7 +15,9 @@ void SharedDispatcher::set_members(std::span<const GroupMember> members) {
     std::vector<Member> kept;
     kept.reserve(members.size());
     for (const GroupMember& member : members) {
-        Member* old = find(member.member);
+        const std::size_t at = kept.size();
+        const bool in_place = at < members_.size() && members_[at].member.member == member.member;
+        Member* old = in_place ? &members_[at] : find(member.member);
         Member next = old == nullptr ? Member{} : std::move(*old);
         next.member = member;
         kept.push_back(std::move(next));
@@ -30,7 +32,22 @@ void SharedDispatcher::set_credit(const Destination& member, uint32_t credit) {
 
 uint32_t SharedDispatcher::credit(const Destination& member) const {
     const auto* found = const_cast<SharedDispatcher*>(this)->find(member);  // reads only
-    return found == nullptr ? 0 : found->credit;
+    return found == nullptr ? 0 : static_cast<uint32_t>(std::max<int64_t>(found->credit, 0));
+}
+
+void SharedDispatcher::apply_windows(uint32_t unknown,
+                                     const std::function<uint32_t(const Destination&)>& under_way) {
+    for (Member& each : members_) {
+        if (each.member.durable()) continue;
+        const bool told = each.member.window != 0 && each.member.qos != mqtt::QoS::AtMostOnce;
+        const uint32_t window = told ? each.member.window : unknown;
+        if (each.window == 0) each.credit = -int64_t{under_way(each.member.member)};
+        each.credit += int64_t{window} - std::exchange(each.window, window);
+    }
+}
+
+void SharedDispatcher::use_credit(const Destination& member) {
+    if (Member* found = find(member)) --found->credit;
 }
 
 void SharedDispatcher::set_connected(const Destination& member, bool connected) {
@@ -101,7 +118,7 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     const bool keeps_together =
         strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
         (strategy_ == SharedStrategy::Sticky && favoured_ == wanted.member.member);
-    waits_ = keeps_together && by_room(wanted) && wanted.connected && !takes(wanted, message) &&
+    waits_ = keeps_together && bounded_ && wanted.connected && !takes(wanted, message) &&
              message.now_ms < wanted.progress_at_ms + kPatience_ms;
     if (waits_) return std::nullopt;
     const auto at = from(first, message);
@@ -109,26 +126,37 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     Member& member = members_[*at];
     if (by_room(member)) {
         ++member.in_transit;
-        if (message.qos != mqtt::QoS::AtMostOnce) member.progress_at_ms = message.now_ms;
     } else {
         --member.credit;
+    }
+    if (message.qos != mqtt::QoS::AtMostOnce) {
+        if (message.now_ms >= member.progress_at_ms + kBurstPause_ms) member.burst_bytes = 0;
+        member.burst_bytes += message.bytes;
+        member.progress_at_ms = message.now_ms;
     }
     next_ = (*at + 1) % members_.size();
     favoured_ = member.member.member;
     return member.member;
 }
 
-void SharedDispatcher::unpick(const Destination& member) {
+void SharedDispatcher::unpick(const Destination& member, uint64_t bytes) {
     Member* found = find(member);
     if (found == nullptr) return;
     if (!by_room(*found)) {
-        ++found->credit;
+        if (found->window == 0 || found->credit < found->window) ++found->credit;
+        found->burst_bytes -= std::min(bytes, found->burst_bytes);
+        if (found->credit == found->window) found->burst_bytes = 0;
     } else if (found->in_transit > 0) {  // an earlier leader's picks were not counted
         --found->in_transit;
     }
 }
 
 bool SharedDispatcher::takes(const Member& member, const SharedMessage& message) const {
+    if (member.window != 0) {
+        const bool pauses = message.bytes > 0 && member.burst_bytes >= kBurstBytes &&
+                            message.now_ms < member.progress_at_ms + kBurstPause_ms;
+        return message.qos == mqtt::QoS::AtMostOnce || (member.credit > 0 && !pauses);
+    }
     if (!by_room(member)) return member.credit > 0;
     return message.qos == mqtt::QoS::AtMostOnce ||
            (member.connected && member.room > member.in_transit);

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
@@ -28,6 +29,7 @@ struct SharedMessage {
     uint64_t topic_hash = 0;  // hash64 of the topic
     mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
     uint64_t now_ms = 0;
+    uint64_t bytes = 0;
 };
 
 class SharedDispatcher {
@@ -40,6 +42,16 @@ class SharedDispatcher {
     // Credit is what a member takes from now on, not an addition.
     void set_credit(const Destination& member, uint32_t credit);
     [[nodiscard]] uint32_t credit(const Destination& member) const;
+    // The credit of each connection is its window less its open messages. `under_way` counts those
+    // of a new member; `unknown` is the window of one that has told none or acknowledges nothing.
+    void apply_windows(uint32_t unknown,
+                       const std::function<uint32_t(const Destination&)>& under_way);
+    // An earlier leader has picked a message for this connection.
+    void use_credit(const Destination& member);
+    // A connection gets this much beyond what it has acknowledged, and again after a pause. A full
+    // window of large messages at once would overrun its loop.
+    static constexpr uint64_t kBurstBytes = uint64_t{4} << 20U;
+    static constexpr uint64_t kBurstPause_ms = 1'000;
     // A new member counts as connected, since it takes a connection to subscribe.
     void set_connected(const Destination& member, bool connected);
     void all_durable_away();
@@ -59,18 +71,20 @@ class SharedDispatcher {
     [[nodiscard]] std::optional<mqtt::QoS> granted(const Destination& member) const;
 
     // Picks a member and uses one of its credits. Hash strategies and sticky prefer a member but
-    // pass over one without credit: a slow member holds up no group. They wait for a bounded
-    // durable member as long as it makes progress, since they are chosen to keep messages together.
+    // pass over one without credit: a slow member holds up no group. When bounded, they wait
+    // for it as long as it makes progress, since they are chosen to keep messages together.
     [[nodiscard]] std::optional<GroupMember> pick(const SharedMessage& message);
     // Gives a credit back: the pick came to nothing.
-    void unpick(const Destination& member);
+    void unpick(const Destination& member, uint64_t bytes = 0);
 
     [[nodiscard]] std::size_t members() const { return members_.size(); }
 
   private:
     struct Member {
         GroupMember member;
-        uint32_t credit = 0;
+        int64_t credit = 0;   // negative after its window has shrunk
+        uint32_t window = 0;  // of a connection
+        uint64_t burst_bytes = 0;
         bool connected = true;
         uint32_t room = 1;        // as its shard last said; the first message makes it say
         uint32_t in_transit = 0;  // picked, and not yet in its queue

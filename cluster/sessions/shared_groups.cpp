@@ -13,6 +13,7 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
+constexpr uint8_t kHasWindow = 0x80;  // in a member's QoS
 
 std::string group_key(std::string_view name) {
     return std::string(StateKey(Family::Group).last_text(name).view());
@@ -30,8 +31,10 @@ void write_group(RecordWriter& out, const SharedGroup& group) {
     out.u32(static_cast<uint32_t>(group.members.size()));
     for (const GroupMember& member : group.members) {
         member.member.write(out);
-        out.u8(static_cast<uint8_t>(member.qos));
+        out.u8(static_cast<uint8_t>(static_cast<unsigned>(member.qos) |
+                                    (member.window != 0 ? kHasWindow : 0U)));
         out.id(member.serial);
+        if (member.window != 0) out.u16(member.window);
     }
     if (group.cap != 0) out.u32(group.cap);
 }
@@ -195,10 +198,12 @@ Status SharedGroups::load_group(std::string_view key, std::string_view value) {
     for (uint32_t i = 0; i < members && !in.failed(); ++i) {
         GroupMember member;
         member.member = Destination::read(in);
-        const uint8_t qos = in.u8();
+        const uint8_t flags = in.u8();
+        const auto qos = static_cast<uint8_t>(flags & ~kHasWindow);
         member.qos = static_cast<mqtt::QoS>(qos);
         member.serial = in.id<RouteSerial>();
-        sane = sane && qos <= 2;
+        if (flags != qos) member.window = in.u16();
+        sane = sane && qos <= 2 && (flags == qos || member.window != 0);
         group.members.push_back(member);
     }
     if (!in.failed() && !in.rest().empty()) {

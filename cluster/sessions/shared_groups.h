@@ -1,9 +1,9 @@
 // The replicated part of shared subscriptions whose groups hash to this shard: who is a member, and
-// the messages that wait because a durable session is among them.
+// the messages that wait for one.
 //
 // A group exists while it has members or messages. Its messages have numbers of their own; a pick
-// takes one out (into the shard's outbox), at whatever place it stands. Groups without a durable
-// member hold no messages: their leader forwards without a commit.
+// takes one out (into the shard's outbox), at whatever place it stands. The leader decides
+// which messages of a group without a durable member are committed.
 //
 // Thread: the shard's worker. Owner: ShardState. Errors: load answers Corrupt with the key.
 // Spec: MQTT 5 §4.8.2; rules, "Shared groups".

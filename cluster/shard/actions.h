@@ -124,6 +124,7 @@ struct ReplayResult {
     bool full = false;                  // some messages found no room
     // With nothing left: what an earlier connection had asked for next, in the order of filters.
     std::optional<OwedReplay> then{};
+    ReplayOutput output{};
 };
 
 struct EnqueueGroupResult {
@@ -196,6 +197,7 @@ struct LiveCopy {
     bool retain = false;
     uint32_t message = 0;                    // index into Actions::messages
     std::vector<uint32_t> subscription_ids;  // ascending
+    bool replayed = false;                   // see DeliveryView
 };
 
 enum class SessionEndCause : uint8_t { CleanStart, Expired, Disconnected, Administrator };
@@ -222,12 +224,13 @@ enum class QueueLimit : uint8_t {
     Cap,
     Outbox,
     Qos0,
-    Promotion
+    Promotion,
+    ReplayStall
 };
 
 // What a limit did to a session or a shared group, for the log.
 struct LimitAction {
-    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped };
+    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped, Reordered };
     Kind kind = Kind::Dropped;
     QueueLimit limit = QueueLimit::Messages;
     SessionId session;
@@ -239,6 +242,8 @@ struct LimitAction {
 struct LongQueue {
     std::size_t answer = 0;  // index into Actions::answers
     SessionId session;
+    uint64_t publisher = 0;
+    uint32_t bytes = 0;  // of topic and payload; 0: its publisher was answered earlier
 };
 
 struct Actions {

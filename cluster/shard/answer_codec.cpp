@@ -119,7 +119,7 @@ struct Writer {
     void operator()(const ReplayResult& r) const {
         write_flag(out, r.left.has_value());
         if (r.left) write_position(out, *r.left);
-        write_flag(out, r.full);
+        write_output(out, r.full, r.output);
         write_flag(out, r.then.has_value());
         if (r.then) write_owed(out, *r.then);
     }
@@ -292,7 +292,7 @@ template <>
 ReplayResult read(RecordReader& in) {
     ReplayResult r;
     if (read_flag(in)) r.left = read_position(in);
-    r.full = read_flag(in);
+    r.output = read_output(in, r.full);
     if (read_flag(in)) r.then = read_owed(in);
     return r;
 }

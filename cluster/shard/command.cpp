@@ -40,6 +40,7 @@ enum class Kind : uint8_t {
     CapQueue = 25,
     RegisterTopic = 26,
     SetWill = 27,
+    SetClock = 28,
 };
 
 template <typename Enum>
@@ -144,7 +145,7 @@ void write(RecordWriter& out, const Enqueue& body) {
 void write(RecordWriter& out, const EnqueueGroup& body) {
     out.text(body.group);
     out.u8(static_cast<uint8_t>((body.source ? 1U : 0U) | (body.drop_oldest ? 2U : 0U) |
-                                (body.member ? 4U : 0U)));
+                                (body.member ? 4U : 0U) | (body.always ? 8U : 0U)));
     if (body.source) body.source->write(out);
     if (body.member) body.member->write(out);
     out.text(body.message);
@@ -201,8 +202,9 @@ void write(RecordWriter& out, const Route& body) {
     out.text(body.filter);
     body.destination.write(out);
     out.u8(static_cast<uint8_t>(body.best_qos));
-    out.u8(body.remove ? 1 : 0);
+    out.u8(static_cast<uint8_t>((body.remove ? 1U : 0U) | (body.window != 0 ? 2U : 0U)));
     out.id(body.serial);
+    if (body.window != 0) out.u16(body.window);
 }
 
 void write(RecordWriter& out, const Made& body) {
@@ -265,6 +267,10 @@ void write(RecordWriter& out, const SetWill& body) {
     out.id(body.session);
     out.id(body.epoch);
     out.text(body.message);
+}
+
+void write(RecordWriter& out, const SetClock& body) {
+    body.clock.write(out);
 }
 
 void write(RecordWriter& out, const GroupPick& body) {
@@ -398,7 +404,8 @@ EnqueueGroup read_enqueue_group(RecordReader& in) {
     EnqueueGroup body;
     body.group = in.text();
     const uint8_t flags = in.u8();
-    if (flags > 7) in.fail();
+    if (flags > 15) in.fail();
+    body.always = (flags & 8U) != 0;
     if ((flags & 1U) != 0) body.source = OutboxSource::read(in);
     body.drop_oldest = (flags & 2U) != 0;
     if ((flags & 4U) != 0) body.member = Destination::read(in);
@@ -466,8 +473,12 @@ Route read_route(RecordReader& in) {
     body.filter = in.text();
     body.destination = Destination::read(in);
     body.best_qos = read_qos(in);
-    body.remove = read_flag(in);
+    const uint8_t flags = in.u8();
+    body.remove = (flags & 1U) != 0;
     body.serial = in.id<RouteSerial>();
+    if (flags < 2) return body;
+    body.window = in.u16();
+    if (flags > 3 || body.window == 0) in.fail();
     return body;
 }
 
@@ -598,6 +609,8 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return CapQueue{in.id<SessionId>(), in.text(), in.u32(), read_budget(in)};
         case Kind::RegisterTopic:
             return RegisterTopic{in.id<SessionId>(), in.id<Epoch>(), in.u16(), in.text()};
+        case Kind::SetClock:
+            return SetClock{MessageClock::read(in)};
         case Kind::SetWill:
             return SetWill{in.id<SessionId>(), in.id<Epoch>(), in.text()};
     }
@@ -686,7 +699,7 @@ const char* command_name(const CommandBody& body) {
         "outbox-done",    "route",       "made",       "node-down",     "tick",
         "void",           "end-session", "group-pick", "outbox-return", "replay",
         "purge-queue",    "set-limits",  "trim-queue", "evict",         "cap-queue",
-        "register-topic", "set-will"};
+        "register-topic", "set-will",    "set-clock"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

@@ -19,6 +19,7 @@
 
 #include "cluster/sessions/gateway_request.h"
 #include "cluster/sessions/outbox_source.h"
+#include "cluster/shard/message_clock.h"
 #include "cluster/shard/shard_limits.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/replay.h"
@@ -162,6 +163,8 @@ struct EnqueueGroup {
     // Picked already: the message goes to the outbox instead of the queue, if the member is still
     // there and the outbox has room. Needs Feature::FewerCommands.
     std::optional<Destination> member{};
+    // Queued also if the group has no durable member. Needs Feature::StoredGroups.
+    bool always = false;
 };
 
 enum class AckKind : uint8_t {
@@ -235,7 +238,8 @@ struct Route {
     Destination destination;
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     bool remove = false;
-    RouteSerial serial;  // of the destination's changes: a smaller one changes nothing
+    RouteSerial serial;   // of the destination's changes: a smaller one changes nothing
+    uint16_t window = 0;  // of a Connection; other than 0 it needs Feature::StoredGroups
 };
 
 struct MadeRoute {
@@ -353,11 +357,16 @@ struct SetWill {
     std::string_view message;  // flat; empty: deletes the will
 };
 
+// By each new leader, and when its wall clock steps. Needs Feature::MessageClock.
+struct SetClock {
+    MessageClock clock;
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
-                 RegisterTopic, SetWill>;
+                 RegisterTopic, SetWill, SetClock>;
 
 struct Command {
     CommandHeader header;

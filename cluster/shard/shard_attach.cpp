@@ -166,6 +166,7 @@ void ShardState::Impl::finish_attach(Session& session, const WaitingAttach& aske
         SessionQueue& queue = session.durable->queue;
         purge_queue(session, queue.span());
         attach_queue(session, asked);
+        advance_hold(session);
         if (queue.messages() > 0) actions_->new_messages.push_back(session.id);
         if (!session.durable->shares.empty()) actions_->presence.push_back(session.id);
     }
@@ -203,6 +204,7 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     if (session.durable && (how == DetachHow::Normal || how == DetachHow::Asleep))
         session.durable->flow.confirm_report();
     if (session.durable) detach_queue(session, highest_written);
+    release_held(session);  // limits, budgets and administrators see only the queue
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
     const auto waiting = std::move(session.waiting);
     timers_.set(session.takeover_at, ClusterTime(), TimerKind::Takeover, session.id.value());
@@ -266,6 +268,8 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
     }
     if (session.durable) {
         DurableState& durable = *session.durable;
+        release_held(session);
+        holds_.erase(session.id, *batch_);
         return_shared(session, 0);
         counters_.session_ended += durable.queue.messages();
         queued_messages_ -= durable.queue.messages();
@@ -305,7 +309,7 @@ void ShardState::Impl::publish_will(Session& session) {
     const Will will = *session.will;
     bodies_.hold(will.body);
     remove_will(session);
-    if (outbox_.full(will.bytes)) {
+    if (!options_.level9 && outbox_.full(will.bytes)) {
         ++counters_.wills_dropped;
         actions_->limited.push_back(
             {LimitAction::Kind::Dropped, QueueLimit::Outbox, session.id, session.client_id, 1});
@@ -396,7 +400,7 @@ uint32_t ShardState::Impl::node_down_groups(Incarnation incarnation, uint32_t bu
             budget -= static_cast<uint32_t>(entries.size());
             for (const OutboxEntry& entry : entries) {
                 // Handing over may have begun, so QoS 2 ends with its receiver [MQTT-4.8.2-5].
-                if (entry.qos < 2) {
+                if (entry.qos < 2 || entry.granted == mqtt::QoS::AtLeastOnce) {
                     return_to_queue(entry);
                 } else {
                     ++counters_.session_ended;
@@ -421,7 +425,7 @@ void ShardState::Impl::on(const Tick&) {
         --budget;
         run_timer(*timer);
     }
-    budget -= retained_.purge(now_, budget, *batch_);
+    budget -= retained_.purge(message_now(), budget, *batch_);
     const auto next = next_deadline();
     if (next && *next <= now_) actions_->work_left = true;
     answer(AnswerCode::Applied);
@@ -447,6 +451,7 @@ void ShardState::Impl::run_timer(const Timer& timer) {
             return;
         case TimerKind::QueuePurge:
             purge_queue(session, options_.flow_control ? TrimQueue::kStep : kPurgeStep);
+            check_hold(session);
             return;
         case TimerKind::Sleep:
             end_sleep(session);

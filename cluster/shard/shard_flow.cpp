@@ -161,6 +161,7 @@ bool ShardState::Impl::drop_oldest(Session& session, QueueLimit limit, MessageNu
     const auto oldest = queue.oldest_droppable();
     if (!oldest || *oldest >= before) return false;
     settle(session, *oldest);
+    holds_.dropped(session.id, *oldest, *batch_);
     queue.advance();
     count_drop(session, limit, LimitAction::Kind::Dropped);
     return true;
@@ -365,7 +366,8 @@ QueueUsage ShardState::usage() const {
     used.disk = impl.inline_bytes_ + impl.bodies_.bytes();
     used.index = impl.sessions_.queue_slots() * QueueUsage::kIndexBytes +
                  impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
-                 impl.groups_.messages() * QueueUsage::kGroupIndexBytes;
+                 impl.groups_.messages() * QueueUsage::kGroupIndexBytes +
+                 (impl.holds_.held() + impl.holds_.marks()) * QueueUsage::kHoldIndexBytes;
     // Sessions that share a body each count all of it.
     used.connected_disk = std::min(used.disk, impl.connected_bytes_);
     used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;

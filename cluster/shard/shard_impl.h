@@ -2,6 +2,7 @@
 // See shard_state.h for thread, owner, errors and specification.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox.h"
 #include "cluster/sessions/repeat_filter.h"
+#include "cluster/sessions/replay_holds.h"
 #include "cluster/sessions/session.h"
 #include "cluster/sessions/session_table.h"
 #include "cluster/sessions/shared_groups.h"
@@ -70,6 +72,24 @@ class ShardState::Impl {
     uint64_t connected_bytes_ = 0;
     QueueAges offline_ages_;
     ClusterTime flow_control_since_;
+    ReplayHolds holds_;
+    MessageClock clock_;
+    uint64_t expected_downtime_ms_ = 0;  // for reads only
+
+    // What the expiry of a message is compared with: when applying, and in a leader's reads.
+    [[nodiscard]] ClusterTime message_now() const {
+        return ClusterTime(now_.value() + clock_.downtime_ms);
+    }
+    [[nodiscard]] ClusterTime message_time(ClusterTime leader_now) const {
+        return ClusterTime(leader_now.value() +
+                           std::max(clock_.downtime_ms, expected_downtime_ms_));
+    }
+    // The cluster time at which a message expires. 0 stays 0.
+    [[nodiscard]] ClusterTime deadline_of(ClusterTime expires_at) const {
+        if (expires_at == ClusterTime()) return {};
+        return ClusterTime(std::max(expires_at.value(), clock_.downtime_ms + 1) -
+                           clock_.downtime_ms);
+    }
 
     // Retained messages that the queue may take at once: up to replay_share() of its limits.
     [[nodiscard]] uint32_t replay_room(const Session& session) const;
@@ -101,6 +121,7 @@ class ShardState::Impl {
         ClusterTime expires_at;
         bool promoted = false;  // see Enqueue
         std::span<const SessionId> sleepers{};
+        bool replayed = false;
     };
 
     // In shard_state.cpp: answering.
@@ -123,7 +144,8 @@ class ShardState::Impl {
         return ClusterTime(now_.value() + seconds * 1000);
     }
     [[nodiscard]] ClusterTime expiry_of(const std::optional<uint32_t>& seconds) const {
-        return seconds ? after_seconds(*seconds) : ClusterTime();
+        return seconds ? ClusterTime(after_seconds(*seconds).value() + clock_.downtime_ms)
+                       : ClusterTime();
     }
 
     void on(const Attach& body);
@@ -153,6 +175,7 @@ class ShardState::Impl {
     void on(const CapQueue& body);
     void on(const RegisterTopic& body);
     void on(const SetWill& body);
+    void on(const SetClock& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -211,6 +234,19 @@ class ShardState::Impl {
     void change_member(const Route& body);
     void group_changed(SharedGroup& group);
 
+    // In shard_replay.cpp.
+    void push_during_replay(Session& session, const Incoming& incoming, EntryRecord entry,
+                            EnqueueResult& result);
+    // Whether the replay is to skip this retained message.
+    [[nodiscard]] bool gets_live(Session& session, const ReplayId& replay,
+                                 const mqtt::MessageView& message);
+    // Queues the held messages that came before the replay `pending`, or all.
+    void release_held(Session& session, const std::optional<ReplayId>& pending = {});
+    void abandon_hold(Session& session, QueueLimit limit);
+    // After a replay has begun, moved on or ended.
+    void advance_hold(Session& session);
+    void check_hold(Session& session);
+
     // In shard_messages.cpp.
     [[nodiscard]] std::optional<mqtt::MessageView> decode(std::string_view flat) const;
     // False after answering: taken before, or refused.
@@ -226,6 +262,9 @@ class ShardState::Impl {
     void live_copy(const Incoming& incoming, const Delivery& delivery, EnqueueResult& result);
     void push(const Incoming& incoming, const Delivery& delivery, BodyId body,
               EnqueueResult& result);
+    // 0: a limit has dropped it. An entry with a body needs no `incoming`.
+    [[nodiscard]] MessageNumber append(Session& session, const EntryRecord& entry,
+                                       const Incoming& incoming, EnqueueResult& result);
     // Takes an entry out of a queue and lets go of its body.
     void settle(Session& session, MessageNumber number);
     // The same, handing the body reference to the caller.
@@ -271,6 +310,7 @@ class ShardState::Impl {
     // Load.
     [[nodiscard]] Status load_header(const storage::StateStore& store);
     [[nodiscard]] Status load_limits(const storage::StateStore& store);
+    [[nodiscard]] Status load_clock(const storage::StateStore& store);
     void obey(const ShardLimits& limits);
     void count_after_load();
 

@@ -193,6 +193,7 @@ void ShardState::Impl::live_copy(const Incoming& incoming, const Delivery& deliv
     copy.session = delivery.session->id;
     copy.epoch = delivery.session->epoch;
     copy.retain = delivery.retain;
+    copy.replayed = incoming.replayed && options_.level9;
     copy.message = static_cast<uint32_t>(actions_->messages.size() - 1);
     const auto* first = ids_.data() + delivery.first_id;
     copy.subscription_ids.assign(first, first + delivery.id_count);
@@ -202,22 +203,30 @@ void ShardState::Impl::live_copy(const Incoming& incoming, const Delivery& deliv
 void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, BodyId body,
                             EnqueueResult& result) {
     Session& session = *delivery.session;
-    SessionQueue& queue = session.durable->queue;
-    const auto bytes = static_cast<uint32_t>(incoming.flat.size());
-    if (!make_room(session, bytes, result)) return;
-
     EntryRecord entry;
     entry.qos = delivery.qos;
     entry.retain = delivery.retain;
     entry.share = delivery.share;
     entry.expires_at = incoming.expires_at;
     entry.queued_at_s = QueueAges::second_of(now_);
-    entry.bytes = bytes;
+    entry.bytes = static_cast<uint32_t>(incoming.flat.size());
     entry.body = body;
     if (delivery.id_count > 0) {
         const auto* first = ids_.data() + delivery.first_id;
         entry.subscription_ids.assign(first, first + delivery.id_count);
     }
+    const bool during_replay = !session.durable->replays.empty() && options_.level9 &&
+                               !incoming.replayed && delivery.share == 0;
+    if (during_replay) return push_during_replay(session, incoming, std::move(entry), result);
+    (void)append(session, entry, incoming, result);
+}
+
+MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entry,
+                                       const Incoming& incoming, EnqueueResult& result) {
+    SessionQueue& queue = session.durable->queue;
+    const uint32_t bytes = entry.bytes;
+    const BodyId body = entry.body;
+    if (!make_room(session, bytes, result)) return {};
     record_.clear();
     RecordWriter out(record_);
     write_entry_head(out, entry);
@@ -229,15 +238,15 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     message.expires_at = entry.expires_at;
     message.queued_at_s = entry.queued_at_s;
     message.bytes = bytes;
-    message.share = delivery.share;
-    message.qos = delivery.qos;
+    message.share = entry.share;
+    message.qos = entry.qos;
     const std::string_view record = message.record.text();
     if (body.value() != 0) bodies_.hold(body);
     const MessageNumber number = queue.push(std::move(message));
     batch_->put_new(StateKey(Family::Entry).u64(session.id.value()).u64(number.value()).view(),
                     record);
     ++queued_messages_;
-    if (delivery.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
+    if (entry.qos == mqtt::QoS::AtMostOnce && session.gateway() != nullptr)
         ++session.gateway()->queued_qos0;
     ages_.add(entry.queued_at_s);
     queued_bytes_ += bytes;
@@ -247,8 +256,12 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
         connected_bytes_ += bytes;
     }
     ++result.queued;
-    if (options_.flow_control && is_long(session, limits_of(session)))
-        actions_->long_queues.push_back({actions_->answers.size(), session.id});
+    if (options_.flow_control && is_long(session, limits_of(session))) {
+        const mqtt::MessageView& view = incoming.view;
+        actions_->long_queues.push_back(
+            {actions_->answers.size(), session.id, view.publisher,
+             static_cast<uint32_t>(view.topic.size() + view.payload.size())});
+    }
     sessions_.mark(session, SessionTable::kCursor);
     arm_purge(session, entry.expires_at);
     tail_.added(session.id, number, record.size(), sessions_);
@@ -256,6 +269,7 @@ void ShardState::Impl::push(const Incoming& incoming, const Delivery& delivery, 
     if (session.attached() && (fresh.empty() || fresh.back() != session.id)) {
         fresh.push_back(session.id);
     }
+    return number;
 }
 
 QueuedMessage ShardState::Impl::take_entry(Session& session, MessageNumber number) {
@@ -292,6 +306,12 @@ void ShardState::Impl::on(const Ack& body) {
     SessionQueue& queue = session->durable->queue;
     queue.advance();
     tail_.trim(sessions_);
+    // The replay may be waiting for room in the queue.
+    if (const auto* hold = holds_.find(session->id); hold != nullptr && !hold->held.empty()) {
+        const QueueLimits share = replay_share(*session);
+        if (queue.messages() >= share.messages_max / 2 || queue.bytes() >= share.bytes_max / 2)
+            holds_.note_progress(session->id, now_, *batch_);
+    }
     result.first_unacked = queue.first_unacked();
     result.next = queue.next();
     answer(AnswerCode::Applied, result);
@@ -342,9 +362,10 @@ bool ShardState::Impl::acknowledge(Session& session, const AckItem& item) {
 
 void ShardState::Impl::purge_queue(Session& session, std::size_t max) {
     SessionQueue& queue = session.durable->queue;
-    const std::vector<MessageNumber> due = queue.expired(now_, max);
+    const std::vector<MessageNumber> due = queue.expired(message_now(), max);
     for (const MessageNumber number : due) {
         settle(session, number);
+        holds_.dropped(session.id, number, *batch_);
         ++counters_.expired;
     }
     queue.advance();
@@ -370,6 +391,7 @@ void ShardState::Impl::on(const PurgeQueue& body) {
         const auto oldest = queue.oldest_droppable();
         if (!oldest || *oldest >= body.before) break;
         settle(*session, *oldest);
+        holds_.dropped(session->id, *oldest, *batch_);
         ++counters_.purged;
         queue.advance();
     }
@@ -381,7 +403,8 @@ void ShardState::Impl::on(const PurgeQueue& body) {
 void ShardState::Impl::arm_purge(Session& session, ClusterTime expires_at) {
     constexpr uint64_t kPurgePeriodMs = 5000;
     if (expires_at.value() == 0) return;
-    const ClusterTime at = std::max(expires_at, ClusterTime(now_.value() + kPurgePeriodMs));
+    const ClusterTime at =
+        std::max(deadline_of(expires_at), ClusterTime(now_.value() + kPurgePeriodMs));
     if (session.purge_at.value() != 0 && session.purge_at <= at) return;
     timers_.set(session.purge_at, at, TimerKind::QueuePurge, session.id.value());
     sessions_.mark(session, SessionTable::kCursor);

@@ -149,7 +149,8 @@ void ShardState::Impl::on(const Retain& body) {
     // What an outbox owes goes to its subscribers all the same, and then nobody may be told of an
     // older value any more (G4).
     const bool owed = body.source && body.source->stream.target.kind != OutboxTargetKind::Publisher;
-    const bool written = view->payload.empty() || retained_.put(now_, body.message, *view, *batch_);
+    const bool written =
+        view->payload.empty() || retained_.put(message_now(), body.message, *view, *batch_);
     if (view->payload.empty() || (owed && !written)) retained_.remove(view->topic, *batch_);
     if (!written) result.code = mqtt::ReasonCode::QuotaExceeded;
     actions_->retained_changed = actions_->retained_changed || written || owed;
@@ -172,7 +173,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     const RepeatFilters::Place place = RepeatFilters::place_of(body.group);
     // Not counted as taken from the outbox: the leader forwards it.
     const bool once = body.source && view->qos == mqtt::QoS::ExactlyOnce;
-    if (!returned && (group == nullptr || !(once || group->any_durable()))) {
+    if (!returned && (group == nullptr || !(once || body.always || group->any_durable()))) {
         result.repeat = body.source && repeats_.taken(*body.source, place);
         answer(AnswerCode::Applied, result);
         return;
@@ -196,7 +197,8 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
     result.queued = true;
     const GroupMessage message{bodies_.add(body.message, *batch_), static_cast<uint32_t>(bytes),
                                expiry_of(view->message_expiry_s), static_cast<uint8_t>(view->qos)};
-    if (body.member && group->find(*body.member) != nullptr && !outbox_.full(bytes)) {
+    if (body.member && group->find(*body.member) != nullptr &&
+        outbox_.takes_pick(*body.member, bytes)) {
         put_picked(*group, message, *body.member);
     } else {
         result.number = group->next;
@@ -208,7 +210,7 @@ void ShardState::Impl::on(const EnqueueGroup& body) {
 void ShardState::Impl::push_group(SharedGroup& group, const GroupMessage& message) {
     groups_.push(group, message, *batch_);
     actions_->group_messages.push_back(group.name);
-    const ClusterTime at = message.expires_at;
+    const ClusterTime at = deadline_of(message.expires_at);
     if (at.value() != 0 && (group.purge_at.value() == 0 || at < group.purge_at)) {
         timers_.set(group.purge_at, at, TimerKind::GroupPurge, group.id);
     }
@@ -219,7 +221,7 @@ void ShardState::Impl::purge_group(SharedGroup& group) {
     ClusterTime earliest;
     std::vector<MessageNumber> gone;
     for (const auto& [number, message] : group.messages) {
-        const ClusterTime at = message.expires_at;
+        const ClusterTime at = deadline_of(message.expires_at);
         if (at.value() == 0) continue;
         if (at <= now_) {
             gone.push_back(number);
@@ -254,7 +256,7 @@ void ShardState::Impl::on(const GroupPick& body) {
         answer(AnswerCode::NotFound);
         return;
     }
-    if (outbox_.full(group->messages.at(body.number).bytes)) {
+    if (!outbox_.takes_pick(body.member, group->messages.at(body.number).bytes)) {
         answer(AnswerCode::LimitExceeded);
         return;
     }
@@ -276,6 +278,7 @@ void ShardState::Impl::put_picked(const SharedGroup& group, const GroupMessage& 
         target = {OutboxTargetKind::Session, member.shard, Incarnation()};
     } else {
         target = {OutboxTargetKind::Node, ShardId(), member.node};
+        if (options_.level9) entry.granted = group.find(member)->qos;
     }
     put_outbox(target, std::move(entry));
 }

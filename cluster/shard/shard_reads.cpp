@@ -83,6 +83,10 @@ SessionView view_of(const Session& session, const State& state) {
         view.mark = queue.mark();
         view.queued = queue.messages();
         view.queued_bytes = queue.bytes();
+        if (const ReplayHolds::Hold* hold = state.holds_.find(session.id)) {
+            view.queued += hold->held.size();
+            view.queued_bytes += hold->bytes;
+        }
         view.queue_limits = state.limits_of(session);
         view.dropped = session.durable->flow.dropped;
         view.evicted = session.durable->flow.evicted;
@@ -141,7 +145,7 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
         view.message.qos = record.qos;
         view.message.retain = record.retain;
         view.subscription_ids = record.subscription_ids;
-        view.remaining_expiry_s = remaining(entry.expires_at, leader_now);
+        view.remaining_expiry_s = remaining(entry.expires_at, impl_->message_time(leader_now));
         view.message.message_expiry_s = view.remaining_expiry_s;
         view.dup = number <= durable.queue.mark();
         view.pubrec_known = entry.state == QueuedState::PubrecKnown;
@@ -159,12 +163,20 @@ bool ShardState::may_refuse(const Command& command) const {
     const bool own = lane.lane_class == LaneClass::Leader;
     if (!own && command.header.number < impl_->producers_.expected(lane)) return false;
     const CommandBody& body = command.body;
-    // Hand-overs of an outbox and replays were accepted elsewhere.
+    // Hand-overs of an outbox and replays were accepted elsewhere. A loop's QoS 2 has a source
+    // too, but its publisher still waits.
+    const auto is_new = [this](const std::optional<OutboxSource>& source,
+                               RepeatFilters::Place place) {
+        return !source || (source->stream.target.kind == OutboxTargetKind::Publisher &&
+                           !impl_->repeats_.taken(*source, place));
+    };
     if (const auto* enqueue = std::get_if<Enqueue>(&body)) {
-        return own ? enqueue->promoted : !enqueue->source && !enqueue->only;
+        return own ? enqueue->promoted
+                   : is_new(enqueue->source, RepeatFilters::kSessions) && !enqueue->only;
     }
     if (own && !std::holds_alternative<EnqueueGroup>(body)) return false;
-    if (const auto* enqueue = std::get_if<EnqueueGroup>(&body)) return !enqueue->source;
+    if (const auto* enqueue = std::get_if<EnqueueGroup>(&body))
+        return is_new(enqueue->source, RepeatFilters::place_of(enqueue->group));
     // Who is owed something must be able to take it; Session Expiry 0 leaves with its connection.
     if (const auto* attach = std::get_if<Attach>(&body)) {
         return attach->session_expiry_s != 0 && !session(attach->client_id);
@@ -175,6 +187,13 @@ bool ShardState::may_refuse(const Command& command) const {
         return !has_received(put->session, put->packet_id);
     }
     return std::holds_alternative<Subscribe>(body);
+}
+
+bool ShardState::lacks_room_for_will(const Command& command) const {
+    const auto* attach = std::get_if<Attach>(&command.body);
+    return attach != nullptr && attach->will && !attach->given_up &&
+           impl_->outbox_.full_of_wills() &&
+           command.header.number >= impl_->producers_.expected(command.header.lane);
 }
 
 uint64_t ShardState::session_count() const {
@@ -409,10 +428,12 @@ Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after,
         OutboxEntryView view;
         view.source = std::move(source);
         view.message = *message;
-        view.message.message_expiry_s = remaining(entry.expires_at, leader_now);
+        view.message.message_expiry_s =
+            remaining(entry.expires_at, impl_->message_time(leader_now));
         view.expired = view.message.message_expiry_s == 0U;
         view.group = entry.group;
         view.member = entry.member;
+        view.granted = entry.granted;
         visit(view);
         return true;
     });
@@ -424,7 +445,7 @@ Status ShardState::outbox_window(const OutboxTarget& target, OutboxNumber after,
 Result<bool> ShardState::retained_get(std::string_view topic, ClusterTime leader_now,
                                       const std::function<void(const RetainedView&)>& visit) const {
     ASSERT(impl_->store_ != nullptr, "read before load");
-    return impl_->retained_.get(topic, leader_now, *impl_->store_,
+    return impl_->retained_.get(topic, impl_->message_time(leader_now), *impl_->store_,
                                 [&visit](const mqtt::MessageView& message) {
                                     visit({message});
                                     return true;
@@ -436,13 +457,13 @@ Result<std::optional<std::string>> ShardState::retained_scan(
     const std::function<bool(const RetainedView&)>& visit) const {
     ASSERT(impl_->store_ != nullptr, "read before load");
     return impl_->retained_.scan(
-        filter, cursor, steps, leader_now, *impl_->store_,
+        filter, cursor, steps, impl_->message_time(leader_now), *impl_->store_,
         [&visit](const mqtt::MessageView& message) { return visit({message}); });
 }
 
 std::pair<std::string_view, uint32_t> ShardState::retained_from(std::string_view from,
                                                                 ClusterTime leader_now) const {
-    return impl_->retained_.first_from(from, leader_now);
+    return impl_->retained_.first_from(from, impl_->message_time(leader_now));
 }
 
 bool ShardState::group_had(std::string_view group, const OutboxSource& source) const {
@@ -480,13 +501,14 @@ Status ShardState::read_group(
     uint32_t count = 0;
     for (auto at = group->messages.lower_bound(from); at != group->messages.end(); ++at) {
         const GroupMessage& queued = at->second;
-        if (queued.expires_at.value() != 0 && queued.expires_at <= leader_now) continue;
+        if (queued.expires_at.value() != 0 && queued.expires_at <= impl_->message_time(leader_now))
+            continue;
         if (count++ == max_count) break;
         const auto flat = impl_->bodies_.read(queued.body, *impl_->store_, scratch);
         if (!flat.ok()) return flat.error();
         auto message = mqtt::decode_message(*flat);
         if (!message) return corrupt_record("message", *flat);
-        message->message_expiry_s = remaining(queued.expires_at, leader_now);
+        message->message_expiry_s = remaining(queued.expires_at, impl_->message_time(leader_now));
         if (!visit(at->first, *message)) break;
     }
     return {};

@@ -48,6 +48,7 @@ ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
       tail_(options.tail_cache_bytes / 2) {
     ASSERT(identity.layout.shards > 0, "a layout without shards");
     sessions_.set_first_number(MessageNumber(options.first_number));
+    if (options.level9) outbox_.reserve_room();
     if (options.users != nullptr) options.users->shards_changed(1);
 }
 
@@ -203,6 +204,8 @@ ReplayResult ShardState::Impl::duplicate_replay(const Replay& body) const {
     ReplayResult again;
     const Session* session = sessions_.find(body.session);
     if (session == nullptr || !session->durable) return again;
+    if (options_.level9 && !body.messages.empty())
+        again.output.last_queued = MessageNumber(session->durable->queue.next().value() - 1);
     const auto left = session->durable->replays.find(body.filter);
     const bool same = left != session->durable->replays.end() && left->second.id == body.id;
     if (same) again.left = left->second;
@@ -303,7 +306,9 @@ void ShardState::Impl::on(const Void& body) {
 
 void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
-    if (options_.flow_control && !body.limits.flow_control) return answer(AnswerCode::StaleEpoch);
+    if ((options_.flow_control && !body.limits.flow_control) ||
+        (options_.level9 && !body.limits.level9))
+        return answer(AnswerCode::StaleEpoch);
     const bool begins = body.limits.flow_control && !options_.flow_control;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
     obey(body.limits);
@@ -317,9 +322,28 @@ void ShardState::Impl::on(const SetLimits& body) {
     answer(AnswerCode::Applied);
 }
 
+void ShardState::Impl::on(const SetClock& body) {
+    if (body.clock.downtime_ms < clock_.downtime_ms) return answer(AnswerCode::StaleEpoch);
+    const bool was_down = body.clock.downtime_ms > clock_.downtime_ms;
+    clock_ = body.clock;
+    batch_->put_with(StateKey(Family::Clock).view(), [this](RecordWriter& out) {
+        out.u8(kVersion);
+        clock_.write(out);
+    });
+    answer(AnswerCode::Applied);
+    if (!was_down) return;
+    for (const Session* each : sessions_.ordered(SessionId(), sessions_.size())) {
+        if (each->durable) arm_purge(*sessions_.find(each->id), each->durable->queue.next_expiry());
+    }
+    for (const auto& [name, group] : groups_.all()) {
+        if (group.purge_at != ClusterTime()) purge_group(*groups_.find(name));
+    }
+}
+
 void ShardState::Impl::obey(const ShardLimits& limits) {
     static_cast<ShardLimits&>(options_) = limits;
     outbox_.set_entries_max(limits.outbox_entries_max);
+    if (limits.level9) outbox_.reserve_room();
     retained_.set_topics_max(limits.retained_max);
 }
 
@@ -343,7 +367,8 @@ void ShardState::Impl::end_entry(storage::StateBatch& batch) {
 
 std::optional<ClusterTime> ShardState::Impl::next_deadline() const {
     const auto timer = timers_.next();
-    const auto retained = retained_.next_expiry();
+    auto retained = retained_.next_expiry();
+    if (retained) retained = deadline_of(*retained);
     if (!timer) return retained;
     if (!retained) return timer;
     return *timer < *retained ? timer : retained;
@@ -384,6 +409,19 @@ Status ShardState::Impl::load_limits(const storage::StateStore& store) {
     return {};
 }
 
+Status ShardState::Impl::load_clock(const storage::StateStore& store) {
+    std::string value;
+    const StateKey key(Family::Clock);
+    const Result<bool> found = store.get(key.view(), value);
+    if (!found.ok()) return found.error();
+    if (!*found) return {};
+    RecordReader in(value);
+    const uint8_t version = in.u8();
+    clock_ = MessageClock::read(in);
+    if (in.finished() && version == kVersion) return {};
+    return corrupt_record("clock", key.view());
+}
+
 void ShardState::Impl::count_after_load() {
     for (const Session* session : sessions_.ordered(SessionId(), sessions_.size())) {
         if (session->will_due_at.value() != 0) ++wills_pending_;
@@ -408,11 +446,13 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     store_ = &store;
     Status status = load_header(store);
     if (status.ok()) status = load_limits(store);
+    if (status.ok()) status = load_clock(store);
     if (status.ok()) status = producers_.load(store);
     if (status.ok()) status = bodies_.load(store);
     if (status.ok()) status = subscriptions_.load(store);
     if (status.ok()) status = sessions_.load(store, bodies_, subscriptions_, timers_);
     if (status.ok()) status = outbox_.load(store, bodies_);
+    if (status.ok()) status = holds_.load(store, bodies_);
     if (status.ok()) status = repeats_.load(store);
     if (status.ok()) status = groups_.load(store, bodies_, timers_);
     if (status.ok()) status = load_routes(store, routes_);
@@ -438,6 +478,8 @@ uint64_t ShardState::Impl::digest() const {
     out.u64(repeats_.digest());
     out.u64(groups_.digest());
     out.u64(retained_.digest());
+    if (!holds_.empty()) out.u64(holds_.digest());
+    if (clock_.term != Term()) clock_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {
         out.text(filter);
         route.destination.write(out);
@@ -455,7 +497,7 @@ ShardCounts ShardState::Impl::counts() const {
     counts.durable_sessions = sessions_.durable();
     counts.attached = sessions_.attached();
     counts.subscriptions = subscription_count_;
-    counts.queued_messages = queued_messages_;
+    counts.queued_messages = queued_messages_ + holds_.held();
     counts.queued_bytes = queued_bytes_;
     counts.wills_pending = wills_pending_;
     counts.routes = routes_.size();
@@ -505,6 +547,18 @@ const ShardLimits& ShardState::limits() const {
 }
 ClusterTime ShardState::now() const {
     return impl_->now_;
+}
+const MessageClock& ShardState::clock() const {
+    return impl_->clock_;
+}
+void ShardState::expect_downtime(uint64_t downtime_ms) {
+    impl_->expected_downtime_ms_ = downtime_ms;
+}
+bool ShardState::is_down(Incarnation incarnation) const {
+    return impl_->producers_.down(incarnation);
+}
+const Outbox& ShardState::outbox() const {
+    return impl_->outbox_;
 }
 const RouteTable& ShardState::routes() const {
     return impl_->routes_;

@@ -39,6 +39,8 @@ class StateStore;
 
 namespace quorate::cluster {
 
+class Outbox;
+
 // The limits are those that hold until a SetLimits is applied. All replicas must begin with equal
 // values: they decide what commands do.
 struct ShardOptions : ShardLimits {
@@ -115,6 +117,8 @@ struct QueueUsage {
     static constexpr uint64_t kIndexBytes = 40;       // of a session's queue entry
     static constexpr uint64_t kBodyIndexBytes = 48;   // of a body that entries share
     static constexpr uint64_t kGroupIndexBytes = 80;  // of a shared group's queue entry
+    static constexpr uint64_t kHoldIndexBytes =
+        160;  // of a held message or a mark; see ReplayHolds
 
     uint64_t disk = 0;
     uint64_t index = 0;
@@ -223,11 +227,12 @@ struct WantedRoute {
 };
 
 struct OutboxEntryView {
-    OutboxSource source;        // high and unfinished as of now
-    mqtt::MessageView message;  // remaining expiry already subtracted
-    std::string_view group;     // of Group targets, and of Session and Node: "name/filter"
-    Destination member;         // of Session and Node targets
-    bool expired = false;       // report it done without handing it over
+    OutboxSource source;                 // high and unfinished as of now
+    mqtt::MessageView message;           // remaining expiry already subtracted
+    std::string_view group;              // of Group targets, and of Session and Node: "name/filter"
+    Destination member;                  // of Session and Node targets
+    bool expired = false;                // report it done without handing it over
+    std::optional<mqtt::QoS> granted{};  // of Node targets, if it was stored
 };
 
 struct RetainedView {
@@ -271,6 +276,14 @@ class ShardState {
     // The earliest time at which a Tick has something to do.
     [[nodiscard]] std::optional<ClusterTime> next_deadline() const;
     [[nodiscard]] ClusterTime now() const;
+    [[nodiscard]] const MessageClock& clock() const;
+    // Reads count this downtime already, while its SetClock is on the way. It changes no state.
+    void expect_downtime(uint64_t downtime_ms);
+    // Whether a NodeDown has been applied for it.
+    [[nodiscard]] bool is_down(Incarnation incarnation) const;
+    [[nodiscard]] const Outbox& outbox() const;
+    // Whether the command is a new CONNECT with a will, and too many wills wait in the outbox.
+    [[nodiscard]] bool lacks_room_for_will(const Command& command) const;
     // Attachments whose holder must let go, for a new leader and for repeats.
     void let_gos(std::vector<LetGo>& out) const;
     // Incarnations with an attachment, an unfinished hand-over, a lane or a publisher here:

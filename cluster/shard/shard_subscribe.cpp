@@ -87,6 +87,7 @@ void ShardState::Impl::on(const Subscribe& body) {
         if (made.shared && made.is_new && !mqtt::is_failure(made.code)) ++shared;
         if (made.wait_for.value() != 0) actions_->routes_wanted = true;
     }
+    advance_hold(*session);
     answer(AnswerCode::Applied, std::move(result));
 }
 
@@ -206,6 +207,7 @@ void ShardState::Impl::on(const Unsubscribe& body) {
         --subscription_count_;
         result.codes.push_back(mqtt::ReasonCode::Success);
     }
+    advance_hold(*session);
     answer(AnswerCode::Applied, std::move(result));
 }
 
@@ -264,13 +266,22 @@ void ShardState::Impl::on(const Replay& body) {
     }
     const auto subscribed = session->durable->subscriptions.find(body.filter);
     ASSERT(subscribed != session->durable->subscriptions.end(), "a replay without subscription");
+    const SessionQueue& queue = session->durable->queue;
+    const MessageNumber first = queue.next();
+    const std::size_t copies = actions_->live.size();
     result.full = !take_replayed(*session, subscribed->second, body, *result.left);
+    if (options_.level9) {
+        if (queue.next() != first)
+            result.output.last_queued = MessageNumber(queue.next().value() - 1);
+        result.output.live_copies = static_cast<uint32_t>(actions_->live.size() - copies);
+    }
     if (!result.full && body.next) {
         result.left = PendingReplay{body.id, body.next->shard, std::string(body.next->after)};
     } else if (!result.full) {
         result.left.reset();
     }
     set_replay(*session, body.filter, result.left);
+    advance_hold(*session);
     if (!result.left) result.then = owed_soon_after(*session, body.filter);
     answer(AnswerCode::Applied, std::move(result));
 }
@@ -297,12 +308,12 @@ bool ShardState::Impl::take_replayed(Session& session, const Subscription& subsc
         const bool fits = queue.messages() == 0 ||
                           (replay_room(session) > 0 &&
                            queue.bytes() + flat.size() <= replay_share(session).bytes_max);
-        const bool taken = flow.takes(view->topic);
+        const bool taken = flow.takes(view->topic) && !gets_live(session, body.id, *view);
         if (taken && delivery.queued() && !fits) return false;
         const bool own = subscription.no_local && view->publisher == session.publisher;
         deliveries_.assign(own || !taken ? 0 : 1, delivery);
         EnqueueResult counted;
-        deliver({flat, *view, expiry_of(view->message_expiry_s)}, counted);
+        deliver({flat, *view, expiry_of(view->message_expiry_s), false, {}, true}, counted);
         left.shard = shard_of_topic(view->topic, identity_.layout);
         left.after = view->topic;
     }
@@ -357,7 +368,7 @@ void ShardState::Impl::change_member(const Route& body) {
     const bool known = groups_.find(name) != nullptr;
     if (known || !body.remove) {
         SharedGroup& group = groups_.get(name);
-        const GroupMember member{body.destination, body.best_qos, body.serial};
+        const GroupMember member{body.destination, body.best_qos, body.serial, body.window};
         if (groups_.change_member(group, member, body.remove)) group_changed(group);
     }
     // A member counts once the group's own route is made; leaving waits for nothing.

@@ -52,7 +52,8 @@ std::optional<SharedFilter::Asker> SharedFilter::settled(uint64_t ticket, Outcom
         return std::nullopt;
     }
     found->second.outcome = outcome;
-    keep_settled(found->first);
+    // The next leader repeats a picked message until its end is committed.
+    if (!found->first.picked) keep_settled(found->first);
     if (!leads) return std::nullopt;
     return asker;
 }

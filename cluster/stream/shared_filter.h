@@ -15,9 +15,10 @@
 //
 // Pure. Thread: the loop's. Owner: the loop's port. Errors: verdicts; what a peer says is checked,
 // never asserted. Bounded: `waiting_max` messages that members have, beyond which they are for
-// other members; and of each shard the last `settled_max` that were settled. A leader sends again
-// as soon as the link is back, and what it had on its way before that is less. Spec: R-0, R-5,
-// rules "Shared groups" and "Nodes as destinations".
+// other members; and of each shard the picked ones that its outbox may still hold, and the last
+// `settled_max` others that were settled. A leader sends again as soon as the link is back, and
+// what it had on its way before that is less. Spec: R-0, R-5, rules "Shared groups" and "Nodes as
+// destinations".
 #pragma once
 
 #include <compare>

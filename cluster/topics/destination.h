@@ -51,7 +51,8 @@ struct Destination {
 struct GroupMember {
     Destination member;  // Session (durable) or Connection (memory only)
     mqtt::QoS qos = mqtt::QoS::AtMostOnce;
-    RouteSerial serial;  // of the member's route changes
+    RouteSerial serial;   // of the member's route changes
+    uint16_t window = 0;  // of a connection; 0: it has not told it
 
     [[nodiscard]] bool durable() const { return member.kind == DestinationKind::Session; }
 };

@@ -21,7 +21,7 @@ namespace quorate::cluster {
 struct ReplayId {
     Epoch epoch;           // of the connection that sent it,
     CommandNumber number;  // and of the command in that connection's lane
-    bool operator==(const ReplayId&) const = default;
+    auto operator<=>(const ReplayId&) const = default;
 };
 
 // Retained messages that are not all in the queue: those of lower shards, and of `shard` up to the
@@ -32,6 +32,18 @@ struct PendingReplay {
     std::string after;
     bool operator==(const PendingReplay&) const = default;
 };
+
+// What a page has given a durable session. Its connection holds live QoS 0 until that has arrived.
+// Empty below Feature::RetainedFirst.
+struct ReplayOutput {
+    MessageNumber last_queued;  // 0: none
+    uint32_t live_copies = 0;
+    bool operator==(const ReplayOutput&) const = default;
+};
+
+// The two share a byte, which without an output is that of feature level 8.
+void write_output(RecordWriter& out, bool full, const ReplayOutput& output);
+[[nodiscard]] ReplayOutput read_output(RecordReader& in, bool& full);
 
 void write_replay(RecordWriter& out, const PendingReplay& replay);
 // Nothing for bytes that no version wrote.

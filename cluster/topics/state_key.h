@@ -20,6 +20,7 @@ enum class Family : uint8_t {
     MinIncarnation = 3,  // node -> lowest incarnation not down
     Heard = 4,           // source shard -> highest term
     Limits = 5,          // -> ShardLimits, once they were set
+    Clock = 6,           // -> MessageClock, once it was set
     Session = 16,        // session
     Subscription = 17,   // session, filter
     Cursor = 18,         // session -> first, next, mark of its queue
@@ -27,6 +28,7 @@ enum class Family : uint8_t {
     Received = 20,       // session -> QoS 2 packet ids not yet released
     Replay = 28,         // session, filter -> retained messages that are not in the queue yet
     TopicId = 29,        // session, MQTT-SN topic ID -> topic name
+    ReplayHold = 30,     // session, part, body or topic -> see replay_holds.h
     OwedRoute = 21,      // filter, member (0 but for "$share") -> wanted, made
     Body = 22,           // body -> message
     OutboxEntry = 23,    // target, number

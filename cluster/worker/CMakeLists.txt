@@ -3,7 +3,7 @@ quorate_library(quorate_worker
             flow/queue_supervisor.cpp flow/trim_plan.cpp leader/count_sums.cpp
             leader/group_runner_base.cpp leader/kept_qos0.cpp leader/let_go_driver.cpp
             leader/outbox_watch.cpp leader/route_driver.cpp leader/session_feed.cpp
-            leader/shard_look.cpp leader/shard_runner.cpp
+            leader/outbox_driver.cpp leader/shard_look.cpp leader/shard_runner.cpp
             leader/shared_flights.cpp leader/shared_leader.cpp leader/user_tally.cpp
             leader/wildcards_runner.cpp publish/copy_desk.cpp publish/live_relay.cpp
             publish/node_routes.cpp publish/owner.cpp publish/sequencer.cpp publish/stream_desk.cpp

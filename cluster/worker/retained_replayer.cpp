@@ -6,6 +6,7 @@
 
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 
 namespace quorate::cluster {
 namespace {
@@ -40,7 +41,41 @@ void RetainedReplayer::receive(const RetainedQuery& query) {
     host_.read_retained(query);
 }
 
-void RetainedReplayer::scan_retained(const RetainedQuery& query) {
+bool RetainedReplayer::after_flush() {
+    if (scans_.empty()) return false;
+    for (Scan& scan : std::exchange(scans_, {})) {
+        if (runners_.leading_shard(scan.query.at.shard) == nullptr)
+            continue;  // it is asked for again
+        if (owner_.will_distribute(scan.topic, scan.payload)) {
+            scans_.push_back(std::move(scan));
+        } else {
+            read_page(scan.query);
+        }
+    }
+    return true;
+}
+
+bool RetainedReplayer::cut_page(const RetainedQuery& query, RetainedPage& page) {
+    std::string_view previous;
+    for (std::size_t at = 0; at < page.messages.size(); ++at) {
+        const auto message = mqtt::decode_message(page.messages[at].text());
+        ASSERT(message.has_value(), "a message read by this process is well formed");
+        if (!owner_.holds(message->topic) ||
+            !owner_.will_distribute(message->topic, hash64(message->payload))) {
+            previous = message->topic;
+        } else if (at == 0) {
+            scans_.push_back({query, std::string(message->topic), hash64(message->payload)});
+            return false;
+        } else {
+            page.next =
+                RetainedCursor{shard_of_topic(previous, services_.layout()), std::string(previous)};
+            page.messages.resize(at);
+        }
+    }
+    return true;
+}
+
+void RetainedReplayer::read_page(const RetainedQuery& query) {
     const uint32_t room = std::min(kRetainedPage, query.room);
     RetainedPage page;
     page.token = query.token;
@@ -59,6 +94,7 @@ void RetainedReplayer::scan_retained(const RetainedQuery& query) {
             break;
         }
     }
+    if (!cut_page(query, page)) return;
     if (query.durable) {
         if (!page.next && query.durable->then) page.next = RetainedCursor{*query.durable->then, {}};
         // An empty page is worth a command only when it is the last.
@@ -147,6 +183,7 @@ void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
         if (result->left) page.next = RetainedCursor{result->left->shard, result->left->after};
         page.full = result->full;
         page.then = result->then;
+        page.output = result->output;
     }
     page.messages.clear();
     services_.outbound().pages(from).push_back(std::move(page));

@@ -52,7 +52,10 @@ class RetainedReplayer {
         : host_(host), services_(services), runners_(runners), owner_(owner) {}
 
     void receive(const RetainedQuery& query);
-    void scan_retained(const RetainedQuery& query);
+    // The page is read in after_flush(), so it follows the live messages that wrote its values.
+    void scan_retained(const RetainedQuery& query) { scans_.push_back({query}); }
+    // True when it has added to the parcels.
+    [[nodiscard]] bool after_flush();
     void on_replayed(uint64_t id, const Answer& answer);
 
     // The newest that has messages for sessions of the shard, or null.
@@ -68,6 +71,16 @@ class RetainedReplayer {
     }
 
   private:
+    struct Scan {
+        RetainedQuery query;
+        std::string topic{};  // if not empty, it waits until this value has been distributed
+        uint64_t payload = 0;
+    };
+
+    void read_page(const RetainedQuery& query);
+    // Ends the page before a value whose live message has not left. False: that is its first, and
+    // the query waits.
+    [[nodiscard]] bool cut_page(const RetainedQuery& query, RetainedPage& page);
     void make_room(RetainedQuery query);
     void replay(const RetainedQuery& query, RetainedPage&& page);
 
@@ -76,6 +89,7 @@ class RetainedReplayer {
     const RunnerTable& runners_;
     Owner& owner_;
     uint64_t next_replay_ = 0;
+    std::vector<Scan> scans_;                     // bounded by the pages that loops wait for
     std::map<uint64_t, ReplayUnderWay> replays_;  // bounded by the pages its askers wait for
     uint64_t behind_replays_ = 0;                 // bytes
 };

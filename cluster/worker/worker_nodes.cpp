@@ -187,7 +187,12 @@ bool WorkerNodes::taken(const PortRef& from, const TakenBatch::Taken& taken) {
 
 void WorkerNodes::distribute(const StreamPublish& publish) {
     const OutboxSource* source = publish.source ? &*publish.source : nullptr;
-    owner_.publish(kStreams, publish.token, publish.message, false, source);
+    owner_.publish(kStreams, publish.token, publish.message, false, source, publish.from);
+}
+
+bool WorkerNodes::fenced(ShardId shard, Incarnation node) {
+    const ShardRunner* runner = runners_.leading_shard(shard);
+    return runner != nullptr && runner->state().is_down(node);
 }
 
 void WorkerNodes::pass_on(std::string_view run) {

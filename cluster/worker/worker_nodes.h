@@ -81,6 +81,7 @@ class WorkerNodes final : public WorkerMode, private StreamDeskHost, private Cop
     void sent_to_leader(ShardId shard) override;
 
     // OwnerHost
+    bool fenced(ShardId shard, Incarnation node) override;
     bool refusals_last(ShardId shard) override;
     bool may_enqueue(ShardId shard) override;
     void to_group(const GroupRoute& group, Ticket ticket, const SharedBytes& flat,

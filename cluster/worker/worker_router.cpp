@@ -91,6 +91,8 @@ bool WorkerRouter::end_turn() {
     proposed = strategy_->end_turn() || proposed;
     outbound().flush();
     if (strategy_->after_flush()) outbound().flush();
+    if (strategy_->replayer().after_flush()) outbound().flush();
+    strategy_->owner().end_turn();
     reader().unpin();
     return proposed;
 }

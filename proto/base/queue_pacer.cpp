@@ -36,6 +36,9 @@ void QueuePacer::observe(std::chrono::milliseconds now, const Sample& sample) {
         std::max<uint64_t>(1, size.bytes / std::max<uint64_t>(1, size.messages));
     const uint64_t by_bytes = (excess_over(size.bytes, threshold.bytes) + average - 1) / average;
     excess_ = std::max(by_count, by_bytes);
+    size_ = size;
+    if (excess_ == 0) return;
+    if ((size.messages > half.messages) != (cause_ == Cause::Messages)) shares_ = {};
     if (size.messages > half.messages) {
         cause_ = Cause::Messages;
     } else {
@@ -50,6 +53,12 @@ void QueuePacer::measure_rate(std::chrono::milliseconds now, uint64_t consumed) 
     if (now - newer_.at < kRatePeriod || last_.consumed == newer_.consumed) return;
     older_ = newer_;
     newer_ = last_;
+}
+
+bool QueuePacer::charge(const Arrival& arrival) {
+    if (excess_ == 0) return false;
+    return cause_ == Cause::Messages ? shares_.add(arrival.publisher, 1, size_.messages)
+                                     : shares_.add(arrival.publisher, arrival.bytes, size_.bytes);
 }
 
 bool QueuePacer::pacing() const {

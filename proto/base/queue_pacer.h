@@ -13,6 +13,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "proto/base/publisher_shares.h"
+
 namespace quorate {
 
 struct QueueSize {
@@ -42,6 +44,14 @@ class QueuePacer {
     // At most `delay_max`, which must be below 65.5 s. 0: no hold.
     [[nodiscard]] uint16_t hold_ms(std::chrono::milliseconds delay_max) const;
 
+    struct Arrival {
+        uint64_t publisher = 0;
+        uint64_t bytes = 0;
+    };
+    // Counts a message that the queue has taken. True: its publisher is one of those who fill the
+    // queue, and the hold applies to it.
+    [[nodiscard]] bool charge(const Arrival& arrival);
+
   private:
     void measure_rate(std::chrono::milliseconds now, uint64_t consumed);
 
@@ -49,6 +59,8 @@ class QueuePacer {
     std::optional<QueueSize> at_pressure_;
     uint64_t excess_ = 0;  // messages
     Cause cause_ = Cause::Messages;
+    QueueSize size_;
+    PublisherShares shares_;  // in messages for Cause::Messages, else in bytes
 
     // The rate is taken from `older_` to the last sample: between one and two periods.
     struct Point {

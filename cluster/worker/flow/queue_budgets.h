@@ -19,6 +19,7 @@ struct QueueBudgetLimits {
     uint64_t disk = UINT64_MAX;
     uint64_t index = UINT64_MAX;
     uint64_t cache = uint64_t{64} << 20U;  // of the tail caches
+    uint64_t group_memory = UINT64_MAX;    // of shared groups' messages that are not committed
 };
 
 class QueueBudgets {
@@ -35,6 +36,12 @@ class QueueBudgets {
     // The budget of which connected queues use half or more: they pace then.
     [[nodiscard]] std::optional<QueueBudget> pressure() const;
     [[nodiscard]] bool caches_full() const { return cache_.load(kRelaxed) > limits_.cache; }
+    void change_group_memory(uint64_t before, uint64_t now) {
+        group_memory_.fetch_add(now - before, kRelaxed);
+    }
+    [[nodiscard]] bool group_memory_full() const {
+        return group_memory_.load(kRelaxed) > limits_.group_memory;
+    }
 
     // Takes a worker's census of its own queues and answers the plan for all of them. Nothing until
     // every worker has reported recently: the largest queues may be another worker's.
@@ -57,6 +64,7 @@ class QueueBudgets {
     std::atomic<uint64_t> connected_disk_{0};
     std::atomic<uint64_t> connected_index_{0};
     std::atomic<uint64_t> cache_{0};
+    std::atomic<uint64_t> group_memory_{0};
     std::mutex mutex_;
     std::vector<Report> reports_;  // by worker; guarded by mutex_
 };

@@ -25,6 +25,9 @@ LogMessage text_of(LimitAction::Kind kind) {
         case LimitAction::Kind::Evicted:
             return {"slow_subscriber_disconnected",
                     "slow subscriber disconnected: its queue is full"};
+        case LimitAction::Kind::Reordered:
+            return {"retained_order_abandoned",
+                    "live messages no longer wait for retained messages"};
         case LimitAction::Kind::Capped:
             break;
     }
@@ -49,6 +52,8 @@ std::string_view option_of(QueueLimit limit) {
             return "mqtt.max_outbox_messages";
         case QueueLimit::Promotion:
             return "QoS 0 messages that wait to be stored for a connector (not configurable)";
+        case QueueLimit::ReplayStall:
+            return "10 s without a retained message (not configurable)";
         case QueueLimit::Qos0:
             break;
     }
@@ -78,6 +83,7 @@ void QueueSupervisor::applied(const ShardState& state, Actions& actions, Cluster
     for (const LongQueue& queue : actions.long_queues) {
         Watch& watch = sessions_[queue.session];
         if (std::exchange(watch.batch, batch_) != batch_) observe(state, queue.session, watch);
+        if (queue.bytes == 0 || !watch.pacer.charge({queue.publisher, queue.bytes})) continue;
         if (watch.hold_ms == 0 || queue.answer >= actions.answers.size()) continue;
         if (auto* result = std::get_if<EnqueueResult>(&actions.answers[queue.answer].result))
             result->hold_ms = std::max(result->hold_ms, watch.hold_ms);
@@ -119,7 +125,7 @@ bool QueueSupervisor::observe(const ShardState& state, SessionId session, Watch&
 }
 
 uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample sample,
-                                     ClusterTime time) {
+                                     ClusterTime time, const QueuePacer::Arrival& arrival) {
     now_ = millis_of(time);
     auto found = groups_.find(group);
     if (found == groups_.end()) found = groups_.emplace(group, Watch{}).first;
@@ -139,7 +145,7 @@ uint16_t QueueSupervisor::pace_group(std::string_view group, QueuePacer::Sample 
                          "$share/" + found->first,
                          pacing_option(watch.pacer)});
     }
-    return watch.hold_ms;
+    return watch.pacer.charge(arrival) ? watch.hold_ms : uint16_t{0};
 }
 
 void QueueSupervisor::pace_publisher(uint64_t publisher, uint16_t hold_ms, ClusterTime time) {

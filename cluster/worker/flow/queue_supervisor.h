@@ -38,7 +38,7 @@ class QueueSupervisor {
     void applied(const ShardState& state, Actions& actions, ClusterTime time);
     // The hold for a publish that a shared group has just taken.
     [[nodiscard]] uint16_t pace_group(std::string_view group, QueuePacer::Sample sample,
-                                      ClusterTime time);
+                                      ClusterTime time, const QueuePacer::Arrival& arrival);
     // A hand-over of this publisher's QoS 2 was answered with a hold: its next PUBRECs get it.
     void pace_publisher(uint64_t publisher, uint16_t hold_ms, ClusterTime time);
     void note(const ShardState& state, const LimitAction& action, ClusterTime time);

@@ -99,6 +99,7 @@ bool GroupRunnerBase::run_turn() {
 
 void GroupRunnerBase::on_leader(Term term) {
     led_ = true;
+    if (first_term_ == Term()) first_term_ = term;
     schedule_work();
     term_ = term;
     if (started_) begin_leading();

@@ -44,6 +44,7 @@ class GroupRunnerBase : public StateMachine {
     void on_leader(Term term) final;
     void on_follower(Term term) final;
     void on_following(ReplicaId self, Term term) final {
+        if (first_term_ == Term()) first_term_ = term;
         if (const OtherNodes* others = services_.context().others)
             others->leaders.own_terms().set(group_id_, self, term);
     }
@@ -128,6 +129,7 @@ class GroupRunnerBase : public StateMachine {
     WorkerServices& services_;
     Log log_;
     Group* group_ = nullptr;
+    Term first_term_;  // that this process has led or followed
 
   private:
     bool run_turn();

@@ -43,6 +43,7 @@ void SessionFeed::want(const Want& want) {
         const uint64_t left = end > feed.next.value() ? end - feed.next.value() : 0;
         feed.credit = under_way ? static_cast<uint32_t>(left) : want.credit;
     }
+    feed.window = want.window;
     touch(want.session);
 }
 
@@ -126,7 +127,7 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
     }
     if (session->evicted) return {};  // what follows may have gaps (G11)
     // A window that counts messages is the connection's credit too: that has room for no less.
-    if (session->counts_messages) feed.credit = UINT32_MAX;
+    if (session->counts_messages && feed.window == 0) feed.credit = UINT32_MAX;
     // Numbers that are settled, dropped or expired are passed over; they take nothing from the
     // credit.
     feed.next = std::max(feed.next, session->first_unacked);

@@ -50,6 +50,12 @@ class SessionFeed {
     [[nodiscard]] Status send(const ShardState& state, ClusterTime leader_now,
                               std::vector<Expired>& expired);
 
+    // Want::window of the session's connection.
+    [[nodiscard]] uint16_t window(SessionId session) const {
+        const auto found = feeds_.find(session);
+        return found == feeds_.end() ? uint16_t{0} : found->second.window;
+    }
+
   private:
     struct Feed {
         Epoch epoch;
@@ -61,6 +67,7 @@ class SessionFeed {
         bool touched = false;
         bool at_window = false;
         MessageNumber expired_to{};  // up to here expired entries were handed to the caller
+        uint16_t window = 0;         // see Want
     };
     // Entries of one session in one turn: others get their turn before more of it is read.
     static constexpr uint32_t kPageEntries = 256;

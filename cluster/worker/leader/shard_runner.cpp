@@ -8,14 +8,13 @@
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "proto/base/assert.h"
-#include "proto/mqtt/origin.h"
 
 namespace quorate::cluster {
 namespace {
 
 // A timer fires this much after the deadline, so that the leader's clock is past it for certain.
 constexpr std::chrono::milliseconds kTimerSlack{1};
-constexpr std::chrono::milliseconds kJudgeAgain{100};
+constexpr std::chrono::milliseconds kOutboxPause{100};
 constexpr std::chrono::milliseconds kOutboxDoneDelay{100};
 constexpr uint64_t kStampEvery_ms = 10'000;
 
@@ -39,16 +38,6 @@ bool waits(const CommandResult& result) {
     return route != nullptr && route->wait_for.value() != 0;
 }
 
-// The origin of a will, which counts as received when it is published.
-std::string origin_as_of(std::string_view stored, std::chrono::microseconds wall) {
-    std::string stamped;
-    if (auto origin = mqtt::decode_origin(stored)) {
-        origin->received_us = static_cast<uint64_t>(wall.count());
-        mqtt::encode_origin(stamped, *origin);
-    }
-    return stamped;
-}
-
 }  // namespace
 
 ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
@@ -64,7 +53,7 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
           shard, services, shared,
           [this](const CommandBody& body, uint64_t token) { propose_own(body, token); },
           [this](const OutboxTarget& target, OutboxNumber number, HandedOver how) {
-              (how == HandedOver::Taken ? done_ : back_)[target].push_back(number);
+              outbox_.finished(target, number, how);
           },
           [this] { return group_->time(); }),
       kept_qos0_({options.kept_qos0_max, options.kept_qos0_bytes_max}),
@@ -177,12 +166,13 @@ void ShardRunner::applied(LogIndex) {
             tell_presence(session);
         for (const SessionEnded& ended : actions_.ended) {
             feed_.ended(ended.session);
+            rooms_.forget(ended.session);
             kept_qos0_.ended(ended.session);
             promotions_.ended(ended.session);
         }
         routes_dirty_ = routes_dirty_ || actions_.routes_wanted;
         if (actions_.outbox_ready) {
-            moved_targets_.insert(actions_.outbox_targets.begin(), actions_.outbox_targets.end());
+            outbox_.touch(actions_.outbox_targets);
             shared_.outbox_moved();
             outbox_watch_.outbox_moved(*state_);
         }
@@ -192,6 +182,8 @@ void ShardRunner::applied(LogIndex) {
             propose_own(Tick{});
             owe_node_downs();
         }
+        // Otherwise no message can expire, and the next one that can comes by here.
+        if (state_->next_deadline() || state_->outbox().size() > 0) set_clock();
         schedule();
     }
     if (actions_.retained_changed) count_retained();
@@ -224,6 +216,7 @@ void ShardRunner::send_live(const LiveCopy& copy) {
     delivery.term = term();
     delivery.epoch = copy.epoch;
     delivery.retain = copy.retain;
+    delivery.replayed = copy.replayed;
     delivery.subscription_ids = copy.subscription_ids;
     services_.outbound().at(copy.connection).deliveries.add_flat(delivery, flat.text());
 }
@@ -349,20 +342,23 @@ ShardCounters ShardRunner::counted() const {
     ShardCounters sum = counted_;
     if (before_term_) add(sum, state_->counters(), *before_term_);
     sum.offline_qos0 += kept_qos0_.dropped();
-    sum.expired += kept_qos0_.expired();
+    sum.expired += kept_qos0_.expired() + shared_.expired() + outbox_.expired();
+    sum.group_full += shared_.refused();
     sum.session_ended += shared_.dropped();
     return sum;
 }
 
 void ShardRunner::begin_leading() {
+    limits_ = state_->limits();
     propose_limits();
+    set_clock();
     presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
     before_term_ = state_->counters();
     count_retained();
     count_sessions();
     routes_.start(term());
     routes_dirty_ = true;
-    outbox_dirty_ = true;
+    outbox_.start(term(), worker_ != nullptr ? &worker_->clock() : nullptr);
     show_all();
     std::vector<LetGo> requests;
     state_->let_gos(requests);
@@ -372,6 +368,7 @@ void ShardRunner::begin_leading() {
     shared_.start(term());
     for (const std::string& group : state_->groups())
         shared_.restore(group, *state_);
+    shared_.restore_credit(*state_);
     schedule();
 }
 
@@ -389,6 +386,7 @@ void ShardRunner::end_leading() {
     if (policy().announces && state_ != nullptr) hide_all();
     routes_.stop();
     feed_.clear();
+    rooms_ = {};
     kept_qos0_.clear();
     // Some may yet be committed; alone, all are.
     if (policy().lanes_resend) services_.exchange().count_lost(promotions_.clear());
@@ -401,25 +399,15 @@ void ShardRunner::end_leading() {
     }
     outbox_watch_.clear();
     shared_.end();
-    handed_over_.clear();
-    moved_targets_.clear();
-    done_.clear();
-    back_.clear();
-    session_hand_overs_.clear();
+    outbox_.stop();
+    if (state_ != nullptr) state_->expect_downtime(0);
     timer_at_.reset();
     presence_dirty_ = false;
 }
 
 // What was handed over there and not answered may be lost.
 void ShardRunner::moved(GroupId group) {
-    const auto before = handed_over_.size();
-    std::erase_if(handed_over_, [group](const auto& entry) {
-        const OutboxTarget& target = entry.first;
-        const bool by_parcel =
-            target.kind == OutboxTargetKind::Topic || target.kind == OutboxTargetKind::Group;
-        return by_parcel && group_of(target.shard) == group;
-    });
-    if (handed_over_.size() != before) outbox_dirty_ = true;
+    outbox_.leader_moved(group);
     presence_dirty_ = leading();
     schedule_work();
 }
@@ -428,7 +416,7 @@ void ShardRunner::peers_changed(const std::vector<NodeId>& linked) {
     schedule_work();
     if (!leading()) return;
     owe_node_downs();
-    std::erase_if(handed_over_, [this](const auto& entry) { return has_ended(entry.first); });
+    outbox_.peers_changed(linked);
     shared_.peers_changed(linked);
 }
 
@@ -447,13 +435,13 @@ void ShardRunner::deal_with_others() {
         routes_dirty_ = false;
         routes_.drive(*state_);
     }
-    if (announced_ && (outbox_dirty_ || !moved_targets_.empty())) drive_outbox();
-    if (!done_.empty() || !back_.empty()) report_done();
+    if (announced_ && outbox_.due()) drive_outbox();
+    if (outbox_.has_work()) report_done();
 }
 
 // An entry that is handed over again because its OutboxDone was lost is recognised.
 void ShardRunner::report_done() {
-    for (auto& [target, numbers] : done_) {
+    for (auto& [target, numbers] : outbox_.take_done()) {
         const std::string command = encode_own(OutboxDone{target, std::move(numbers)});
         if (state_->outbox_done_may_wait(target)) {
             propose_deferred(command, kOutboxDoneDelay);
@@ -461,20 +449,20 @@ void ShardRunner::report_done() {
             propose(command);
         }
     }
-    for (auto& [target, numbers] : back_)
+    for (auto& [target, numbers] : outbox_.take_returned())
         propose_own(OutboxReturn{target, std::move(numbers)});
-    done_.clear();
-    back_.clear();
 }
 
 bool ShardRunner::has_work() const {
-    return leading() && (!limits_final_ || !gate_.open() || !shared_.idle() || !feed_.idle() ||
-                         !done_.empty() || !back_.empty() || outbox_dirty_);
+    const bool awaits_level = options_.flow_control && !limits_.level9;
+    return leading() && (awaits_level || !gate_.open() || !shared_.idle() || !feed_.idle() ||
+                         outbox_.has_work());
 }
 
 void ShardRunner::work() {
-    if (!limits_final_ && services_.mode().has(Feature::FlowControl)) {
+    if (options_.flow_control && !limits_.level9 && wanted_limits() != limits_) {
         propose_limits();
+        set_clock();
         presence_dirty_ = true;
     }
     if (!gate_.open()) open_gate();
@@ -508,11 +496,13 @@ void ShardRunner::want(const Want& want) {
     schedule_work();
     if (!leading()) return;
     if (kept_qos0_.holds(want.session)) send_kept(want);
+    const uint16_t window_before = feed_.window(want.session);
     feed_.want(want);
+    if (want.window != window_before) tell_presence(want.session);
     const auto queue =
         supervisor_.watches(want.session) ? state_->queue_status(want.session) : std::nullopt;
     if (!queue || worker_ == nullptr) return;
-    const uint64_t window = queue->receive_maximum;
+    const uint64_t window = want.window != 0 ? want.window : queue->receive_maximum;
     if (queue->messages > 2 * window && want.credit >= window - window / 4 && want.room > 0)
         gate_.subscriber_waits(std::chrono::milliseconds(group_->time().value()), window);
 }
@@ -594,15 +584,15 @@ void ShardRunner::presence(const SharedPresence& presence) {
 
 void ShardRunner::tell_presence(SessionId id) {
     const auto queue = state_->queue_status(id);
-    if (!queue) return;
+    const std::vector<std::string_view> filters = state_->shared_filters(id);
+    if (!queue || filters.empty()) return rooms_.forget(id);
     const bool connected = queue->connection && !queue->evicted;
     std::optional<uint32_t> room;
     if (services_.mode().has(Feature::FlowControl)) {
-        const uint64_t allowed = std::min<uint64_t>(
-            queue->receive_maximum, SharedPresence::kFirstRoom + queue->acknowledged);
+        const uint64_t allowed = rooms_.allowed(*queue, feed_.window(id), group_->time());
         room = static_cast<uint32_t>(allowed > queue->shared ? allowed - queue->shared : 0);
     }
-    for (const std::string_view filter : state_->shared_filters(id)) {
+    for (const std::string_view filter : filters) {
         const std::string_view group = *shared_group_of(filter);
         const ShardId at = shard_of_group(group, services_.layout());
         services_.outbound()
@@ -614,6 +604,7 @@ void ShardRunner::tell_presence(SessionId id) {
 
 bool ShardRunner::defers(std::string_view command) {
     if (is_attach(command) && loaded()) {
+        if (refuse_will(command)) return true;
         const auto adopting = claims_.claim(command, *state_);
         if (adopting) propose_now(*adopting);
         return adopting.has_value();
@@ -623,6 +614,16 @@ bool ShardRunner::defers(std::string_view command) {
     const bool publishes = lane_class_of(command) == LaneClass::Publish || is_enqueue(command) ||
                            is_enqueue_group(command);
     return publishes && !gate_.admit(command);
+}
+
+bool ShardRunner::refuse_will(std::string_view command) {
+    if (!state_->outbox().full_of_wills()) return false;
+    const auto decoded = decode_command(command);
+    if (!decoded.ok() || !state_->lacks_room_for_will(*decoded)) return false;
+    std::string refusal;
+    encode_command(refusal, decoded->header, Void{true});
+    propose_now(refusal);
+    return true;
 }
 
 // A new message for the session commits the Ack ahead of it. So only what is queued already can
@@ -648,25 +649,54 @@ void ShardRunner::open_gate() {
 }
 
 void ShardRunner::schedule_flow() {
-    if (flow_scheduled_ || worker_ == nullptr || !(supervisor_.active() || shared_.waits())) return;
-    flow_scheduled_ = worker_
-                          ->call_later(QueueSupervisor::kTick,
-                                       [this] {
-                                           flow_scheduled_ = false;
-                                           if (!serving()) return;
-                                           schedule_work();
-                                           supervisor_.tick(*state_, group_->time());
-                                           shared_.retry();
-                                       })
-                          .ok();
+    if (flow_scheduled_ || worker_ == nullptr ||
+        !(supervisor_.active() || shared_.waits() || rooms_.waits()))
+        return;
+    flow_scheduled_ =
+        worker_
+            ->call_later(QueueSupervisor::kTick,
+                         [this] {
+                             flow_scheduled_ = false;
+                             if (!serving()) return;
+                             schedule_work();
+                             supervisor_.tick(*state_, group_->time());
+                             shared_.retry();
+                             for (const SessionId member : rooms_.stalled(group_->time()))
+                                 tell_presence(member);
+                         })
+            .ok();
+}
+
+ShardLimits ShardRunner::wanted_limits() const {
+    if (!limits_.flow_control && !services_.mode().has(Feature::FlowControl))
+        return without_flow_control(options_, limits_);
+    ShardLimits wanted = options_;
+    wanted.level9 =
+        wanted.flow_control && (limits_.level9 || services_.mode().has(Feature::StoredGroups));
+    return wanted;
 }
 
 void ShardRunner::propose_limits() {
-    const ShardLimits& present = state_->limits();
-    limits_final_ = present.flow_control || services_.mode().has(Feature::FlowControl);
-    const ShardLimits wanted = limits_final_ ? options_ : without_flow_control(options_, present);
-    limits_final_ = limits_final_ || !options_.flow_control;
-    if (wanted != present) propose_own(SetLimits{wanted});
+    const ShardLimits wanted = wanted_limits();
+    if (std::exchange(limits_, wanted) != wanted) propose_own(SetLimits{wanted});
+}
+
+void ShardRunner::set_clock() {
+    if (!limits_.level9 || worker_ == nullptr) return;
+    const auto wall_ms =
+        static_cast<uint64_t>(worker_->clock().wall() / std::chrono::milliseconds(1));
+    const auto update =
+        downtime_.update(state_->clock(), {term(), group_->time(), wall_ms}, first_term_);
+    if (!update) return;
+    if (update->ignored_gap && state_->next_deadline()) {
+        log_.warn({"downtime_ignored",
+                   "downtime is not counted for message expiry: the clock went back, or forward by "
+                   "more than 30 days"},
+                  {{"shard", shard_.value()},
+                   {"seconds", std::to_string(update->ignored_gap->count() / 1000)}});
+    }
+    state_->expect_downtime(update->clock.downtime_ms);
+    propose_own(SetClock{update->clock});
 }
 
 void ShardRunner::report_usage(const QueueUsage& now) {
@@ -772,138 +802,28 @@ void ShardRunner::on_timer() {
     propose_own(Tick{});
 }
 
-// What a shard owes to others, handed over by its leader: R-5.
-
-bool ShardRunner::has_ended(const OutboxTarget& target) const {
-    return target.kind == OutboxTargetKind::Node && services_.mode().ended(target.node);
-}
-
 void ShardRunner::drive_outbox() {
-    if (std::exchange(outbox_dirty_, false)) {
-        const std::vector<OutboxTarget> all = state_->outbox_targets();
-        moved_targets_.insert(all.begin(), all.end());
-    }
-    for (const OutboxTarget& target : std::exchange(moved_targets_, {})) {
-        if (has_ended(target)) continue;  // NodeDown takes its entries back
-        auto found = handed_over_.find(target);
-        if (found == handed_over_.end()) {
-            found = handed_over_.emplace(target, HandingOver{++attempts_, {}, {}}).first;
-        }
-        HandingOver& to = found->second;
-        bool waits = false;  // and all behind it, since they leave in order
-        const Status status = state_->outbox_window(
-            target, to.read, options_.outbox_window, group_->time(),
-            [&](const OutboxEntryView& entry) {
-                const auto allowed = waits ? std::nullopt : services_.may_publish(entry.message);
-                waits = !allowed;
-                if (waits) return;
-                to.read = entry.source.number;
-                if (*allowed) {
-                    take_entry(target, entry, to);
-                } else {
-                    done_[target].push_back(entry.source.number);
-                }
-            });
-        if (!status.ok()) {
-            damaged(status.error());
-            return;
-        }
-        if (waits) judge_later();
-    }
-}
-
-void ShardRunner::judge_later() {
-    if (judge_scheduled_ || worker_ == nullptr) return;
-    judge_scheduled_ = worker_
-                           ->call_later(kJudgeAgain,
-                                        [this] {
-                                            judge_scheduled_ = false;
-                                            outbox_dirty_ = true;
-                                            schedule_work();
-                                        })
-                           .ok();
-}
-
-void ShardRunner::take_entry(const OutboxTarget& target, const OutboxEntryView& entry,
-                             HandingOver& to) {
-    if (entry.expired) {
-        if (target.kind == OutboxTargetKind::Session)
-            shared_.handed_over(entry.group, entry.member);
-        done_[target].push_back(entry.source.number);
-        return;
-    }
-    std::string flat;
-    mqtt::MessageView message = entry.message;
-    std::string origin;
-    if (!message.author.empty() && !message.origin.empty() && worker_ != nullptr) {
-        origin = origin_as_of(message.origin, worker_->clock().wall());
-        message.origin = origin;
-    }
-    const WillRewriter* const rewrite = services_.context().rewrite_will;
-    std::optional<std::string> payload;
-    if (!message.author.empty() && rewrite != nullptr && worker_ != nullptr)
-        payload = (*rewrite)(message, worker_->clock().wall());
-    if (payload) message.payload = *payload;
-    message.author = {};
-    mqtt::encode_message(flat, message);
-    switch (target.kind) {
-        case OutboxTargetKind::Topic: {
-            HandOver item{entry.source, {},         SharedBytes(as_bytes(flat)),
-                          term(),       to.attempt, to.sent};
-            to.sent = entry.source.number;
-            services_.outbound()
-                .leader(group_of(target.shard))
-                .hand_overs.push_back(std::move(item));
-            return;
-        }
-        case OutboxTargetKind::Group: {
-            GroupPublish publish;
-            publish.from = local_port(services_.outbound().self());
-            publish.group = {target.shard, std::string(entry.group)};
-            publish.message = SharedBytes(as_bytes(flat));
-            publish.source = entry.source;
-            publish.to_outbox = true;
-            services_.outbound()
-                .leader(group_of(target.shard))
-                .groups.push_back(std::move(publish));
-            return;
-        }
-        case OutboxTargetKind::Session: {
-            const uint32_t token = next_hand_over_++;
-            session_hand_overs_[token] = {target, entry.source.number, std::string(entry.group),
-                                          entry.member};
-            const std::string filter = "$share/" + std::string(entry.group);
-            Enqueue command;
-            command.message = flat;
-            command.source = entry.source;
-            command.only = Restriction{{entry.member.session}, filter};
-            services_.lanes().submit(group_of(target.shard), LaneClass::Publish,
-                                     lane_token(LaneUser::HandOver, shard_, token),
-                                     SourceFence{shard_, term()}, command);
-            return;
-        }
-        case OutboxTargetKind::Node:
-            shared_.send_picked(target, entry, SharedBytes(as_bytes(flat)));
-            return;
-        case OutboxTargetKind::Publisher:
-        case OutboxTargetKind::Retained:
-            return;  // never in an outbox
-    }
+    if (const Status sent = outbox_.drive(*state_, group_->time()); !sent.ok())
+        return damaged(sent.error());
+    if (!outbox_.paused() || resume_scheduled_ || worker_ == nullptr) return;
+    const auto resume = [this] {
+        resume_scheduled_ = false;
+        outbox_.resume();
+        schedule_work();
+    };
+    resume_scheduled_ = worker_->call_later(kOutboxPause, resume).ok();
+    if (!resume_scheduled_) outbox_.resume();
 }
 
 void ShardRunner::hand_over_answered(uint32_t token) {
     schedule_work();
-    const auto found = session_hand_overs_.find(token);
-    if (found == session_hand_overs_.end()) return;
-    done_[found->second.target].push_back(found->second.number);
-    shared_.handed_over(found->second.group, found->second.member);
-    session_hand_overs_.erase(found);
+    outbox_.session_answered(token);
 }
 
 void ShardRunner::hand_over_done(const HandOverDone& done) {
     schedule_work();
     if (!leading()) return;
-    done_[done.target].push_back(done.number);
+    outbox_.finished(done.target, done.number, HandedOver::Taken);
     if (done.hold_ms == 0 || done.target.kind != OutboxTargetKind::Topic) return;
     // The outbox is shared by all clients of the shard and is never held; the publisher is (G11).
     const ClusterTime now = group_->time();

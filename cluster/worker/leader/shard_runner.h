@@ -24,9 +24,12 @@
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/flow/publish_gate.h"
 #include "cluster/worker/flow/queue_supervisor.h"
+#include "cluster/worker/leader/downtime_meter.h"
 #include "cluster/worker/leader/group_runner_base.h"
 #include "cluster/worker/leader/kept_qos0.h"
 #include "cluster/worker/leader/let_go_driver.h"
+#include "cluster/worker/leader/member_rooms.h"
+#include "cluster/worker/leader/outbox_driver.h"
 #include "cluster/worker/leader/outbox_watch.h"
 #include "cluster/worker/leader/promotion_budget.h"
 #include "cluster/worker/leader/route_driver.h"
@@ -72,7 +75,7 @@ class ShardRunner final : public GroupRunnerBase {
     void hand_over_answered(uint32_t token);
     void hand_over_done(const HandOverDone& done);
     // Outbox targets for which this leader keeps a position.
-    [[nodiscard]] std::size_t outbox_positions() const { return handed_over_.size(); }
+    [[nodiscard]] std::size_t outbox_positions() const { return outbox_.positions(); }
     void group_answered(uint32_t token, const Answer& answer);
 
     // For a backup: while held it sends other shards nothing, and commits nothing of what they
@@ -106,21 +109,6 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] const SharedLeader& shared() const { return shared_; }
 
   private:
-    // An outbox entry that a session of another shard takes over by command.
-    struct SessionHandOver {
-        OutboxTarget target;
-        OutboxNumber number;
-        std::string group;
-        Destination member;
-    };
-
-    // What this leader has handed over in its present attempt.
-    struct HandingOver {
-        uint32_t attempt = 0;
-        OutboxNumber read;  // up to here,
-        OutboxNumber sent;  // and what went out last; 0: nothing
-    };
-
     void begin_leading() override;
     void end_leading() override;
     void work() override;
@@ -131,6 +119,10 @@ class ShardRunner final : public GroupRunnerBase {
     [[nodiscard]] bool defer_ack(std::string_view command);
     // This node's limits, as far as the cluster's feature level allows them.
     void propose_limits();
+    [[nodiscard]] ShardLimits wanted_limits() const;
+    void set_clock();
+    // True when the command is a CONNECT whose will has no room, and its refusal was proposed.
+    [[nodiscard]] bool refuse_will(std::string_view command);
     void report_usage(const QueueUsage& now);
     void open_gate();
     void schedule_flow();
@@ -148,13 +140,8 @@ class ShardRunner final : public GroupRunnerBase {
     void promote(const mqtt::MessageView& message, std::span<const SessionId> sessions,
                  std::vector<SessionId> sleepers);
     void send_answers();
-    // Whether the target is an incarnation that is down.
-    [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
     void drive_outbox();
     void report_done();
-    void take_entry(const OutboxTarget& target, const OutboxEntryView& entry, HandingOver& to);
-    // Drives the outbox again a little later, when the rights of somebody may be known.
-    void judge_later();
     void repeat_let_gos();
     void schedule_repeat();
     // Tells the leaders of a session's shared groups whether it is connected.
@@ -174,13 +161,16 @@ class ShardRunner final : public GroupRunnerBase {
     LetGoDriver let_gos_;
     OutboxWatch outbox_watch_{services_};
     SharedLeader shared_;
+    OutboxDriver outbox_{shard_, services_, shared_};
+    DowntimeMeter downtime_;
+    MemberRooms rooms_;
     KeptQos0 kept_qos0_;
     PromotionBudget promotions_{options_.promoted_bytes_max};
     QueueSupervisor supervisor_;
     PublishGate gate_;
     SessionClaims claims_;
-    QueueUsage usage_;           // as last told to the node's budgets
-    bool limits_final_ = false;  // no higher feature level would change what this leader proposed
+    QueueUsage usage_;    // as last told to the node's budgets
+    ShardLimits limits_;  // as this leader has found or proposed them
     bool flow_scheduled_ = false;
     bool gate_scheduled_ = false;
     ShardCounters counted_;                     // in earlier terms
@@ -189,24 +179,16 @@ class ShardRunner final : public GroupRunnerBase {
     std::vector<std::string> changed_filters_;
     // Positions in actions_.answers of those that wait for routes, and for which.
     std::map<std::size_t, std::vector<std::pair<RouteName, RouteSerial>>> waiting_;
-    std::map<OutboxTarget, HandingOver> handed_over_;
-    std::set<OutboxTarget> moved_targets_;  // to be driven; outbox_dirty_ stands for all
-    uint32_t attempts_ = 0;
-    std::map<OutboxTarget, std::vector<OutboxNumber>> done_;
-    std::map<OutboxTarget, std::vector<OutboxNumber>> back_;  // for their groups' queues
-    uint32_t next_hand_over_ = 0;
-    std::map<uint32_t, SessionHandOver> session_hand_overs_;
     std::vector<SessionFeed::Expired> expired_;
     uint64_t retained_count_ = 0;  // as last told to the worker
     uint64_t session_count_ = 0;   // the same
     // Other nodes know who leads. What they answer to this shard's leader found nobody before.
     bool announced_ = !policy().announces;
     bool held_ = false;
-    bool outbox_dirty_ = false;
     bool routes_dirty_ = false;
     bool presence_dirty_ = false;    // some shared group has a new leader
     bool repeat_scheduled_ = false;  // of let_gos_
-    bool judge_scheduled_ = false;
+    bool resume_scheduled_ = false;  // of outbox_
     std::optional<ClusterTime> timer_at_;
     TimerId timer_;
 };

@@ -31,6 +31,7 @@ uint64_t SharedFlights::take_off(SharedFlight flight) {
         flight.number = ++last_number_;
         open_.emplace(flight.number, index);
     }
+    bytes_ += flight.message.size();
     flights_[index] = std::move(flight);
     return ticket_of(index);
 }
@@ -52,6 +53,7 @@ SharedFlight SharedFlights::land(uint64_t ticket) {
     found->generation = landed.generation + 1;
     free_.push_back(static_cast<uint32_t>(found - flights_.data()));
     open_.erase(landed.number);
+    bytes_ -= landed.message.size();
     return landed;
 }
 
@@ -65,6 +67,7 @@ void SharedFlights::clear() {
     }
     open_.clear();
     last_number_ = 0;
+    bytes_ = 0;
 }
 
 bool SharedFlights::any(const LedSharedGroup& group) const {

@@ -6,7 +6,7 @@
 // has come before (cluster/stream/shared_filter.h).
 //
 // Thread: the shard's worker. Owner: the SharedLeader. Errors: none. Bounded by the windows of
-// members and of the shard's outbox. Spec, rules "Shared groups".
+// members. Spec, rules "Shared groups".
 #pragma once
 
 #include <cstddef>
@@ -29,12 +29,13 @@ struct LedSharedGroup;  // in shared_leader.h
 struct SharedFlight {
     LedSharedGroup* group = nullptr;  // null: a free place
     Destination member;
-    SharedBytes message;
+    SharedBytes message;     // empty if the outbox has it
     ClusterTime expires_at;  // 0: never
     mqtt::QoS qos = mqtt::QoS::AtLeastOnce;
     std::optional<OutboxSource> source{};  // of an outbox entry
     uint64_t number = 0;                   // given by take_off
     uint32_t generation = 0;
+    uint64_t payload_bytes = 0;
 };
 
 class SharedFlights {
@@ -53,6 +54,8 @@ class SharedFlights {
 
     [[nodiscard]] bool any(const LedSharedGroup& group) const;
     [[nodiscard]] std::size_t count(const LedSharedGroup& group, const Destination& member) const;
+    // Of the messages that are held here.
+    [[nodiscard]] uint64_t bytes() const { return bytes_; }
     // Every number up to it has landed.
     [[nodiscard]] uint64_t done() const {
         return open_.empty() ? last_number_ : open_.begin()->first - 1;
@@ -68,6 +71,7 @@ class SharedFlights {
     std::vector<uint32_t> free_;
     std::map<uint64_t, uint32_t> open_;  // by number: the index
     uint64_t last_number_ = 0;
+    uint64_t bytes_ = 0;
 };
 
 }  // namespace quorate::cluster

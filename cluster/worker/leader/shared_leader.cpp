@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/flow/queue_supervisor.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -22,10 +23,6 @@ mqtt::MessageView view_of(const SharedBytes& flat) {
     const auto message = mqtt::decode_message(flat.text());
     ASSERT(message.has_value(), "a message of this process is well formed");
     return *message;
-}
-
-SharedMessage seen(const mqtt::MessageView& message, ClusterTime now = ClusterTime()) {
-    return {message.publisher, hash64(message.topic), message.qos, now.value()};
 }
 
 bool is_returned(const GroupPublish& publish) {
@@ -51,6 +48,7 @@ void SharedLeader::end() {
     touched_.clear();
     no_room_.clear();
     groups_.clear();
+    report_memory();
 }
 
 SharedLeader::Group& SharedLeader::group(std::string_view name) {
@@ -74,6 +72,16 @@ void SharedLeader::restore(std::string_view name, const ShardState& state) {
     load(to, state);
     to.dispatcher.all_durable_away();
     look_at(to);
+}
+
+void SharedLeader::restore_credit(const ShardState& state) {
+    for (const Incarnation node : state.outbox().nodes()) {
+        state.outbox().window({OutboxTargetKind::Node, ShardId(), node}, OutboxNumber(), UINT32_MAX,
+                              [this](const OutboxSource&, const OutboxEntry& entry) {
+                                  group(entry.group).dispatcher.use_credit(entry.member);
+                                  return true;
+                              });
+    }
 }
 
 void SharedLeader::presence(const SharedPresence& presence, const ShardState& state) {
@@ -118,25 +126,48 @@ void SharedLeader::load(Group& group, const ShardState& state) {
                !services_.mode().reachable(member.member.connection.incarnation);
     });
     group.any_durable = view && view->any_durable;
+    group.queued = view && view->queued > 0;
     const QueuePolicy policy = state.limits().queue_full;
     group.drops_oldest = policy == QueuePolicy::Pace || policy == QueuePolicy::DropOldest;
-    std::vector<Destination> fresh;
-    for (const GroupMember& member : members) {
-        if (group.dispatcher.credit(member.member) == 0) fresh.push_back(member.member);
-    }
+    group.any_acknowledges = std::ranges::any_of(
+        members, [](const GroupMember& member) { return member.qos != mqtt::QoS::AtMostOnce; });
     group.dispatcher.set_members(members);
     if (state.limits().flow_control) group.dispatcher.bound_durable_members();
     forget_room(group);
     for (const GroupMember& member : members) {
         if (member.durable()) group.dispatcher.set_credit(member.member, kDurableCredit);
     }
-    for (const Destination& member : fresh) {
-        if (member.kind == DestinationKind::Session) continue;
-        // What a known member still has in flight stays taken from its window.
-        const uint32_t has = under_way(group, member);
-        group.dispatcher.set_credit(
-            member, options_.member_window > has ? options_.member_window - has : 0);
-    }
+    group.dispatcher.apply_windows(options_.member_window, [&](const Destination& member) {
+        return under_way(group, member);
+    });
+}
+
+bool SharedLeader::stores(const Group& group, const ShardState& state) const {
+    return group.any_durable ||
+           (services_.mode().policy.repeats && group.any_acknowledges && state.limits().level9);
+}
+
+// Once some are in the queue, later ones follow them there, or they would never get a turn.
+bool SharedLeader::spills(const Group& group, const ShardState& state) const {
+    if (!group.any_acknowledges || !state.limits().level9) return false;
+    return (services_.budgets() != nullptr && services_.budgets()->group_memory_full()) ||
+           (group.queued && state.group_queue(group.name).last > group.picked);
+}
+
+void SharedLeader::report_memory() {
+    constexpr uint64_t kStepBytes = 64U << 10U;  // all workers share the sum
+    const uint64_t now = (waiting_bytes_ + flights_.bytes()) / kStepBytes * kStepBytes;
+    if (now != reported_bytes_ && services_.budgets() != nullptr)
+        services_.budgets()->change_group_memory(std::exchange(reported_bytes_, now), now);
+}
+
+std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::MessageView& message,
+                                                     ClusterTime now) {
+    auto member = group.dispatcher.pick({message.publisher, hash64(message.topic), message.qos,
+                                         now.value(), message.payload.size()});
+    // A member has credit, so only time is missing.
+    if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
+    return member;
 }
 
 void SharedLeader::publish(const GroupPublish& publish, const ShardState& state) {
@@ -152,16 +183,19 @@ void SharedLeader::publish(const GroupPublish& publish, const ShardState& state)
     const bool returned = is_returned(publish);
     const bool may_come_again =
         once && services_.mode().policy.repeats && to.dispatcher.members() > 0;
-    if (returned || may_come_again || (message.qos != mqtt::QoS::AtMostOnce && to.any_durable)) {
+    if (returned || may_come_again ||
+        (message.qos != mqtt::QoS::AtMostOnce && (stores(to, state) || spills(to, state)))) {
         commit(to, publish, state);
     } else {
         forward(to, publish, message, state);
+        report_memory();
     }
 }
 
 void SharedLeader::handed_over(std::string_view name, const Destination& member) {
     const auto found = groups_.find(name);
-    if (found == groups_.end() || !found->second->dispatcher.bounded()) return;
+    if (found == groups_.end()) return;
+    if (member.kind == DestinationKind::Session && !found->second->dispatcher.bounded()) return;
     found->second->dispatcher.unpick(member);
     look_at(*found->second);
 }
@@ -169,11 +203,12 @@ void SharedLeader::handed_over(std::string_view name, const Destination& member)
 void SharedLeader::retry() {
     if (!std::exchange(waits_, false)) return;
     for (const auto& [name, group] : groups_) {
-        if (group->dispatcher.waits_for_preferred()) look_at(*group);
+        if (std::exchange(group->waits, false)) look_at(*group);
     }
 }
 
-uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
+uint16_t SharedLeader::hold_of(const GroupPublish& publish, const ShardState& state) {
+    const std::string& name = publish.group.group;
     constexpr uint64_t kShortMessages = 256;
     if (supervisor_ == nullptr || state.limits().queue_full != QueuePolicy::Pace) return 0;
     const auto found = groups_.find(name);
@@ -182,7 +217,7 @@ uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
     QueuePacer::Sample sample{{led.waiting.size(), led.waiting_bytes},
                               {options_.waiting_max, options_.waiting_bytes_max},
                               led.consumed};
-    if (led.waiting.empty()) {
+    if (led.waiting.empty() || led.queued) {
         const ShardState::GroupQueue queue = state.group_queue(name);
         sample.size = {queue.messages, queue.bytes};
         sample.limit = {queue.limits.messages_max, queue.limits.bytes_max};
@@ -190,7 +225,10 @@ uint16_t SharedLeader::hold_of(std::string_view name, const ShardState& state) {
     const bool is_short =
         sample.size.messages <= std::min(kShortMessages, sample.limit.messages / 4) &&
         sample.size.bytes <= sample.limit.bytes / 64;
-    return is_short ? uint16_t{0} : supervisor_->pace_group(name, sample, clock_());
+    if (is_short) return 0;
+    const mqtt::MessageView message = view_of(publish.message);
+    return supervisor_->pace_group(
+        name, sample, clock_(), {message.publisher, message.topic.size() + message.payload.size()});
 }
 
 // A command in the worker's lane, and its answer, each wait for a turn of this worker. The lane is
@@ -201,6 +239,7 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
     body.group = publish.group.group;
     body.message = publish.message.text();
     body.source = publish.source;
+    body.always = !group.any_durable && state.limits().level9;
     body.drop_oldest =
         group.dispatcher.bounded() && !group.dispatcher.any_connected() && group.drops_oldest;
     const auto ahead = ahead_.find(message.publisher);
@@ -230,11 +269,11 @@ void SharedLeader::commit(Group& group, const GroupPublish& publish, const Shard
 
 std::optional<Destination> SharedLeader::pick_early(Group& group, const mqtt::MessageView& message,
                                                     const ShardState& state) {
-    if (group.outbox_full || message.message_expiry_s == 0U ||
+    if (group.outbox_full || !group.waiting.empty() || message.message_expiry_s == 0U ||
         state.group_queue(group.name).last > group.picked) {
         return std::nullopt;
     }
-    const auto member = group.dispatcher.pick(seen(message, clock_()));
+    const auto member = pick_member(group, message, clock_());
     if (!member) return std::nullopt;
     return member->member;
 }
@@ -284,14 +323,17 @@ void SharedLeader::committed(const GroupPublish& publish, const Answer& answer,
         return;
     }
     const bool taken = result != nullptr && (result->queued || result->repeat);
-    const uint16_t hold_ms = taken ? hold_of(publish.group.group, state) : uint16_t{0};
+    const uint16_t hold_ms = taken ? hold_of(publish, state) : uint16_t{0};
     if (publish.to_outbox && publish.source) {
         const OutboxSource& from = *publish.source;
         services_.mode().give(
             HandOverDone{from.stream.source, from.stream.target, from.number, hold_ms});
         return;
     }
-    if (publish.ticket == 0) return;
+    if (publish.ticket == 0) {
+        if (result == nullptr) ++refused_;  // the state counts its own refusals
+        return;
+    }
     const auto code = answer.code == AnswerCode::LimitExceeded ? mqtt::ReasonCode::QuotaExceeded
                                                                : mqtt::ReasonCode::Success;
     services_.mode().give(
@@ -322,7 +364,7 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
     }
     // Those that wait go first.
     WaitingShared held = waiting(publish.message, message);
-    const bool sent = group.waiting.empty() && dispatch(group, held, message);
+    const bool sent = (group.waiting.empty() || !answered) && dispatch(group, held, message);
     if (!sent && answered) {
         if (group.waiting.size() >= options_.waiting_max ||
             group.waiting_bytes >= options_.waiting_bytes_max) {
@@ -332,14 +374,16 @@ void SharedLeader::forward(Group& group, const GroupPublish& publish,
                                    "$share/" + group.name, 1},
                                   clock_());
             }
+            ++refused_;
             answer(publish, 0, mqtt::ReasonCode::QuotaExceeded);
             return;
         }
         group.waiting.push_back(std::move(held));
         group.waiting_bytes += publish.message.size();
+        waiting_bytes_ += publish.message.size();
     }
     answer(publish, 1, mqtt::ReasonCode::Success,
-           !sent && answered ? hold_of(group.name, state) : uint16_t{0});
+           !sent && answered ? hold_of(publish, state) : uint16_t{0});
 }
 
 WaitingShared SharedLeader::waiting(const SharedBytes& flat,
@@ -353,7 +397,16 @@ WaitingShared SharedLeader::waiting(const SharedBytes& flat,
 
 void SharedLeader::wait_first(Group& group, WaitingShared message) {
     group.waiting_bytes += message.message.size();
+    waiting_bytes_ += message.message.size();
     group.waiting.push_front(std::move(message));
+}
+
+WaitingShared SharedLeader::pop_waiting(Group& group) {
+    WaitingShared first = std::move(group.waiting.front());
+    group.waiting.pop_front();
+    group.waiting_bytes -= first.message.size();
+    waiting_bytes_ -= first.message.size();
+    return first;
 }
 
 void SharedLeader::age_waiting(Group& group) {
@@ -371,16 +424,15 @@ void SharedLeader::age_waiting(Group& group) {
             first.message = SharedBytes(as_bytes(flat));
             return;
         }
-        ++dropped_;
-        group.waiting_bytes -= first.message.size();
-        group.waiting.pop_front();
+        ++expired_;
+        pop_waiting(group);
     }
 }
 
 bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
                             const mqtt::MessageView& message) {
     const SharedBytes& flat = held.message;
-    const auto member = group.dispatcher.pick(seen(message));
+    const auto member = pick_member(group, message, clock_());
     if (!member) return false;
     if (member->member.kind != DestinationKind::Connection) {
         group.dispatcher.unpick(member->member);
@@ -389,25 +441,27 @@ bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
     }
     SharedFlight flight{&group, member->member, flat, held.expires_at,
                         std::min(message.qos, member->qos)};
+    flight.payload_bytes = message.payload.size();
     if (flight.qos == mqtt::QoS::AtMostOnce) {
         group.dispatcher.unpick(member->member);
-        if (services_.outbound().admit(member->member.connection, flat.size())) send(0, flight);
+        if (services_.outbound().admit(member->member.connection, flat.size()))
+            send(0, flight, flat);
         return true;
     }
     ++group.consumed;
     const uint64_t ticket = flights_.take_off(std::move(flight));
-    send(ticket, *flights_.find(ticket));
+    send(ticket, *flights_.find(ticket), flat);
     return true;
 }
 
-void SharedLeader::send(uint64_t ticket, const SharedFlight& flight) {
+void SharedLeader::send(uint64_t ticket, const SharedFlight& flight, SharedBytes message) {
     SharedDelivery delivery;
     delivery.connection = flight.member.connection;
     delivery.ticket = ticket;
     delivery.shard = shard_;
     delivery.qos = flight.qos;
     delivery.group_hash = flight.group->hash;
-    delivery.message = flight.message;
+    delivery.message = std::move(message);
     if (services_.mode().policy.repeats) {
         delivery.term = term_;
         delivery.number = flight.number;
@@ -453,22 +507,43 @@ void SharedLeader::send_picked(const OutboxTarget& target, const OutboxEntryView
     if (!services_.mode().reachable(entry.member.connection.incarnation)) return;
     Group& from = group(entry.group);
     const mqtt::QoS granted =
-        from.dispatcher.granted(entry.member).value_or(mqtt::QoS::ExactlyOnce);
-    SharedFlight flight{&from,
-                        entry.member,
-                        std::move(message),
-                        ClusterTime(),
-                        std::min(entry.message.qos, granted),
-                        entry.source};
+        entry.granted ? *entry.granted
+                      : from.dispatcher.granted(entry.member).value_or(mqtt::QoS::ExactlyOnce);
+    SharedFlight flight{
+        &from, entry.member, {}, ClusterTime(), std::min(entry.message.qos, granted), entry.source};
+    flight.payload_bytes = entry.message.payload.size();
     if (flight.qos == mqtt::QoS::AtMostOnce) {
         // Nobody answers it: handed over with the parcel.
-        from.dispatcher.unpick(entry.member);
+        from.dispatcher.unpick(entry.member, flight.payload_bytes);
+        look_at(from);
         done_(target, entry.source.number, HandedOver::Taken);
-        send(0, flight);
+        send(0, flight, std::move(message));
         return;
     }
     const uint64_t ticket = flights_.take_off(std::move(flight));
-    send(ticket, *flights_.find(ticket));
+    SharedFlight& sent = *flights_.find(ticket);
+    send(ticket, sent, std::move(message));
+    sent.source =
+        OutboxSource{entry.source.stream, entry.source.number, {}, {}};  // without the list
+}
+
+std::deque<PickedFlight> SharedLeader::picked_flights(Incarnation node) {
+    std::deque<PickedFlight> out;
+    for (const uint64_t ticket : flights_.tickets()) {
+        const SharedFlight& flight = *flights_.find(ticket);
+        if (flight.source && flight.member.node == node)
+            out.push_back({flight.source->number, ticket});
+    }
+    return out;
+}
+
+void SharedLeader::resend_picked(uint64_t ticket, SharedBytes message) {
+    if (const SharedFlight* flight = flights_.find(ticket))
+        send(ticket, *flight, std::move(message));
+}
+
+bool SharedLeader::cancel_picked(uint64_t ticket) {
+    return flights_.find(ticket) != nullptr && flights_.land(ticket).source;
 }
 
 void SharedLeader::ack(const SharedAck& ack) {
@@ -484,9 +559,10 @@ void SharedLeader::ack(const SharedAck& ack) {
     if (no_room) {
         no_room_[flight.member.connection].push_back(flight.group->name);
     } else {
-        flight.group->dispatcher.unpick(flight.member);
+        flight.group->dispatcher.unpick(flight.member, flight.payload_bytes);
         room(flight.member.connection);
     }
+    if (ack.kind == SharedAck::Kind::UnackedQos2) ++dropped_;  // [MQTT-4.8.2-5]
     const bool again =
         no_room || ack.kind == SharedAck::Kind::Unsent || ack.kind == SharedAck::Kind::UnackedQos1;
     if (flight.source) {
@@ -504,8 +580,8 @@ void SharedLeader::peers_changed(const std::vector<NodeId>& linked) {
         const Incarnation of = flight.member.connection.incarnation;
         if (services_.mode().ended(of)) {
             member_ended(ticket);
-        } else if (std::ranges::find(linked, node_of(of)) != linked.end()) {
-            send(ticket, flight);
+        } else if (!flight.source && std::ranges::find(linked, node_of(of)) != linked.end()) {
+            send(ticket, flight, flight.message);
         }
     }
     // The state forgets members of a node that has ended with its NodeDown, and tells nobody.
@@ -538,10 +614,7 @@ void SharedLeader::member_ended(uint64_t ticket) {
 std::optional<WaitingShared> SharedLeader::take_waiting(Group& group) {
     age_waiting(group);
     if (group.waiting.empty()) return std::nullopt;
-    WaitingShared message = std::move(group.waiting.front());
-    group.waiting_bytes -= message.message.size();
-    group.waiting.pop_front();
-    return message;
+    return pop_waiting(group);
 }
 
 void SharedLeader::commit_waiting(Group& group, const ShardState& state) {
@@ -558,14 +631,14 @@ void SharedLeader::commit_waiting(Group& group, const ShardState& state) {
 }
 
 void SharedLeader::drain(Group& group, const ShardState& state) {
-    if (group.any_durable) {
+    if (stores(group, state)) {
         commit_waiting(group, state);
         return;
     }
     if (group.dispatcher.members() == 0) {
         dropped_ += group.waiting.size();
         group.waiting.clear();
-        group.waiting_bytes = 0;
+        waiting_bytes_ -= std::exchange(group.waiting_bytes, 0);
         return;
     }
     while (true) {
@@ -573,8 +646,7 @@ void SharedLeader::drain(Group& group, const ShardState& state) {
         if (group.waiting.empty()) return;
         const WaitingShared& first = group.waiting.front();
         if (!dispatch(group, first, view_of(first.message))) return;
-        group.waiting_bytes -= first.message.size();
-        group.waiting.pop_front();
+        pop_waiting(group);
     }
 }
 
@@ -586,12 +658,13 @@ Status SharedLeader::work(const ShardState& state, ClusterTime leader_now) {
         to->touched = false;
         if (!to->loaded || to->dispatcher.bounded() != state.limits().flow_control)
             load(*to, state);
-        if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
         drain(*to, state);
+        if (const Status picked = pick(*to, state, leader_now); !picked.ok()) result = picked;
         const bool over = to->dispatcher.members() == 0 && to->waiting.empty() &&
                           to->picking.empty() && to->early_picks == 0 && !to->touched;
         if (over && !flights_.any(*to)) groups_.erase(groups_.find(to->name));
     }
+    report_memory();
     return result;
 }
 
@@ -601,21 +674,20 @@ Status SharedLeader::pick(Group& group, const ShardState& state, ClusterTime lea
     if (group.outbox_full || group.dispatcher.members() == 0) return {};
     if (group.dispatcher.bounded() && !group.dispatcher.any_takes()) return {};
     uint32_t read = 0;
-    const Status status = state.read_group(
-        group.name, group.picked.next(), kPickPage, leader_now,
-        [&](MessageNumber number, const mqtt::MessageView& message) {
-            if (!group.picking.contains(number)) {
-                group.more = group.picking.size() >= kPicksMax;
-                if (group.more) return false;
-                const auto member = group.dispatcher.pick(seen(message, leader_now));
-                waits_ = waits_ || group.dispatcher.waits_for_preferred();
-                if (!member) return false;
-                propose_pick(group, number, *member);
-            }
-            group.picked = number;
-            ++read;
-            return true;
-        });
+    const Status status =
+        state.read_group(group.name, group.picked.next(), kPickPage, leader_now,
+                         [&](MessageNumber number, const mqtt::MessageView& message) {
+                             if (!group.picking.contains(number)) {
+                                 group.more = group.picking.size() >= kPicksMax;
+                                 if (group.more) return false;
+                                 const auto member = pick_member(group, message, leader_now);
+                                 if (!member) return false;
+                                 propose_pick(group, number, *member);
+                             }
+                             group.picked = number;
+                             ++read;
+                             return true;
+                         });
     if (status.ok() && read == kPickPage) look_at(group);
     return status;
 }

@@ -7,8 +7,9 @@
 // goes to another member when the one it was given to ends without having acknowledged it. When the
 // last member of a group has left, so has every session it was for: what waits is dropped.
 //
-// Among other nodes QoS 2 is committed for any group: only the log can tell the next leader that
-// what an owner or an outbox brings a second time has gone to a member before.
+// Among other nodes every group commits, since a leader's memory survives no change of leader;
+// below Feature::StoredGroups only QoS 2, so that the next leader knows a repeat. A standalone
+// node commits what exceeds its memory budget.
 //
 // Among other nodes what a link may have lost is sent again, to be filtered at the member's loop;
 // when a node ends, what its connections had of QoS 1 goes to other members, while what they had of
@@ -33,6 +34,7 @@
 #include <vector>
 
 #include "cluster/exchange/traffic.h"
+#include "cluster/sessions/outbox.h"
 #include "cluster/sessions/shared_dispatcher.h"
 #include "cluster/shard/shard_state.h"
 #include "cluster/worker/leader/shared_flights.h"
@@ -49,7 +51,13 @@ struct SharedLeaderOptions {
     SharedStrategy strategy = SharedStrategy::RoundRobin;
     uint32_t waiting_max = 100'000;  // messages of a group that no member has room for
     uint64_t waiting_bytes_max = 64ULL << 20;
-    uint32_t member_window = 32;  // messages a connection may have from a group
+    uint32_t member_window = 32;  // of a connection that has not told its own
+};
+
+// An outbox entry that a connection has been sent and has not settled.
+struct PickedFlight {
+    OutboxNumber number;
+    uint64_t ticket = 0;
 };
 
 // A message that no member has room for.
@@ -67,6 +75,9 @@ struct LedSharedGroup {
     bool loaded = false;   // the members are those of the state
     bool touched = false;  // has a place in SharedLeader::touched_
     bool any_durable = false;
+    bool queued = false;                // its replicated queue had messages when it was loaded
+    bool any_acknowledges = false;      // a member has QoS 1 or 2
+    bool waits = false;                 // see SharedLeader::waits()
     bool drops_oldest = false;          // when it is full and no member is connected
     std::deque<WaitingShared> waiting;  // memory only
     uint64_t waiting_bytes = 0;
@@ -98,7 +109,7 @@ class SharedLeader {
 
     // Who paces and logs; it outlives this object's use. Without one nothing is paced.
     void set_supervisor(QueueSupervisor& supervisor) { supervisor_ = &supervisor; }
-    // A picked message has reached the queue of its durable member, or never will.
+    // A picked message has reached the queue of its durable member, or will reach no member.
     void handed_over(std::string_view group, const Destination& member);
     // Some group waits for a member that may have hung: retry() is to be called soon.
     [[nodiscard]] bool waits() const { return waits_; }
@@ -110,6 +121,8 @@ class SharedLeader {
     void end();
     // A group that a new leader finds: its durable members are away until they say otherwise.
     void restore(std::string_view group, const ShardState& state);
+    // After all groups are restored: what earlier leaders picked takes its part of the windows.
+    void restore_credit(const ShardState& state);
     // Its members have changed, or its replicated queue has something to pick.
     void touch(std::string_view group);
     void presence(const SharedPresence& presence, const ShardState& state);
@@ -126,13 +139,18 @@ class SharedLeader {
     // An outbox entry whose picked member is a connection of this node. One of an earlier start
     // waits for its NodeDown, which alone knows what may have been sent.
     void send_picked(const OutboxTarget& target, const OutboxEntryView& entry, SharedBytes message);
+    // For a broken link to that node. The next two ignore a flight that has been settled since.
+    [[nodiscard]] std::deque<PickedFlight> picked_flights(Incarnation node);
+    void resend_picked(uint64_t ticket, SharedBytes message);
+    [[nodiscard]] bool cancel_picked(uint64_t ticket);
     [[nodiscard]] bool idle() const { return touched_.empty(); }
     // Groups that are held here.
     [[nodiscard]] std::size_t groups() const { return groups_.size(); }
-    // Messages that waited when the last member of their group left or that expired meanwhile, that
-    // a connection had when its node ended and that nobody else may get, or that waited when a
-    // leader without other nodes ended. Since the start.
+    // Acknowledged messages that no member will get, since the start: because their group or their
+    // receiver ended, because they expired, or because the disk refused them.
     [[nodiscard]] uint64_t dropped() const { return dropped_; }
+    [[nodiscard]] uint64_t expired() const { return expired_; }
+    [[nodiscard]] uint64_t refused() const { return refused_; }
     // Links to these nodes broke, or starts of nodes ended.
     void peers_changed(const std::vector<NodeId>& linked);
     // Once a turn: members as they are now, picks from replicated queues.
@@ -158,6 +176,13 @@ class SharedLeader {
     Group& group(std::string_view name);
     void look_at(Group& group);
     void load(Group& group, const ShardState& state);
+    // Whether the group's QoS 1 and 2 belong in the log, or go there for lack of memory.
+    [[nodiscard]] bool stores(const Group& group, const ShardState& state) const;
+    [[nodiscard]] bool spills(const Group& group, const ShardState& state) const;
+    void report_memory();
+    [[nodiscard]] std::optional<GroupMember> pick_member(Group& group,
+                                                         const mqtt::MessageView& message,
+                                                         ClusterTime now);
     void commit(Group& group, const GroupPublish& publish, const ShardState& state);
     // Nothing while messages of the group's queue wait for a member.
     [[nodiscard]] std::optional<Destination> pick_early(Group& group,
@@ -166,11 +191,11 @@ class SharedLeader {
     void arrived_in_queue(uint64_t publisher, bool by_lane);
     void committed(const GroupPublish& publish, const Answer& answer, const ShardState& state);
     // For a message that the group has just taken (G11).
-    [[nodiscard]] uint16_t hold_of(std::string_view name, const ShardState& state);
+    [[nodiscard]] uint16_t hold_of(const GroupPublish& publish, const ShardState& state);
     void forward(Group& group, const GroupPublish& publish, const mqtt::MessageView& message,
                  const ShardState& state);
     // To the member of a flight; also again.
-    void send(uint64_t ticket, const SharedFlight& flight);
+    void send(uint64_t ticket, const SharedFlight& flight, SharedBytes message);
     void member_ended(uint64_t ticket);
     // False when no member has room.
     bool dispatch(Group& group, const WaitingShared& flat, const mqtt::MessageView& message);
@@ -179,7 +204,8 @@ class SharedLeader {
     // Drops the group's first messages that have expired; the next one says what time it has left
     // [MQTT-3.3.2-6].
     void age_waiting(Group& group);
-    static void wait_first(Group& group, WaitingShared message);
+    void wait_first(Group& group, WaitingShared message);
+    WaitingShared pop_waiting(Group& group);
     // The first that has not expired; nothing when none waits.
     [[nodiscard]] std::optional<WaitingShared> take_waiting(Group& group);
     void drain(Group& group, const ShardState& state);
@@ -216,7 +242,11 @@ class SharedLeader {
     std::unordered_map<uint64_t, Pick> picks_;
     bool any_outbox_full_ = false;
     uint64_t dropped_ = 0;
-    uint64_t next_pick_ = 1;  // of this process, so that no answer is taken for a later one's
+    uint64_t expired_ = 0;
+    uint64_t refused_ = 0;
+    uint64_t waiting_bytes_ = 0;   // of all groups
+    uint64_t reported_bytes_ = 0;  // to the node's budget
+    uint64_t next_pick_ = 1;       // of this process, so that no answer is taken for a later one's
     bool waits_ = false;
     QueueSupervisor* supervisor_ = nullptr;
 };

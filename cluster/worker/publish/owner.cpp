@@ -7,6 +7,7 @@
 
 #include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
 #include "proto/mqtt/unstored.h"
@@ -36,8 +37,9 @@ mqtt::ReasonCode reason_of(AnswerCode code) {
 }  // namespace
 
 void Owner::publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
-                    const OutboxSource* source) {
+                    const OutboxSource* source, Incarnation from) {
     Waiting item;
+    item.from = from;
     item.asker = LoopAsker{asker, ticket};
     item.skip_loops = skip_loops;
     if (source != nullptr) item.source = *source;
@@ -122,9 +124,9 @@ uint64_t Owner::waiting_qos0(ShardId shard) const {
         return unflatten(flat).qos == mqtt::QoS::AtMostOnce;
     };
     uint64_t count = 0;
-    for (const auto& [topic, items] : held_) {
+    for (const auto& [topic, held] : held_) {
         if (shard_of_topic(topic, layout_) != shard) continue;
-        for (const Waiting& item : items) {
+        for (const Waiting& item : held.items) {
             if (item.job == Job::Publish && is_qos0(item.message)) ++count;
         }
     }
@@ -159,7 +161,7 @@ void Owner::accept(Waiting&& item, const mqtt::MessageView& message) {
         return;
     }
     used += item.bytes();
-    held->second.push_back(std::move(item));
+    held->second.items.push_back(std::move(item));
     ++held_count_;
 }
 
@@ -176,7 +178,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         return false;
     }
     if (item.job == Job::Write && !message.retain) {
-        held_.try_emplace(std::string(message.topic));
+        held_[std::string(message.topic)].payload = 0;
         operation.awaited = 1;
         arrived(token, 0, mqtt::ReasonCode::Success);
         return true;
@@ -196,7 +198,9 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     operation.retaining = true;
     operation.message = item.message.empty() ? flatten(message) : item.message;
     backlog_bytes_[operation.shard.value()] += operation.message.size();
-    held_.try_emplace(std::string(message.topic));
+    HeldTopic& held = held_[std::string(message.topic)];
+    held.payload = hash64(message.payload);
+    held.turn = turn_;
     Retain command;
     command.message = operation.message.text();
     command.source = item.source;
@@ -393,10 +397,10 @@ void Owner::follow(ShardId shard) {
             ++at;
             continue;
         }
-        for (const Waiting& item : at->second)
+        for (const Waiting& item : at->second.items)
             account_of(item, at->first) -= item.bytes();
-        held_count_ -= at->second.size();
-        host_.count_lost(count_unanswered(at->second));
+        held_count_ -= at->second.items.size();
+        host_.count_lost(count_unanswered(at->second.items));
         at = held_.erase(at);
     }
 }
@@ -429,15 +433,27 @@ void Owner::finish(Operation& operation) {
     }
 }
 
+bool Owner::will_distribute(std::string_view topic, uint64_t payload) const {
+    const auto held = held_.find(topic);
+    return held != held_.end() && held->second.turn != turn_ && held->second.payload == payload;
+}
+
 void Owner::release_topic(std::string_view topic) {
     const auto held = held_.find(topic);
     if (held == held_.end()) return;
-    while (!held->second.empty()) {
-        const Waiting item = std::move(held->second.front());
-        held->second.pop_front();
+    while (!held->second.items.empty()) {
+        const Waiting item = std::move(held->second.items.front());
+        held->second.items.pop_front();
         --held_count_;
         account_of(item, topic) -= item.bytes();
         const mqtt::MessageView message = unflatten(item.message);
+        // Its stream's retained writes are void, and its client will send both again (G5).
+        if (item.from != Incarnation() && host_.fenced(shard_of_topic(topic, layout_), item.from)) {
+            const LoopAsker& loop = std::get<LoopAsker>(item.asker);
+            host_.answer(loop.port,
+                         {loop.ticket, 0, mqtt::ReasonCode::ImplementationSpecificError});
+            continue;
+        }
         if (start(item, message)) return;  // it holds the topic again
     }
     held_.erase(held);

@@ -50,6 +50,8 @@ class OwnerHost {
     [[nodiscard]] virtual bool may_retain(const mqtt::MessageView& message, bool accepted) = 0;
     // Loops bring publishes again, and all copies of the shard can remember a refusal.
     [[nodiscard]] virtual bool refusals_last(ShardId /*shard*/) { return false; }
+    // Whether the shard voids the retained writes of that incarnation's loops.
+    [[nodiscard]] virtual bool fenced(ShardId /*shard*/, Incarnation /*node*/) { return false; }
     // False: so much waits for answers of that shard, or of its shared groups, that it has none to
     // give. What was accepted before may go there all the same.
     [[nodiscard]] virtual bool may_enqueue(ShardId /*shard*/) { return true; }
@@ -123,7 +125,7 @@ class Owner {
     // of QoS 2 (for a session that ends with its connection) the destinations filter repeats, since
     // the loop may have to come again.
     void publish(PortRef asker, Ticket ticket, const mqtt::MessageView& message, bool skip_loops,
-                 const OutboxSource* source = nullptr);
+                 const OutboxSource* source = nullptr, Incarnation from = {});
     // QoS 0 that is not retained: to everybody, answered to nobody.
     void pass_on(const Series& series);
     // From the outbox of a shard. Answered to `asker` when one is given, else to the outbox.
@@ -137,6 +139,10 @@ class Owner {
                         bool skip_loops);
     void release(std::string_view topic) { release_topic(topic); }
     [[nodiscard]] bool holds(std::string_view topic) const { return held_.contains(topic); }
+    // Whether the value with this hash64 may be in the shard already, but not yet distributed.
+    [[nodiscard]] bool will_distribute(std::string_view topic, uint64_t payload) const;
+    // A write is never applied in the turn in which it begins.
+    void end_turn() { ++turn_; }
 
     // Answered by OwnerHost::receipt when the QoS 0 messages that came before it on the topic have
     // reached the threads of their destinations, shared groups excepted.
@@ -199,12 +205,18 @@ class Owner {
         std::optional<OutboxSource> source;
         SharedBytes message;
         Job job = Job::Publish;
+        Incarnation from{};  // of a stream
 
         // QoS 0 without a ticket, or a request for its receipt. No credit bounds these.
         [[nodiscard]] bool droppable() const;
         [[nodiscard]] uint64_t bytes() const { return sizeof(Waiting) + message.size(); }
     };
 
+    struct HeldTopic {
+        std::deque<Waiting> items;
+        uint64_t payload = 0;  // hash64, of the last write
+        uint64_t turn = 0;     // in which that began
+    };
     // The sum in which an item of held_ counts.
     [[nodiscard]] uint64_t& account_of(const Waiting& item, std::string_view topic);
     void accept(Waiting&& item, const mqtt::MessageView& message);
@@ -232,8 +244,9 @@ class Owner {
     std::vector<uint64_t> backlog_bytes_;  // by shard
     std::vector<Operation> operations_;
     std::vector<uint32_t> free_;
-    std::map<std::string, std::deque<Waiting>, std::less<>> held_;  // by topic being retained
+    std::map<std::string, HeldTopic, std::less<>> held_;  // by topic being retained
     std::size_t held_count_ = 0;
+    uint64_t turn_ = 0;
     uint64_t cut_off_ = 0;
     uint64_t not_retained_ = 0;
     Destinations destinations_;

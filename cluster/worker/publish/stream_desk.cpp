@@ -87,6 +87,7 @@ void StreamDesk::take(const PortRef& from, const StreamName& name, ShardId id, S
     StreamPublish publish;
     publish.message = *message;
     publish.token = next_token_;
+    publish.from = name.incarnation;
     Open& open = admit(id, shard, witnessed);
     open.loop = from;
     open.answer.attempt = item.attempt;

@@ -42,6 +42,7 @@ struct StreamPublish {
     mqtt::MessageView message;
     // Of QoS 2, or retained: by which it is known again.
     std::optional<OutboxSource> source;
+    Incarnation from{};
 };
 
 // What the desk needs of its worker; implemented by WorkerNodes.

@@ -29,6 +29,27 @@ TEST_CASE("The hold is the excess over half the limit at the subscriber's rate",
     CHECK(queue.hold_at(950, 1200, 95) == 5000);
 }
 
+TEST_CASE("Sensors beside a camera are minor, and a crowd of equals is not", "[G11]") {
+    const bool camera = GENERATE(true, false);
+    PublisherShares shares;
+    uint64_t held = 0;
+    for (uint64_t step = 0; step < 50'000; ++step) {
+        if (camera && step % 100 == 0) REQUIRE(shares.add(UINT64_MAX, 100'000, 10'000'000));
+        if (shares.add(step % 5'000, 20, 10'000'000)) ++held;
+    }
+    CHECK(held == (camera ? 0 : 50'000));
+    CHECK(shares.size() <= PublisherShares::kPublishersMax);
+}
+
+TEST_CASE("A crowd cannot hide behind one earlier burst", "[G11]") {
+    PublisherShares shares;
+    REQUIRE(shares.add(0, 100'000, UINT64_MAX));
+    uint64_t held = 0;
+    for (uint64_t device = 1; device <= 50'000; ++device)
+        held += shares.add(device, 20, UINT64_MAX) ? 1U : 0U;
+    CHECK(held > 30'000);
+}
+
 TEST_CASE("The limit in bytes paces as the one in messages does", "[G11]") {
     PacedQueue queue;
     queue.bytes_max = 20'000;

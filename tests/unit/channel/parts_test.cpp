@@ -5,6 +5,7 @@
 #include <random>
 #include <set>
 
+#include "broker/mqtt/adaptive_window.h"
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/flow_control.h"
 #include "broker/mqtt/pending_queue.h"
@@ -19,6 +20,24 @@ using mqtt::QoS;
 using Slot = OutgoingWindow::Slot;
 
 }  // namespace
+
+TEST_CASE("An adaptive window follows the rate of acknowledgements up and down") {
+    AdaptiveWindow window;
+    uint32_t size = AdaptiveWindow::kMin;
+    LoopTime now{0};
+    const auto work = [&](int jobs, int job_ms) {
+        for (int job = 0; job < jobs; ++job)
+            size = window.acknowledged(now += LoopTime(job_ms), 1, size, true);
+        return size;
+    };
+    CHECK(work(100, 100) == 20);
+    CHECK(work(3'000, 1) >= 1'024);
+    CHECK(work(40, 100) == 20);
+    CHECK(window.stalled(now + LoopTime(5'000), {}));
+    CHECK(window.idle(now + LoopTime(3'000)));
+    CHECK(work(3, 4'000) == 20);
+    CHECK_FALSE(window.stalled(now + LoopTime(5'000), {}));
+}
 
 TEST_CASE("ReceivedIds is a set") {
     std::mt19937 random(1);

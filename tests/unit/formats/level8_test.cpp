@@ -5,73 +5,29 @@
 #include "storage/memory_stores.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/formats/golden.h"
-#include "tests/unit/formats/samples.h"
+#include "tests/unit/formats/recorded_shard.h"
 
 namespace quorate::cluster::formats {
 namespace {
 
-// Applies commands, and keeps their bytes.
-class Level8Shard {
-  public:
-    Level8Shard() { REQUIRE(state.load(store).ok()); }
-
-    static ShardOptions options() {
-        ShardOptions made;
-        made.flow_control = true;
-        return made;
-    }
-    void add(const std::string& name, const CommandBody& body) {
-        std::string bytes;
-        encode_command(bytes, {sample_lane(LaneClass::Control), CommandNumber(++number_), 7, {}},
-                       body);
-        const auto decoded = decode_command(bytes);
-        REQUIRE(decoded.ok());
-        lines.push_back({name, {}});
-        encode_command(lines.back().bytes, decoded->header, decoded->body);
-        CHECK(lines.back().bytes == bytes);
-        storage::StateBatch batch;
-        actions.clear();
-        REQUIRE(state.apply(ClusterTime(1000), bytes, batch, actions).ok());
-        state.end_entry(batch);
-        REQUIRE(store.write(batch).ok());
-    }
-    void attach(const std::string& name, std::string_view client, const GatewayRequest& gateway) {
-        Attach body;
-        body.client_id = client;
-        body.session_expiry_s = 600;
-        body.receive_maximum = 1;
-        body.connection = sample_connection();
-        body.gateway = gateway;
-        add(name, body);
-    }
-
-    storage::MemoryStateStore store;
-    ShardState state{{ShardId(0), {1, 0}}, options()};
-    GoldenLines lines;
-    Actions actions;
-
-  private:
-    uint64_t number_ = 0;
-};
-
 TEST_CASE("The commands, answers and records of sleeping clients keep their bytes", "[formats]") {
-    Level8Shard shard;
+    RecordedShard shard;
     const std::string will = flatten(sample_message("will", "gone"));
     const std::string message = flatten(sample_message("t", "m", mqtt::QoS::AtMostOnce));
     for (const uint64_t number : {1U, 2U}) {
         const SessionId id(number);
         const std::string client = number == 1 ? "asleep" : "woken";
-        shard.attach("Attach." + client, client, {false, number == 1, number == 2});
+        shard.attach("Attach." + client, client, GatewayRequest{false, number == 1, number == 2});
         shard.add("RegisterTopic." + client, RegisterTopic{id, Epoch(1), 0x0102, "a/b"});
         shard.add("SetWill." + client, SetWill{id, Epoch(1), will});
         shard.add("Subscribe." + client, Subscribe{id, Epoch(1), {{"t", mqtt::QoS::AtMostOnce}}});
         shard.add("Detached." + client, Detached{id, Epoch(1), DetachHow::Asleep, {}, {}, 90});
     }
     shard.add("Enqueue.sleepers", Enqueue{message, {}, {}, true, {SessionId(1), SessionId(2)}});
-    shard.attach("Attach.wake", "woken", {.wake = true});
+    shard.attach("Attach.wake", "woken", GatewayRequest{.wake = true});
     Answer answer = shard.actions.answers.at(0);
     std::get<AttachResult>(answer.result).gateway->will = will;
-    shard.attach("Attach.waiting", "woken", {.wake = true});
+    shard.attach("Attach.waiting", "woken", GatewayRequest{.wake = true});
     check_golden("level8/shard_commands.txt", shard.lines);
     check_golden("level8/shard_records.txt", dump_records(shard.store));
 
@@ -88,7 +44,7 @@ TEST_CASE("The commands, answers and records of sleeping clients keep their byte
 
     storage::MemoryStateStore stored;
     fill_store(stored, read_golden("level8/shard_records.txt"));
-    ShardState loaded({ShardId(0), {1, 0}}, Level8Shard::options());
+    ShardState loaded({ShardId(0), {1, 0}}, RecordedShard::options());
     REQUIRE(loaded.load(stored).ok());
     CHECK(loaded.digest() == shard.state.digest());
     const SessionView session = loaded.session("asleep").value_or(SessionView{});

@@ -43,6 +43,7 @@ class FakeHost final : public OwnerHost {
         return !retained_full;
     }
     bool refusals_last(ShardId) override { return lasting_refusals; }
+    bool fenced(ShardId, Incarnation node) override { return node == Incarnation(7); }
     bool may_enqueue(ShardId shard) override { return shard != silent; }
     void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId /*of*/) override {
         note("enqueue " + std::to_string(shard.value()), token, body.message);
@@ -134,6 +135,19 @@ struct Setup {
     FakeHost host;
     Owner owner{host, ShardLayout{4, 0}};
 };
+
+TEST_CASE("What waits behind a void retained write of a dead node is void too", "[G5]") {
+    Setup setup;
+    setup.host.destinations.loops = 1;
+    const Incarnation dead(7);
+    setup.owner.publish(kLoop, 1, message("t", "a", mqtt::QoS::AtLeastOnce, true), false, nullptr,
+                        dead);
+    setup.owner.publish(kLoop, 2, message("t", "b"), false, nullptr, dead);
+    setup.owner.publish(kLoop, 3, message("t", "c"), false, nullptr, Incarnation(8));
+    setup.owner.on_command(setup.host.tokens["a"],
+                           retained(mqtt::ReasonCode::NoMatchingSubscribers));
+    CHECK(setup.host.take() == Log{"retain a", "answer 0/1 0 16", "answer 0/2 0 131", "loop 0 c"});
+}
 
 TEST_CASE("A publish that leads nowhere is answered at once with nobody", "[R-1]") {
     Setup setup;

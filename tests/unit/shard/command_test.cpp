@@ -69,7 +69,8 @@ std::vector<CommandBody> examples() {
             Evict{SessionId(1), Epoch(2), QueueBudget::Index},
             CapQueue{SessionId(1), "", 7, QueueBudget::Index},
             RegisterTopic{SessionId(1), Epoch(2), 3, "t"},
-            SetWill{SessionId(1), Epoch(2), "message"}};
+            SetWill{SessionId(1), Epoch(2), "message"},
+            SetClock{{Term(1), ClusterTime(2), 3, 4}}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

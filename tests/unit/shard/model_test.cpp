@@ -373,6 +373,7 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
         options.queue_qos0 = seed % 3 == 0;
         options.shared_handover_on_disconnect = seed % 2 == 0;
         options.tail_cache_bytes = seed * 100;
+        options.flow_control = options.level9 = seed % 4 == 3;
         Harness harness(options, 1);
         Random random(seed);
         RandomCommands commands([&random](uint64_t bound) { return random.below(bound); });
@@ -380,6 +381,10 @@ TEST_CASE("Any history leaves equal replicas and a store that loads to the same 
             harness.now = ClusterTime(harness.now.value() + random.below(500));
             harness.apply_bytes(commands.next(), i % 8 == 0);
             if (i % 100 == 50) harness.restart();
+        }
+        for (uint32_t step = 0; options.level9 && step < 50; ++step) {  // until no replay holds any
+            harness.now = ClusterTime(harness.now.value() + 1'000);
+            harness.apply(Harness::leader_header(), Tick{}, false);
         }
         // Everything that is queued can be read.
         for (const SessionView& session : harness.state().sessions(SessionId(), 100)) {

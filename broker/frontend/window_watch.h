@@ -1,0 +1,32 @@
+// The clients whose adaptive window is full or has grown: their channels have no timer for it.
+//
+// Thread: the loop's. Owner: the front-end. Errors: none. Memory: one entry for each such client.
+#pragma once
+
+#include <utility>
+#include <vector>
+
+#include "broker/frontend/loop_context.h"
+
+namespace quorate::broker {
+
+class WindowWatch {
+  public:
+    explicit WindowWatch(LoopContext& loop) : loop_(loop) {}
+
+    void add(const Client& client) { watched_.emplace_back(client.key(), loop_.now); }
+
+    void tick() {
+        for (auto& [key, since] : std::exchange(watched_, {})) {
+            Client* client = loop_.find(key);
+            if (client != nullptr && client->channel().watch_window(loop_.now, since))
+                watched_.emplace_back(key, since);
+        }
+    }
+
+  private:
+    LoopContext& loop_;
+    std::vector<std::pair<ClientKey, LoopTime>> watched_;
+};
+
+}  // namespace quorate::broker

@@ -1,0 +1,107 @@
+// The leader's hand-over of a shard's outbox: it sends each entry to its target in order, and
+// collects what the targets have finished.
+//
+// Volatile: a new leader starts at the first unfinished entry, and targets recognize repeats.
+//
+// Thread: the shard's worker. Owner: the ShardRunner. Errors: drive() answers Corrupt with the key
+// of a damaged record. Spec: R-5.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster/worker/leader/shared_leader.h"
+#include "proto/base/environment.h"
+
+namespace quorate::cluster {
+
+class OutboxDriver {
+  public:
+    using Numbers = std::map<OutboxTarget, std::vector<OutboxNumber>>;
+
+    OutboxDriver(ShardId shard, WorkerServices& services, SharedLeader& shared)
+        : shard_(shard), services_(services), shared_(shared) {}
+
+    // `clock` dates wills, and may be null.
+    void start(Term term, const Clock* clock);
+    void stop();
+
+    // These targets have new entries, or their windows have moved.
+    void touch(const std::vector<OutboxTarget>& targets) {
+        touched_.insert(targets.begin(), targets.end());
+    }
+    // The group has a new leader, or may have lost what it was sent.
+    void leader_moved(GroupId group);
+    // The links to `linked` were broken, or incarnations have ended.
+    void peers_changed(const std::vector<NodeId>& linked);
+
+    [[nodiscard]] bool due() const { return all_touched_ || !touched_.empty(); }
+    [[nodiscard]] Status drive(const ShardState& state, ClusterTime now);
+    // Some targets wait for access rules or for their link; resume() is due a little later.
+    [[nodiscard]] bool paused() const { return !paused_.empty(); }
+    void resume();
+
+    void finished(const OutboxTarget& target, OutboxNumber number, HandedOver how) {
+        (how == HandedOver::Taken ? done_ : returned_)[target].push_back(number);
+    }
+    // The shard of a durable member has answered the command with this token.
+    void session_answered(uint32_t token);
+    // For OutboxDone and OutboxReturn.
+    [[nodiscard]] Numbers take_done() { return std::exchange(done_, {}); }
+    [[nodiscard]] Numbers take_returned() { return std::exchange(returned_, {}); }
+
+    [[nodiscard]] bool has_work() const {
+        return all_touched_ || !done_.empty() || !returned_.empty();
+    }
+    [[nodiscard]] std::size_t positions() const { return positions_.size(); }
+    // Entries that expired before their turn, since the start of the process.
+    [[nodiscard]] uint64_t expired() const { return expired_; }
+
+  private:
+    struct Position {
+        uint32_t attempt = 0;
+        OutboxNumber read{};
+        OutboxNumber sent{};  // the last that left; 0: none
+        // Of a node:
+        std::deque<PickedFlight> resend{};
+        std::map<LoopId, uint64_t> since_progress{};  // entries since each loop was told it
+    };
+    struct SessionHandOver {
+        OutboxTarget target;
+        OutboxNumber number;
+        std::string group;
+        Destination member;
+    };
+
+    [[nodiscard]] bool has_ended(const OutboxTarget& target) const;
+    [[nodiscard]] Status drive_shard(const OutboxTarget& target, Position& position,
+                                     const ShardState& state, ClusterTime now);
+    [[nodiscard]] Status drive_node(const OutboxTarget& target, Position& position,
+                                    const ShardState& state, ClusterTime now);
+    void expire(const OutboxTarget& target, const OutboxEntryView& entry);
+    void send(const OutboxTarget& target, const OutboxEntryView& entry, Position& position);
+    [[nodiscard]] std::string encode(mqtt::MessageView message) const;
+
+    ShardId shard_;
+    WorkerServices& services_;
+    SharedLeader& shared_;
+    Term term_;
+    const Clock* clock_ = nullptr;
+    std::map<OutboxTarget, Position> positions_;
+    std::set<OutboxTarget> touched_;
+    std::set<OutboxTarget> paused_;
+    bool all_touched_ = false;
+    uint32_t attempts_ = 0;
+    Numbers done_;
+    Numbers returned_;
+    uint32_t next_token_ = 0;
+    std::map<uint32_t, SessionHandOver> session_hand_overs_;
+    uint64_t expired_ = 0;
+};
+
+}  // namespace quorate::cluster
