@@ -8,6 +8,7 @@ from lib import backlog_cases
 
 class Groups(backlog_cases.Groups):
     node_count = 3
+    options = {**backlog_cases.Groups.options, "cluster.shards": 8}  # each node leads one
 
 
 class Restarts(backlog_cases.Restarts):

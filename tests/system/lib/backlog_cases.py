@@ -15,6 +15,7 @@ from lib.flow_cases import PACED, PATIENCE, FlowCase, download, upload
 from lib.wait import let_pass, wait_until
 
 DROPPED = "quorate_publish_dropped_total"
+NO_RETAINED = 0x20  # Retain Handling 2
 RETAINED = int(os.environ.get("QUORATE_TEST_RETAINED", "3000"))
 
 
@@ -181,22 +182,31 @@ class RetainedFirst(FlowCase):
     @unittest.skipUnless(shutil.which("mosquitto_sub"), "mosquitto_sub is not installed")
     def test_mosquitto_sub_lists_and_removes_all_beside_live_traffic(self):
         base, writer = self.topic(), self.client()
-        topics = [f"{base}/{number}" for number in range(RETAINED)]
+        topics = [f"{base}/kept/{number}" for number in range(RETAINED)]
         retain(writer, topics)
+        watcher = self.client(keep_alive=600)
+        watcher.subscribe((f"{base}/kept/#", NO_RETAINED))
 
-        def listed(*flags):
-            return set(subprocess.run(
-                ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.broker.ports["tcp"]),
-                 "-t", f"{base}/#", "-F", "%t", "--retained-only", *flags],
-                capture_output=True, text=True, timeout=PATIENCE, check=True).stdout.split())
+        def command():
+            return ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.broker.ports["tcp"]),
+                    "-t", f"{base}/#", "-F", "%t", "--retained-only"]
+
+        def listed():
+            return set(subprocess.run(command(), capture_output=True, text=True, timeout=PATIENCE,
+                                      check=True).stdout.split())
 
         def write(_):
             writer.publish(f"{base}/live", "live", qos=1)
             let_pass(0.005)
         with repeating(write):
             self.assertEqual(len(set(topics) ^ listed()), 0)
-            self.assertEqual(len(set(topics) ^ listed("--remove-retained")), 0)
-            wait_until(lambda: not listed(), "all are removed", PATIENCE)
+            # With both flags it does not exit, also against mosquitto.
+            remover = subprocess.Popen(command() + ["--remove-retained"], stdout=subprocess.DEVNULL)
+            self.addCleanup(remover.wait)
+            self.addCleanup(remover.kill)
+            self.assertEqual(len({packet.topic for packet in watcher.messages(RETAINED, PATIENCE)}),
+                             RETAINED)
+            self.assertEqual(listed(), set())
 
 
 class Pacing(FlowCase):

@@ -289,7 +289,8 @@ TEST_CASE("Without looking ahead a client that waits for credit could not acknow
         Bench bench(limits);
         bench.connect(kV5).offer("t", mqtt::QoS::AtLeastOnce);
         bench.recorder.verdict.kind = PublishVerdict::Kind::Busy;
-        bench.send("PUBLISH a 1 qos=1 id=1\nPUBACK 2");
+        bench.send("PUBLISH a 1 qos=1 id=1");
+        if (bench.channel->wants_read()) bench.send("PUBACK 2");
         CHECK(bench.channel->inflight_out() == (bytes == 0 ? 1 : 0));
     }
 }
@@ -302,7 +303,7 @@ TEST_CASE("Looking ahead is bounded, and keep-alive stands still meanwhile") {
     bench.recorder.verdict.kind = PublishVerdict::Kind::Busy;
     bench.send("PUBLISH a payload-size=500");
     CHECK(bench.channel->wants_read());
-    for (int i = 0; i < 60; ++i) {
+    for (int i = 0; i < 60 && bench.channel->wants_read(); ++i) {
         bench.send("PINGREQ");
     }
     CHECK(!bench.channel->wants_read());

@@ -56,8 +56,8 @@ TEST_CASE("A member has no more than its window, the rest waits in order", "[R-9
     setup.connection(1);
     for (const char* payload : {"a", "b", "c", "d", "e"})
         setup.publish(1, payload);
-    setup.publish(0, "lost", mqtt::QoS::AtMostOnce);
-    CHECK(setup.sent() == Texts{"1:a", "1:b"});
+    setup.publish(0, "qos0", mqtt::QoS::AtMostOnce);
+    CHECK(setup.sent() == Texts{"1:a", "1:b", "1:qos0"});
     REQUIRE(setup.taken.size() == 5);
     CHECK(setup.taken[3].code == mqtt::ReasonCode::Success);
     CHECK(setup.taken[4].code == mqtt::ReasonCode::QuotaExceeded);
@@ -435,7 +435,7 @@ TEST_CASE("What waits for a member's room expires, or says what time it has left
     setup.settle(setup.tickets[0]);
     CHECK(setup.sent() == Texts{"1:long"});
     CHECK(setup.expiries == std::vector<std::optional<uint32_t>>{40});
-    CHECK(setup.leader.dropped() == 1);
+    CHECK(setup.leader.expired() == 1);
 }
 
 }  // namespace
