@@ -3,6 +3,7 @@
 import os
 import socket
 import struct
+import threading
 
 from lib.link_relay import LinkRelay
 
@@ -42,15 +43,25 @@ class SelectiveRelay(LinkRelay):
     def __init__(self, target_port: int) -> None:
         self.excluded = None
         self._verdicts = {}
+        self._silenced, self._lock = [], threading.Lock()
         super().__init__(target_port)
 
+    def heal(self) -> None:
+        with self._lock:
+            for end in self._silenced:
+                end.close()
+            self.excluded, self._verdicts, self._silenced = None, {}, []
+
     def _forward(self, source: socket.socket, sink: socket.socket) -> None:
-        if self.excluded is not None and source.fileno() >= 0 and self._is_excluded(source, sink):
-            self._selector.unregister(source)
-            self._selector.unregister(sink)
-            return
-        if source.fileno() >= 0 and source in self._selector.get_map():
-            super()._forward(source, sink)
+        with self._lock:
+            if source.fileno() < 0 or source not in self._selector.get_map():
+                return
+            if self.excluded is not None and self._is_excluded(source, sink):
+                self._selector.unregister(source)
+                self._selector.unregister(sink)
+                self._silenced += source, sink
+                return
+        super()._forward(source, sink)
 
     def _is_excluded(self, *ends: socket.socket) -> bool:
         key = frozenset(ends)
@@ -60,7 +71,7 @@ class SelectiveRelay(LinkRelay):
                     leads_to(self.excluded.process.pid, end) for end in ends))
             except OSError:
                 return False
-        return self._verdicts[key] and ends[0] in self._selector.get_map()
+        return self._verdicts[key]
 
 
 class Partition:
@@ -76,6 +87,11 @@ class Partition:
         """Both directions fall silent."""
         for relay in self.relays:
             relay.excluded = node
+
+    def heal(self) -> None:
+        """Closes the silenced connections, and lets new ones pass."""
+        for relay in self.relays:
+            relay.heal()
 
     def stop(self) -> None:
         for relay in self.relays:
