@@ -33,7 +33,8 @@ QUICK = Plan(QUICK_SUITES, CI_ONLY + MORE_SEEDS)
 # What .ci/run runs after QUICK.
 CI = Plan((*CI_ONLY, *read_list(HERE / "ci_sanitized.txt"), "lint", "seeds", "compile/release",
            "cluster-conformance", "quic-conformance", "interop", "helm", "asan/seeds",
-           "chaos/selftest", "chaos/kill", "chaos/cut-links"))
+           "chaos/selftest", "chaos/kill", "chaos/cut-links", "accounting/selftest",
+           "accounting/fixed"))
 
 PARTS = {
     "system": plan("style lint unit seeds compile system interop helm upgrade"),
@@ -45,6 +46,7 @@ PARTS = {
     "tsan-system": plan("tsan", "tsan/cluster*"),
     "tsan-cluster": plan("tsan/cluster*"),
     "fuzz": plan("fuzz"),
+    "accounting": plan("accounting"),
     "chaos-network": plan("chaos/cut-* chaos/relay-* chaos/dns-*"),
     "chaos-nodes": plan("chaos", "chaos/cut-* chaos/relay-* chaos/dns-*"),
     "kubernetes-changes": plan("kubernetes/smoke kubernetes/restarts kubernetes/scaling"),

@@ -29,7 +29,7 @@ def shell(name, script, **fields):
 
 
 def kind_of(name):
-    if matches(name, ["chaos", "kubernetes", "attacks"]):
+    if matches(name, ["accounting", "chaos", "kubernetes", "attacks"]):
         return Kind.ALONE
     batch = ["*sim", "*seeds", "search", "fuzz", "lint", "compile"]
     return Kind.BATCH if matches(name, batch) else Kind.TIMED

@@ -19,6 +19,7 @@ BATCH_SECONDS_MAX = 3600
 SIMULATIONS = {"s1": (("--shrink",), 2000, 500, "QUORATE_SIM_SEEDS"),
                "s2": (("--shrink",), 6000, 1000, "QUORATE_SIM_REPLICATED_SEEDS"),
                "s3": (("--seconds", "20"), 1500, 300, "QUORATE_SIM_WHOLE_SEEDS")}
+ACCOUNTING_MINUTES = os.environ.get("QUORATE_ACCOUNTING_MINUTES", "6")
 KUBERNETES_SMOKE = ["install", "helm-test", "pod-deletion"]
 # Where the list of the other scenarios is cut into jobs.
 KUBERNETES_CUTS = {"scaling": "scale", "installs": "restore", "upgrade": "upgrade-from-previous"}
@@ -174,6 +175,20 @@ class Suites:
         for fault in faults:
             yield Job(f"chaos/{fault}", (*runner, "--seed", str(self._seed), fault), Kind.EXCLUSIVE,
                       env=self._server(RELEASE), configuration=RELEASE, targets=PROGRAMS)
+
+    def accounting(self) -> Iterator[Job]:
+        def job(name: str, *arguments: str, seconds: float = 0) -> Job:
+            return Job(f"accounting/{name}",
+                       (PYTHON, "tests/accounting/run.py", "--logs", str(LOGS), *arguments),
+                       Kind.EXCLUSIVE, env=self._server(RELEASE), configuration=RELEASE,
+                       targets=("quorate", "quoratectl"), seconds_max=Job.seconds_max + seconds)
+        yield Job("accounting/selftest", (PYTHON, "tests/accounting/selftest.py"))
+        for seed in read_list(ROOT / "tests/accounting/seeds.txt"):
+            yield job(f"fixed/{seed}", "--seed", seed)
+        for nodes in 1, 3, 5:
+            yield job(f"random/nodes-{nodes}", "--nodes", str(nodes), "--seed",
+                      str(self._seed * 100_000 + nodes * 10_000), "--minutes", ACCOUNTING_MINUTES,
+                      seconds=60 * float(ACCOUNTING_MINUTES))
 
     def upgrade(self) -> Iterator[Job]:
         configure(RELEASE)

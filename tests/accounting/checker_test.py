@@ -1,0 +1,169 @@
+"""The checker on forged histories: each rule finds its fault, and passes what is allowed."""
+
+import unittest
+
+from checker import GUARANTEES, REASONS, Checker, listed_reasons
+from history import NEVER, Delivery, History, Message, Outage, Stay
+from plan import Reader, Subscription
+
+SUBSCRIBED, SENT, ARRIVED, EVENT, RELEASED, END = 1, 10, 20, 30, 50, 100
+
+
+class Forged(unittest.TestCase):
+    def setUp(self):
+        self.history, self.readers = History(), []
+        self.history.released = RELEASED
+
+    def publish(self, count, qos=1, topic="f/0", sent=SENT, acknowledged=True, **fields):
+        return [self.history.add(Message("p", len(self.history.messages), topic, qos, sent,
+                                         acknowledged, **fields)) for _ in range(count)]
+
+    def reader(self, subscribed=SUBSCRIBED, ended=NEVER, **fields):
+        """The stay of a new reader, on a node of its own."""
+        self.readers.append(Reader(f"r{len(self.readers)}", **fields))
+        stay = Stay(len(self.readers), subscribed, subscribed, ended)
+        self.history.stays[self.readers[-1].name].append(stay)
+        return stay
+
+    def deliver(self, stay, messages, at=ARRIVED, replayed=False, answered=True):
+        stay.deliveries += [Delivery(each, at, each.qos, replayed, answered) for each in messages]
+
+    def expect(self, kind, *rules, listed=REASONS):
+        checker = Checker([Subscription("s", "f", kind, tuple(self.readers))], self.history, listed)
+        findings = checker.findings(END)
+        self.assertEqual(tuple(each.partition(":")[0] for each in findings), rules, findings)
+
+    def test_only_acknowledged_messages_that_match_are_owed(self):
+        self.reader(durable=True)
+        self.publish(1, acknowledged=False)
+        self.publish(1, topic="f2/0")
+        self.publish(1, sent=SUBSCRIBED - 1)
+        self.expect("durable")
+        self.publish(1)
+        self.expect("durable", "lost")
+
+    def test_a_subscription_of_qos_0_is_owed_nothing(self):
+        self.reader(qos=0)
+        self.publish(1)
+        self.expect("clean")
+
+    def test_a_clean_session_may_lose_its_tail_but_has_no_gap(self):
+        stay, messages = self.reader(ended=EVENT), self.publish(4)
+        self.deliver(stay, messages[:1])
+        self.expect("clean")
+        self.deliver(stay, messages[2:])
+        self.expect("clean", "lost")
+
+    def test_an_expired_message_needs_a_count_and_a_listed_reason(self):
+        self.reader(durable=True)
+        self.publish(2, expiry=5)
+        self.history.dropped.update(expired=1, session_ended=5)
+        self.expect("durable", "uncounted")
+        self.history.dropped.update(expired=1)
+        self.expect("durable")
+        self.expect("durable", "lost", listed=REASONS - {"expired"})
+
+    def test_nothing_expires_early(self):
+        self.reader(durable=True)
+        self.publish(1, expiry=3600)
+        self.history.dropped.update(expired=1)
+        self.expect("durable", "lost")
+
+    def test_dead_counters_excuse_only_allowed_drops_before_their_death(self):
+        self.reader(durable=True)
+        self.history.counters_died = EVENT
+        self.publish(1, expiry=5)
+        self.expect("durable")
+        self.publish(1, expiry=EVENT)
+        self.publish(1)
+        self.expect("durable", "lost", "uncounted")
+
+    def test_a_message_is_too_large_only_for_a_datagram(self):
+        self.reader(durable=True)
+        self.publish(1, padding=70_000)
+        self.history.dropped.update(too_large=1)
+        self.expect("sleeper")
+        self.expect("connector", "lost")
+
+    def test_a_gone_clean_member_takes_one_counted_window_of_qos_2_at_most(self):
+        self.reader(durable=True)
+        self.reader(window=10, ended=EVENT)
+        self.publish(10, qos=2)
+        self.expect("shared-mixed", "uncounted")
+        self.history.dropped.update(session_ended=3000)
+        self.expect("shared-mixed")
+        self.publish(1, qos=2)
+        self.expect("shared-mixed", "lost")
+
+    def test_a_member_of_qos_1_takes_nothing_with_it(self):
+        self.reader(durable=True)
+        self.reader(qos=1, ended=EVENT)
+        self.publish(1, qos=2)
+        self.history.dropped.update(session_ended=1)
+        self.expect("shared-mixed", "lost")
+
+    def test_unanswered_qos_1_has_to_reach_another_member(self):
+        other, messages = self.reader(), self.publish(1)
+        self.deliver(self.reader(ended=EVENT), messages, answered=False)
+        self.history.dropped.update(session_ended=1)
+        self.expect("shared-clean", "lost")
+        self.deliver(other, messages)
+        self.expect("shared-clean")
+
+    def test_a_clean_group_lasts_while_its_members_surely_overlap(self):
+        first = self.reader(ended=EVENT + 2)
+        self.reader(subscribed=EVENT + 1)
+        self.publish(1)
+        self.expect("shared-clean", "lost")
+        self.history.outages.append(Outage(first.node, EVENT))
+        self.expect("shared-clean")
+
+    def test_a_plain_message_may_not_overtake_a_retained_one(self):
+        retained, plain = self.publish(1, retain=True), self.publish(1)
+        self.deliver(self.reader(durable=True), plain + retained)
+        self.expect("durable", "order")
+        self.expect("shared-durable")
+        retained[0].ordered = False
+        self.expect("durable")
+
+    def test_qos_1_may_repeat_and_qos_2_may_not(self):
+        stay = self.reader(durable=True)
+        self.deliver(stay, self.publish(2) * 2)
+        self.expect("durable")
+        self.deliver(stay, self.publish(2, qos=2) * 2)
+        self.expect("durable", "duplicate")
+
+    def test_qos_2_reaches_one_member_only(self):
+        messages = self.publish(1, qos=2)
+        self.deliver(self.reader(), messages)
+        self.deliver(self.reader(), messages)
+        self.expect("shared-clean", "duplicate")
+
+    def test_retained_messages_come_before_live_ones(self):
+        stay, old = self.reader(), self.publish(2, sent=0, retain=True)
+        self.deliver(stay, old[:1], replayed=True)
+        self.deliver(stay, self.publish(1))
+        self.expect("clean")
+        self.deliver(stay, old[1:], replayed=True)
+        self.expect("clean", "replay")
+
+    def test_a_stuck_member_holds_back_its_window_at_most(self):
+        healthy = self.reader(habit="skipping")
+        self.reader(durable=True, habit="away", window=100)
+        self.deliver(healthy, self.publish(100), at=RELEASED + 1)
+        self.expect("shared-mixed")
+        self.deliver(healthy, self.publish(1), at=RELEASED + 1)
+        self.expect("shared-mixed", "progress")
+
+    def test_only_an_outage_excuses_a_disconnect_or_a_refused_bystander(self):
+        stay = self.reader(ended=EVENT)
+        stay.cut = "0x97"
+        self.history.refusals.append((EVENT, "0x97"))
+        self.expect("clean", "unserved", "disconnected")
+        self.history.outages.append(Outage(stay.node, EVENT - 1, EVENT + 1))
+        self.expect("clean")
+
+    def test_reasons_come_from_the_first_column_of_the_manual(self):
+        self.assertEqual(listed_reasons("\n## How a message can be lost\n| `a`, `b` | `c` |\n"
+                                        "## Limits\n| `d` |\n"), {"a", "b"})
+        self.assertLessEqual(REASONS, listed_reasons(GUARANTEES.read_text("utf-8")))

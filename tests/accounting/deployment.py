@@ -1,0 +1,104 @@
+"""The nodes of a run, with default options, and their counters across restarts."""
+
+import collections
+import contextlib
+import json
+import re
+import time
+
+from history import Outage
+from lib.broker import CALM
+from lib.mqttsn import add_listeners
+from lib.nodes import Node, Nodes
+from lib.partition import Partition
+
+DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
+REJOINS = re.compile(r"^quorate_node_rejoins_total (\S+)", re.MULTILINE)
+
+
+class DefaultNode(Node):
+    """Without the options that other tests set. It is standalone if it has no seeds."""
+
+    def all_options(self):
+        return {key: value for key, value in super().all_options().items()
+                if key not in CALM and (self.seeds or not key.startswith("cluster."))}
+
+
+class Site(Nodes):
+    def __init__(self, plan, history):
+        super().__init__(0)
+        self.history, self.size = history, plan.nodes
+        self.ever = []  # removed nodes too
+        self.nodes = [self.make() for _ in range(plan.nodes)]
+        if plan.nodes > 1:
+            for node in self.nodes:
+                node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
+        cuts = any(each.kind == "partition" for each in plan.events)
+        self.partition = Partition(self.nodes) if cuts else None
+        self._drops = {}  # by process and rejoin, with each of which counters start from zero
+        self._readings = {}  # (time, rejoins) by process
+
+    def make(self):
+        node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size})
+        self.ever.append(add_listeners(node, {"sn": {}}))
+        return node
+
+    def node(self, number):
+        return self.ever[number - 1]
+
+    def after(self, node):
+        nodes = list(self.nodes)
+        return next((each for each in nodes if each.number > node.number), nodes[0])
+
+    def ctl(self, node, *arguments):
+        code, out, errors = node.ctl(*arguments)
+        if code:
+            raise AssertionError(f"quoratectl {' '.join(arguments)}: exit code {code}: {errors}")
+        return out
+
+    def groups(self):
+        return json.loads(self.ctl(self[0], "-o", "json", "raft", "groups"))["groups"]
+
+    def await_health(self):
+        self.await_ready()
+        if self.size > 1:
+            self.ctl(self[0], "cluster", "wait", "--for", "settled", "--timeout", "100s")
+
+    @contextlib.contextmanager
+    def outage(self, node):
+        outage = Outage(node.number, time.monotonic())
+        self.history.outages.append(outage)
+        yield outage
+        self.await_health()
+        outage.ended = time.monotonic()
+
+    def rejoins(self, node):
+        """As of the last reading."""
+        return self._readings.get(node.process, (0, 0))[1]
+
+    def read_counters(self, nodes=None):
+        for node in nodes or self.nodes:
+            try:
+                page = node.http("/metrics")[1]
+            except OSError:  # its ports are closed while it rejoins
+                continue
+            if not (found := REJOINS.search(page)):
+                continue
+            now, rejoins = time.monotonic(), int(float(found[1]))
+            then, before = self._readings.get(node.process, (0, 0))
+            if rejoins > before:
+                # An overloaded machine can get a node fenced without any event.
+                self.history.outages.append(Outage(node.number, then, now))
+                self.history.counters_died = now
+            self._readings[node.process] = now, rejoins
+            self._drops[node.process, rejoins] = collections.Counter(
+                {reason: int(float(count)) for reason, count in DROPPED.findall(page)})
+        self.history.dropped = sum(self._drops.values(), collections.Counter())
+
+    def stop(self):
+        self.nodes = self.ever
+        try:
+            super().stop()
+        finally:
+            if self.partition:
+                self.partition.stop()

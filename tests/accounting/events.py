@@ -1,0 +1,105 @@
+"""What happens to a node while the backlog exists. Each event leaves every node serving."""
+
+import signal
+import time
+
+from lib.nodes import FORM_DEADLINE
+from lib.wait import let_pass, wait_until
+
+TRANSFERS = 12
+
+
+def name(node):
+    return f"n{node.number}"
+
+
+def drain(site, node, _dice):
+    with site.outage(node):
+        site.ctl(site.after(node), "node", "drain", name(node), "--wait")
+        site.ctl(site.after(node), "node", "undrain", name(node))
+
+
+def transfer(site, node, dice):
+    """Gives the node some groups. The balancer may be moving one, so single refusals pass."""
+    own = node.listed()[name(node)]["id"]
+    groups = [each["name"] for each in site.groups()
+              if own in each["voters"] and each["leader"] != own]
+    results = [node.ctl("raft", "transfer-leader", group, name(node))
+               for group in dice.sample(groups, min(TRANSFERS, len(groups)))]
+    if results and all(code for code, _, _ in results):
+        raise AssertionError(f"no leader moved: {results[0]}")
+
+
+def expect_clean_exit(site, node, status):
+    site.history.counters_died = time.monotonic()
+    if status:
+        raise AssertionError(f"{name(node)} exited with {status}")
+
+
+def restart(site, node, _dice):
+    with site.outage(node):
+        expect_clean_exit(site, node, node.terminate())
+        node.launch()
+
+
+def reload(_site, node, _dice):
+    before = node.output().count("config_reloaded")
+    node.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: node.output().count("config_reloaded") > before, "the reload")
+
+
+def resize(site, node, _dice):
+    """Adds a new node, and then removes this one."""
+    new = site.make()
+    new.seeds = node.seeds
+    site.nodes.append(new.launch())
+    site.await_health()
+    site.read_counters()
+    with site.outage(node):
+        site.ctl(new, "node", "remove", name(node), "--wait", "--yes")
+        site.nodes.remove(node)
+        expect_clean_exit(site, node, node.process.wait(FORM_DEADLINE))
+
+
+def kill(site, node, dice):
+    # A moment between the publishers' write and its commit.
+    let_pass(dice.uniform(0, 0.01))
+    with site.outage(node) as outage:
+        node.kill()
+        site.history.counters_died = outage.began
+        if site.size > 1 and dice.chance(0.5):
+            site.after(node).await_down(name(node))
+        node.launch()
+
+
+def pause(_site, node, dice):
+    """Too short for the node to be fenced."""
+    node.process.send_signal(signal.SIGSTOP)
+    let_pass(dice.uniform(0.2, 1.2))
+    node.process.send_signal(signal.SIGCONT)
+
+
+def fence(site, node, silence, revive):
+    before = site.rejoins(node)
+
+    def rejoined():
+        site.read_counters([node])
+        return site.rejoins(node) > before
+    with site.outage(node):
+        silence()
+        site.after(node).await_down(name(node))
+        revive()
+        wait_until(rejoined, f"{name(node)} rejoins", FORM_DEADLINE)
+
+
+def freeze(site, node, _dice):
+    fence(site, node, lambda: node.process.send_signal(signal.SIGSTOP),
+          lambda: node.process.send_signal(signal.SIGCONT))
+
+
+def partition(site, node, _dice):
+    fence(site, node, lambda: site.partition.isolate(node), site.partition.heal)
+
+
+EVENTS = {each.__name__: each
+          for each in (drain, transfer, restart, reload, resize, kill, pause, freeze, partition)}

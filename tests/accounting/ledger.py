@@ -1,0 +1,96 @@
+"""What the broker owes one subscription, and what it has delivered."""
+
+from history import NEVER
+
+DATAGRAM_BYTES = 1200  # mqttsn.max_datagram
+FIRST_CREDIT = 32  # of a durable member, whatever its window
+
+
+def stream_of(message):
+    """G5 orders the messages of a stream."""
+    return message.source, message.topic, message.qos
+
+
+class Ledger:
+    def __init__(self, subscription, history):
+        self.subscription, self.history = subscription, history
+        self.readers = subscription.readers
+        self.stays = [stay for reader in self.readers for stay in history.stays[reader.name]]
+        self.deliveries = [each for stay in self.stays for each in stay.deliveries]
+        self.owed = self._owed() if all(reader.qos for reader in self.readers) else []
+
+    def sessions(self):
+        """(time of the subscription, deliveries) of each session. A group counts as one."""
+        if self.subscription.kind == "clean":
+            return [(stay.subscribed, stay.deliveries) for stay in self.stays]
+        return [(min((stay.subscribed for stay in self.stays), default=NEVER), self.deliveries)]
+
+    def outages_during(self, stay):
+        return [each for each in self.history.outages if each.node == stay.node
+                and each.began <= stay.ended and stay.opened <= each.ended]
+
+    def surely_until(self, stay):
+        """A fenced node's clients learn late that their sessions have ended."""
+        if stay.ended == NEVER:
+            return NEVER
+        return min([stay.ended, *(each.began for each in self.outages_during(stay))])
+
+    def _unbroken_since(self):
+        """Since when the subscription has always had a session."""
+        since = min((stay.subscribed for reader in self.readers
+                     for stay in self.history.stays[reader.name]
+                     if reader.durable or stay.ended == NEVER), default=NEVER)
+        for stay in sorted(self.stays, key=self.surely_until, reverse=True):
+            if self.surely_until(stay) > since:
+                since = min(since, stay.subscribed)
+        return since
+
+    def _owed(self):
+        prefix, since = self.subscription.flow + "/", self._unbroken_since()
+        matching = [each for each in list(self.history.messages.values())
+                    if each.acknowledged and each.topic.startswith(prefix)]
+        owed = [each for each in matching if each.sent > since]
+        if self.subscription.kind == "clean":
+            # A session that has ended was owed all that comes before its last delivery.
+            for stay in self.stays:
+                last = {stream_of(each.message): each.message.number
+                        for each in stay.deliveries if not each.replayed}
+                owed += [each for each in matching if stay.subscribed < each.sent <= since
+                         and each.ordered and each.number < last.get(stream_of(each), -1)]
+        return owed
+
+    def missing(self):
+        """QoS 1 that a reader left unanswered has to come again, unless no session is left."""
+        seen_is_enough = self.subscription.kind == "clean"
+        done = {each.message for each in self.deliveries
+                if each.answered or each.qos == 2 or seen_is_enough}
+        return [each for each in self.owed if each not in done]
+
+    def own_reason(self, message, now):
+        """The reason for a drop that lies in the message, or None."""
+        if self.subscription.kind == "sleeper" and message.padding > DATAGRAM_BYTES:
+            return "too_large"
+        if message.expiry and message.sent + message.expiry <= now:
+            return "expired"
+        return None
+
+    def gone_members(self):
+        """(window, earliest end) of each clean member that may have taken QoS 2 with it."""
+        return [(reader.window, self.surely_until(stay)) for reader in self.readers
+                if self.subscription.shared and not reader.durable and reader.qos == 2
+                for stay in self.history.stays[reader.name] if stay.ended != NEVER]
+
+    def withheld(self, now):
+        """(messages that had not arrived by `now`, how many of them stuck readers explain).
+        Without a healthy reader nothing is withheld."""
+        stuck = [each for each in self.readers if each.habit in ("hung", "away", "leaving")
+                 or (each.habit == "skipping" and each.window == 1)]
+        if len(stuck) == len(self.readers):
+            return [], 0
+        seen = {each.message for each in self.deliveries if each.at <= now}
+        late = [each for each in self.owed if each not in seen and not self.own_reason(each, now)]
+        held = sum(max(each.window, FIRST_CREDIT) for each in stuck if each.durable)
+        held += sum(each.window for each in stuck
+                    if not each.durable and each.habit in ("hung", "skipping"))
+        return late, held + min(sum(window for window, _ in self.gone_members()),
+                                sum(each.qos == 2 for each in late))

@@ -1,0 +1,209 @@
+"""Draws what a seed does. The seed fixes the plan, but not the timing of a run."""
+
+import dataclasses
+import random
+
+DEFAULT_WINDOW = 1024  # mqtt.max_inflight, which is all that bounds an MQTT 3 client
+FLOOD = 110_000  # more than a shard's outbox holds
+JOBS = 8000  # the backlog of a back end
+LARGE_EVERY, LARGE_COUNT = 40, 3
+
+# Each table has the weights of its choices.
+RECEIVERS = {"clean": 2, "durable": 3, "shared-clean": 4, "shared-durable": 2, "shared-mixed": 4,
+             "connector": 1, "sleeper": 1}
+HABITS = {"fast": 2, "slow": 8, "hung": 2, "skipping": 2, "away": 2, "leaving": 1, "returning": 1}
+WINDOWS = {1: 1, 2: 1, 10: 3, 20: 5, 100: 3, 300: 1, DEFAULT_WINDOW: 2}
+SOURCE_WINDOWS = {1: 1, 20: 2, 300: 2, DEFAULT_WINDOW: 4}
+QOS = {0: 1, 1: 6, 2: 6}
+STANDALONE_EVENTS = {"kill": 4, "restart": 2, "reload": 1, "pause": 1}
+CLUSTER_EVENTS = {"drain": 3, "transfer": 2, "restart": 3, "reload": 1, "resize": 1, "kill": 4,
+                  "pause": 1, "freeze": 1, "partition": 2}
+
+
+@dataclasses.dataclass(frozen=True)
+class Reader:
+    name: str
+    durable: bool = False
+    habit: str = "fast"
+    qos: int = 2
+    version: int = 5
+    window: int = DEFAULT_WINDOW
+    node: int = 1  # where it connects first
+    job_seconds: float = 0  # for a message, while it is slow
+
+
+@dataclasses.dataclass(frozen=True)
+class Subscription:
+    """Of FLOW/#. Only a shared one has several readers."""
+
+    name: str
+    flow: str
+    kind: str
+    readers: tuple[Reader, ...]
+
+    @property
+    def shared(self):
+        return self.kind.startswith("shared")
+
+
+@dataclasses.dataclass(frozen=True)
+class Source:
+    """A publisher on the topics FLOW/N."""
+
+    name: str
+    flow: str
+    durable: bool
+    qos: int
+    version: int
+    window: int
+    node: int
+    topics: int
+    burst: int  # messages before the first event
+    surge: int  # messages that race with each event
+    retained: bool  # every other message of a topic
+    expiry: int  # seconds, of every fifth message; 0 for none
+    large: int  # bytes of a few messages; 0 for none
+    will: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class Event:
+    kind: str
+    nodes: tuple[int, ...]  # one after the other
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    seed: int
+    nodes: int
+    bystanders: int
+    subscriptions: tuple[Subscription, ...]
+    sources: tuple[Source, ...]
+    events: tuple[Event, ...]
+
+    def __str__(self):
+        lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders"]
+        for each in self.subscriptions:
+            lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
+        return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
+
+
+class Dice(random.Random):
+    def weighted(self, table, without=()):
+        choices = [each for each in table if each not in without]
+        return self.choices(choices, [table[each] for each in choices])[0]
+
+    def chance(self, probability):
+        return self.random() < probability
+
+
+def draw_reader(dice, name, kind, durable, qos, homes, flood):
+    habit, version = dice.weighted(HABITS), dice.choice((4, 5, 5))
+    window = dice.weighted(WINDOWS) if version == 5 and not flood else DEFAULT_WINDOW
+    if kind == "connector":
+        habit, qos = dice.choice(("fast", "slow", "hung")), 1
+    elif kind == "sleeper":
+        habit, window = dice.choice(("slow", "away")), 1
+    elif kind == "shared-mixed" and durable and dice.chance(0.4):
+        habit = "away"
+    return Reader(name, durable, habit, qos, version, window, dice.choice(homes),
+                  dice.choice((0.05, 0.3, 1.0)))
+
+
+def draw_subscription(dice, name, flow, homes, flood):
+    kind = dice.weighted(RECEIVERS, ("sleeper", "connector") if flood else ())
+    durable = [not kind.endswith("clean")]
+    if kind == "shared-mixed":
+        durable += [False] * dice.randint(1, 2)
+    elif kind.startswith("shared"):
+        durable *= dice.randint(1, 3)
+    qos = dice.weighted(QOS)
+    uneven = qos > 0 and dice.chance(0.2)
+    readers = [draw_reader(dice, f"{name}r{number}", kind, each,
+                           dice.randint(1, 2) if uneven else qos, homes, flood)
+               for number, each in enumerate(durable)]
+    if dice.chance(0.5):
+        # The workers of a back end are often alike.
+        readers = [dataclasses.replace(readers[-1], name=each.name, node=each.node)
+                   if each.durable == durable[-1] else each for each in readers]
+    return Subscription(name, flow, kind, tuple(readers))
+
+
+def draw_source(dice, name, flow, nodes, burst):
+    version = dice.choice((4, 5, 5))
+    source = Source(
+        name, flow, durable=dice.chance(0.7), qos=dice.weighted(QOS), version=version,
+        window=dice.weighted(SOURCE_WINDOWS), node=dice.randint(1, nodes),
+        topics=dice.choice((1, 12, 12)), burst=burst, surge=0, retained=dice.chance(0.4),
+        expiry=dice.choice((0, 0, 1, 3, 3600)) if version == 5 else 0,
+        large=dice.choice((0, 0, 0, 0, 70_000, 1_000_000)), will=dice.chance(0.5))
+    if burst >= JOBS:
+        return dataclasses.replace(source, qos=1, window=DEFAULT_WINDOW, surge=100, retained=False,
+                                   expiry=0)
+    burst = min(burst, 30 * source.window)
+    if source.retained and source.qos == 2 and nodes > 1:
+        burst = min(burst, 300)  # these wait for commits one by one
+    return dataclasses.replace(source, burst=burst, surge=min(400, burst // 3))
+
+
+def draw_flow(dice, flow, nodes, homes, flood):
+    """(subscriptions, sources) of one tree of topics."""
+    subscriptions = [draw_subscription(dice, f"{flow}s{number}", flow, homes, flood)
+                     for number in range(1 if flood else dice.randint(1, 2))]
+    # A window costs a round trip, so the narrowest one decides how long the backlog takes.
+    narrowest = min(reader.window for each in subscriptions for reader in each.readers)
+    burst = FLOOD if flood else min(dice.choice((600, 1500, 3000)), 150 * narrowest)
+    if flood and subscriptions[0].kind == "shared-clean":
+        burst //= 3  # a group in memory paces its publishers above 50,000
+    count = 1 if flood else dice.randint(1, 2)
+    return subscriptions, [draw_source(dice, f"{flow}p{number}", flow, nodes, burst // count)
+                           for number in range(count)]
+
+
+def draw_back_end(dice, flow, nodes, homes):
+    """Groups of equal workers that acknowledge all the time and still fall far behind."""
+    durable = dice.chance(0.25)
+    worker = Reader("", durable, "slow", dice.randint(1, 2), 5,
+                    dice.choice((20, 100, DEFAULT_WINDOW)), job_seconds=0.01)
+    groups = [Subscription(name, flow, "shared-durable" if durable else "shared-clean", tuple(
+        dataclasses.replace(worker, name=f"{name}r{number}", node=dice.choice(homes))
+        for number in range(2))) for name in (f"{flow}s{number}" for number in range(3))]
+    return groups, [draw_source(dice, f"{flow}p0", flow, nodes, JOBS)]
+
+
+def draw_events(dice, nodes, victims):
+    table = STANDALONE_EVENTS if nodes == 1 else CLUSTER_EVENTS
+    kinds = [dice.weighted(table) for _ in range(dice.randint(1, 2))]
+    if "partition" in kinds:
+        # Its relays know only the first nodes, and one that does not read would block them.
+        kinds = [each for each in kinds if each not in ("resize", "pause", "freeze")]
+    # No event may name a node that has been removed.
+    kinds = [each for each in kinds if each != "resize"] + ["resize"] * ("resize" in kinds)
+    return tuple(Event(kind, tuple(dice.sample(
+        victims, min(3, len(victims)) if kind in ("drain", "restart", "reload") else 1)))
+        for kind in kinds)
+
+
+def draw(seed, nodes=None):
+    """Each part has dice of its own, so that a new choice in one leaves the others as they are."""
+    nodes = nodes or (1, 3, 5)[seed % 3]
+    dice = Dice(f"{seed} shape")
+    homes = victims = list(range(1, nodes + 1))
+    if dice.chance(0.5) and nodes > 1:
+        # Clean sessions are owed the most on a node that no event touches.
+        homes = [dice.choice(homes)]
+        victims = [each for each in victims if each not in homes]
+    flood = dice.chance(0.2 if nodes == 1 else 0.02)
+    subscriptions = [Subscription("watcher", "bystanders", "durable",
+                                  (Reader("watcher", durable=True, node=homes[0]),))]
+    sources = []
+    flows = [draw_flow(Dice(f"{seed} flow {number}"), f"f{number}", nodes, homes,
+                       flood and number == 0) for number in range(dice.randint(3, 4))]
+    if dice.chance(0.2) and not flood:
+        flows[1:] = [draw_back_end(Dice(f"{seed} back end"), "f1", nodes, homes)]
+    for drawn in flows:
+        subscriptions += drawn[0]
+        sources += drawn[1]
+    # A flood fills one shard of 64, in which some bystander has to be.
+    return Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
+                draw_events(Dice(f"{seed} events"), nodes, victims))

@@ -1,0 +1,227 @@
+"""The readers of a subscription. Each kind records stays and deliveries in the history, and has
+settled(), which tells whether it is where its habit wants it."""
+
+import collections
+import json
+import os
+import time
+
+from actor import TICK, Actor, MqttActor, Pace
+from history import NEVER, Delivery, Stay
+from lib import mqtt_wire as wire
+from lib.client import Closed
+from lib.datagrams import UdpLink
+from lib.mqttsn import ACCEPTED, SnClient, sn
+from lib.transport import Timeout
+from lib.wait import let_pass
+from lib.webhook import Webhook
+
+NAP_SECONDS = 1.0
+
+
+class Stage:
+    """How far the run is, which decides what a habit means."""
+
+    def __init__(self):
+        self.events = 0  # that have begun
+        self.hurried = self.released = False
+
+    def habit(self, reader):
+        habit = reader.habit
+        if habit == "leaving":
+            habit = "away" if self.events else "slow"
+        elif habit == "returning":
+            habit = "slow"
+        return "fast" if self.released or (self.hurried and habit == "slow") else habit
+
+
+class MqttReader(MqttActor):
+    def __init__(self, spec, subscription, site, stage):
+        super().__init__(spec, site)
+        self.stage, self.pace = stage, Pace(spec.job_seconds)
+        share = f"$share/{subscription.name}/" if subscription.shared else ""
+        self.filter = f"{share}{subscription.flow}/#"
+        self.stay, self.has_subscribed, self.events_seen = None, False, 0
+        self.jobs = collections.deque()  # (packet identifier, delivery) of unanswered messages
+        self.unreleased = {}  # deliveries of QoS 2 by packet identifier
+
+    def away(self):
+        return self.has_subscribed and self.stage.habit(self.spec) == "away"
+
+    def settled(self):
+        stay = self.stay
+        return not stay if self.away() else bool(stay) and stay.subscribed != NEVER
+
+    def turn(self):
+        events = self.stage.events
+        returns = self.spec.habit == "returning" and self.events_seen != events
+        self.events_seen = events
+        if self.client and (returns or self.away()):
+            self.leave(politely=not returns)
+        elif self.away():
+            let_pass(TICK)
+        elif not self.client:
+            self.arrive()
+        else:
+            busy = self.jobs and self.stage.habit(self.spec) == "slow"
+            packets = self.packets(min(TICK, self.spec.job_seconds) if busy else TICK)
+            answers = [answer for packet in packets if (answer := self.take(packet))]
+            self.send(answers + self.work())
+
+    def arrive(self):
+        opened = time.monotonic()
+        self.connect(receive_maximum=self.spec.window)
+        self.stay = Stay(self.node.number, opened)
+        self.history.stays[self.name].append(self.stay)
+        if self.spec.durable and self.has_subscribed:
+            self.stay.subscribed = opened
+        else:
+            self.send([wire.subscribe(1, [(self.filter, self.spec.qos)],
+                                      version=self.spec.version)])
+
+    def leave(self, politely):
+        self.stay.ended = time.monotonic()
+        if politely:
+            self.client.disconnect()
+        self.hang_up()
+        self.node = self.site.after(self.node)
+
+    def hang_up(self, cause=""):
+        if self.stay and self.stay.ended == NEVER:
+            self.stay.ended = time.monotonic()
+            self.stay.cut = cause if self.stay.subscribed != NEVER else ""
+        super().hang_up()
+        self.stay = None
+        self.jobs.clear()
+        if not self.spec.durable:
+            self.unreleased.clear()
+
+    def take(self, packet):
+        """The answer to a packet, if it is given at once."""
+        if packet.kind == wire.PUBREL:
+            self.unreleased.pop(packet.packet_id, None)
+            return wire.acknowledge(wire.PUBCOMP, packet.packet_id)
+        if packet.kind == wire.SUBACK:
+            if packet.codes != [self.spec.qos]:
+                raise Closed(packet)
+            self.has_subscribed, self.stay.subscribed = True, time.monotonic()
+            return None
+        delivery = Delivery(self.history.identify(packet.topic, packet.payload), time.monotonic(),
+                            packet.qos, packet.retain)
+        if packet.qos < 2 or self.unreleased.setdefault(packet.packet_id, delivery) is delivery:
+            self.stay.deliveries.append(delivery)
+        if packet.qos:
+            self.jobs.append((packet.packet_id, delivery))
+        return None
+
+    def work(self):
+        """The acknowledgements that its habit allows now."""
+        habit, answers = self.stage.habit(self.spec), []
+        first = 1 if habit == "skipping" else 0
+        while len(self.jobs) > first and (habit in ("fast", "skipping")
+                                          or (habit == "slow" and self.pace.due())):
+            packet_id, delivery = self.jobs[first]
+            del self.jobs[first]
+            delivery.answered = True
+            answers.append(wire.acknowledge(wire.PUBACK if delivery.qos == 1 else wire.PUBREC,
+                                            packet_id))
+        return answers
+
+
+class StandingReader(Actor):
+    """A durable reader whose connections the history does not follow."""
+
+    def __init__(self, spec, subscription, site, stage):
+        super().__init__(spec, site)
+        self.stage, self.filter = stage, f"{subscription.flow}/#"
+        self.stay = Stay(spec.node, time.monotonic())
+        self.history.stays[self.name].append(self.stay)
+
+    def settled(self):
+        return self.stay.subscribed != NEVER
+
+    def record(self, topic, payload, qos, replayed=False):
+        self.stay.deliveries.append(Delivery(self.history.identify(topic, payload),
+                                             time.monotonic(), qos, replayed, answered=True))
+
+
+class Connector(StandingReader):
+    """An HTTP sink and its far side. The window is the size of a batch."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.webhook = Webhook(self.answer).start()
+
+    def step(self):
+        if not self.settled():
+            path = os.path.join(self.node.home, f"{self.name}.yaml")
+            with open(path, "w", encoding="utf-8") as out:
+                json.dump({"connectors": {self.name: {
+                    "from": [self.filter], "queue": {"bytes": "256MiB"}, "retry": {"max": "1s"},
+                    "batch": {"messages": self.spec.window},
+                    "http": {"url": self.webhook.url}}}}, out)
+            self.site.ctl(self.node, "connector", "put", path)
+            self.stay.subscribed = time.monotonic()
+        let_pass(TICK)
+
+    def answer(self, request):
+        habit = self.stage.habit(self.spec)
+        if habit == "hung":
+            return 503
+        records = json.loads(request.body)
+        for each in records:
+            self.record(each["topic"], each["payload"].encode(), 1)
+        if habit == "slow":
+            let_pass(min(NAP_SECONDS, self.spec.job_seconds * len(records)))
+        return 200
+
+    def close(self):
+        self.webhook.stop()
+
+
+class Sleeper(StandingReader):
+    """An MQTT-SN client that sleeps, and wakes at one node after the other."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.client, self.pace = SnClient(self.link()), Pace(NAP_SECONDS)
+
+    def link(self):
+        return UdpLink(self.node.ports["sn"])
+
+    def step(self):
+        habit = self.stage.habit(self.spec)
+        if not self.settled():
+            codes = [self.client.connect(self.name, clean=False),
+                     self.client.subscribe(self.filter, self.spec.qos).return_code]
+            if codes != [ACCEPTED, ACCEPTED]:
+                raise AssertionError(f"CONNECT and SUBSCRIBE were answered with {codes}")
+            self.client.go_to_sleep(3600)
+            self.stay.subscribed = time.monotonic()
+        elif habit == "fast" or (habit == "slow" and self.pace.due()):
+            self.wake()
+        let_pass(4 * TICK)
+
+    def wake(self):
+        """Unlike SnClient.wake(), it soon gives up on a silent node."""
+        self.node = self.site.after(self.node)
+        self.client.move(self.link())
+        try:
+            self.client.send(sn.MQTTSNPingReq(client_id=self.name))
+            while (packet := self.client.receive(2)).type not in (sn.PINGRESP, sn.DISCONNECT):
+                self.client.serve(packet)
+        except (Timeout, ConnectionRefusedError):
+            pass
+        while self.client.inbox:
+            self.record(*self.client.inbox.pop(0)[:4])
+
+    def close(self):
+        self.client.close()
+
+
+KINDS = {"connector": Connector, "sleeper": Sleeper}
+
+
+def readers_of(subscription, site, stage):
+    kind = KINDS.get(subscription.kind, MqttReader)
+    return [kind(spec, subscription, site, stage) for spec in subscription.readers]

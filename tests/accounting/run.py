@@ -1,0 +1,104 @@
+#!/usr/bin/python3
+"""Runs seeds of the random workload against QUORATE_BIN, and accounts for every message."""
+
+import argparse
+import datetime
+import itertools
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "system"))
+
+from history import NEVER  # noqa: E402
+from lib.wait import DEADLINE  # noqa: E402
+from plan import draw  # noqa: E402
+from trial import Trial  # noqa: E402
+
+EPOCH = time.time() - time.monotonic()
+
+
+def clock(at):
+    """As in the nodes' logs."""
+    if at == NEVER:
+        return "never"
+    return f"{datetime.datetime.fromtimestamp(EPOCH + at, datetime.UTC):%H:%M:%S.%f}"[:-3]
+
+
+def history_lines(history):
+    for each in history.messages.values():
+        yield f"{clock(each.sent)} sent {each} {each!r}\n"
+    for reader, stays in history.stays.items():
+        for stay in stays:
+            yield (f"{clock(stay.opened)} {reader} connects to n{stay.node}, subscribed "
+                   f"{clock(stay.subscribed)}, ended {clock(stay.ended)} {stay.cut}\n")
+            for each in stay.deliveries:
+                yield (f"{clock(each.at)} {reader} got {each.message} qos={each.qos} "
+                       f"replayed={each.replayed} answered={each.answered}\n")
+
+
+def report(trial, findings, logs):
+    plan, history = trial.plan, trial.history
+    logs.mkdir(parents=True, exist_ok=True)
+    folder = Path(tempfile.mkdtemp(prefix=f"accounting-{plan.seed}-", dir=logs))
+    text = "\n".join([
+        str(plan), *(f"{clock(at)} {step}" for at, step in history.steps),
+        f"counted drops: {dict(history.dropped)}", *(f"FAILED {each}" for each in findings),
+        f"logs and history: {folder}",
+        f"again: tests/accounting/run.py --seed {plan.seed} --nodes {plan.nodes}"])
+    (folder / "report.txt").write_text(text + "\n", "utf-8")
+    (folder / "history.txt").write_text("".join(history_lines(history)), "utf-8")
+    for node in trial.site.ever:
+        (folder / f"n{node.number}.log").write_text(node.output() + "\n", "utf-8")
+    print(text)
+
+
+def passes(plan, options):
+    began = time.monotonic()
+    trial = Trial(plan, options.patience)
+    findings = trial.run()
+    if findings:
+        report(trial, findings, options.logs)
+    acknowledged = sum(each.acknowledged for each in trial.history.messages.values())
+    print(f"seed {plan.seed} {'failed' if findings else 'passed'} in "
+          f"{time.monotonic() - began:.0f} s: {plan.nodes} nodes, "
+          f"{' and '.join(each.kind for each in plan.events)}, {acknowledged} acknowledged, "
+          f"{trial.history.deliveries()} deliveries", flush=True)
+    return not findings
+
+
+def parse():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seed", type=int, default=1, help="the first seed")
+    parser.add_argument("--seeds", type=int, help="how many; default 1, or no limit with --minutes")
+    parser.add_argument("--minutes", type=float, help="begin no seed after this time")
+    parser.add_argument("--nodes", type=int, choices=(1, 3, 5), help="default: by the seed")
+    parser.add_argument("--plan", action="store_true", help="print the plans and run nothing")
+    parser.add_argument("--patience", type=float, default=DEADLINE, metavar="SECONDS",
+                        help="how long a standstill lasts before it is judged")
+    parser.add_argument("--logs", type=Path, default=tempfile.gettempdir(), metavar="FOLDER",
+                        help="where a failed seed leaves its folder")
+    return parser.parse_args()
+
+
+def main():
+    options = parse()
+    # An exception stops the nodes on its way out.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    count = options.seeds or (None if options.minutes and not options.plan else 1)
+    plans = (draw(seed, options.nodes)
+             for seed in itertools.islice(itertools.count(options.seed), count))
+    if options.plan:
+        print(*plans, sep="\n")
+        return 0
+    end = time.monotonic() + 60 * (options.minutes or NEVER)
+    results = [passes(plan, options)
+               for plan in itertools.takewhile(lambda _: time.monotonic() < end, plans)]
+    print(f"{sum(results)} passed, {results.count(False)} failed, 0 skipped")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

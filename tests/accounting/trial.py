@@ -1,0 +1,134 @@
+"""Carries out one plan: a backlog, the events, and then the delivery of all that is queued."""
+
+import time
+import traceback
+
+import bystanders
+from checker import Checker
+from deployment import Site
+from events import EVENTS
+from history import History
+from lib.wait import DEADLINE, wait_until, wait_until_still
+from plan import Dice
+from publishers import Publisher
+from receivers import Stage, readers_of
+
+PHASE_DEADLINE = 300  # ends a phase in which messages flow for ever
+LULL_SECONDS = 0.4
+
+
+class Trial:
+    """`patience`: the seconds without a delivery after which nothing more is expected."""
+
+    def __init__(self, plan, patience):
+        self.plan, self.patience = plan, patience
+        self.history, self.stage = History(), Stage()
+        self.checker = Checker(plan.subscriptions, self.history)
+        self.site = Site(plan, self.history)
+        self.readers = [reader for each in plan.subscriptions
+                        for reader in readers_of(each, self.site, self.stage)]
+        self.publishers = [Publisher(each, self.site) for each in plan.sources]
+
+    def run(self):
+        """The findings."""
+        try:
+            self.build_backlog()
+            self.disturb()
+            self.deliver()
+            return self.history.faults + self.checker.findings(time.monotonic())
+        except Exception:
+            return self.history.faults + [f"aborted: {traceback.format_exc()}"]
+        finally:
+            self.note("end")
+            actors = self.readers + self.publishers
+            for each in actors:
+                each.stopping = True
+            self.site.stop()
+            for each in actors:
+                if each.ident:
+                    each.join()
+                each.close()
+
+    def note(self, text):
+        self.history.steps.append(
+            (time.monotonic(), f"{text}, after {self.history.deliveries()} deliveries"))
+
+    def build_backlog(self):
+        self.note("start")
+        self.site.start().await_health()
+        if self.plan.nodes > 1:
+            self.site.await_balance()
+        for each in self.readers:
+            each.start()
+        self.await_readers()
+        self.note("burst")
+        for each in self.publishers:
+            each.start()
+        self.await_publishers(Publisher.idle)
+        bystanders.visit(self.site, "before", self.plan.bystanders)
+
+    def disturb(self):
+        dice = Dice(f"{self.plan.seed} details")
+        for each in self.publishers:
+            each.trickling = True
+        for event in self.plan.events:
+            for node in map(self.site.node, event.nodes):
+                self.site.read_counters()
+                self.note(f"{event.kind} n{node.number}")
+                self.stage.events += 1
+                for each in self.publishers:
+                    each.surge()
+                local = [each for each in self.publishers if each.node is node]
+                dice.choice(local or self.publishers).surging.wait(DEADLINE)
+                EVENTS[event.kind](self.site, node, dice)
+                self.site.await_ready()
+                self.await_readers()
+        self.site.read_counters()
+        bystanders.visit(self.site, "after", self.plan.bystanders)
+
+    def deliver(self):
+        self.note("slow readers hurry")
+        self.stage.hurried = True
+        for each in self.publishers:
+            each.trickling, each.finishing = False, True
+        self.await_publishers(lambda each: each.stopping)
+        self.await_deliveries(self.checker.healthy_are_served)
+        self.note("all readers recover")
+        self.history.released = time.monotonic()
+        self.stage.released = True
+        self.await_readers()
+        self.await_deliveries(self.checker.all_is_accounted_for)
+        self.site.await_ready()
+        self.site.read_counters()
+
+    def await_readers(self):
+        def late():
+            return [each.name for each in self.readers if not each.settled()]
+        wait_until(lambda: not late(), lambda: f"these readers connect: {late()}")
+
+    def await_publishers(self, done):
+        def late():
+            return {each.name: len(each.open) for each in self.publishers if not done(each)}
+        self.while_moving(lambda: sum(each.completed() for each in self.publishers),
+                          lambda: not late(), DEADLINE)
+        if late():
+            raise AssertionError(f"these publishers wait for so many answers: {late()}")
+
+    def await_deliveries(self, done):
+        def judge():
+            # Judging is too costly to do while messages flow.
+            wait_until_still(self.history.deliveries, "a lull", LULL_SECONDS, PHASE_DEADLINE)
+            self.site.read_counters()
+            return done(time.monotonic())
+        self.while_moving(self.history.deliveries, judge, self.patience)
+
+    def while_moving(self, reading, done, patience):
+        """Until `done`, or until `reading` has stood still for too long."""
+        first_seen = {}
+
+        def over():
+            if done() or self.history.faults:
+                return True
+            now = time.monotonic()
+            return now - first_seen.setdefault(reading(), now) > patience
+        wait_until(over, "the phase ends", PHASE_DEADLINE)
