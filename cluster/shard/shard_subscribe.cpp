@@ -253,14 +253,17 @@ void ShardState::Impl::on(const Replay& body) {
         const auto found = session->durable->replays.find(body.filter);
         if (found != session->durable->replays.end()) owed = &found->second;
     }
+    // The page may have been taken before, and its answer lost.
+    ReplayResult result;
     if (owed == nullptr || owed->id != body.id) {
-        answer(AnswerCode::NotFound);
+        result.output = duplicate_replay(body).output;
+        answer(AnswerCode::NotFound, options_.level9 ? CommandResult(result) : CommandResult());
         return;
     }
-    ReplayResult result;
     result.left = *owed;
     if (owed->shard != body.from.shard || owed->after != body.from.after) {
         // Two connections asked for the same page; the first to come was taken.
+        result.output = duplicate_replay(body).output;
         answer(AnswerCode::Applied, std::move(result));
         return;
     }

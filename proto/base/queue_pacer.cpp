@@ -36,14 +36,17 @@ void QueuePacer::observe(std::chrono::milliseconds now, const Sample& sample) {
         std::max<uint64_t>(1, size.bytes / std::max<uint64_t>(1, size.messages));
     const uint64_t by_bytes = (excess_over(size.bytes, threshold.bytes) + average - 1) / average;
     excess_ = std::max(by_count, by_bytes);
-    size_ = size;
-    if (excess_ == 0) return;
-    if ((size.messages > half.messages) != (cause_ == Cause::Messages)) shares_ = {};
-    if (size.messages > half.messages) {
-        cause_ = Cause::Messages;
-    } else {
-        cause_ = size.bytes > half.bytes ? Cause::Bytes : Cause::Budget;
-    }
+    // Shares count from half the threshold on, so that those who filled the queue are known.
+    const QueueSize mark = excess_ > 0 ? half : QueueSize{half.messages / 2, half.bytes / 2};
+    Cause cause = size.bytes > mark.bytes ? Cause::Bytes : Cause::Budget;
+    // The unit must not change each time that the queue crosses its threshold.
+    const bool keeps_unit = excess_ == 0 && cause_ != Cause::Messages && shares_.size() > 0;
+    if (size.messages > mark.messages && !keeps_unit) cause = Cause::Messages;
+    const bool counted = excess_ > 0 || cause != Cause::Budget;
+    size_ = counted ? size : QueueSize{};
+    if (!counted) return;
+    if ((cause == Cause::Messages) != (cause_ == Cause::Messages)) shares_ = {};
+    cause_ = cause;
 }
 
 void QueuePacer::measure_rate(std::chrono::milliseconds now, uint64_t consumed) {
@@ -56,7 +59,7 @@ void QueuePacer::measure_rate(std::chrono::milliseconds now, uint64_t consumed) 
 }
 
 bool QueuePacer::charge(const Arrival& arrival) {
-    if (excess_ == 0) return false;
+    if (size_.messages == 0) return false;
     return cause_ == Cause::Messages ? shares_.add(arrival.publisher, 1, size_.messages)
                                      : shares_.add(arrival.publisher, arrival.bytes, size_.bytes);
 }

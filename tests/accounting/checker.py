@@ -7,15 +7,13 @@ from pathlib import Path
 from ledger import Ledger, stream_of
 
 GUARANTEES = Path(__file__).resolve().parents[2] / "docs/guarantees.md"
-# For a manual without the table of losses.
-REASONS = frozenset({"expired", "too_large", "session_ended"})
 
 
 def listed_reasons(manual):
     """The reasons in the first column of the manual's table of losses."""
     section = manual.partition("\n## How a message can be lost\n")[2].partition("\n## ")[0]
     cells = re.findall(r"^\|([^|]*)\|", section, re.MULTILINE)
-    return frozenset(re.findall(r"`(\w+)`", " ".join(cells))) if section else REASONS
+    return frozenset(re.findall(r"`(\w+)`", " ".join(cells)))
 
 
 def some(items):

@@ -2,11 +2,12 @@
 
 import unittest
 
-from checker import GUARANTEES, REASONS, Checker, listed_reasons
+from checker import GUARANTEES, Checker, listed_reasons
 from history import NEVER, Delivery, History, Message, Outage, Stay
 from plan import Reader, Subscription
 
 SUBSCRIBED, SENT, ARRIVED, EVENT, RELEASED, END = 1, 10, 20, 30, 50, 100
+REASONS = frozenset({"expired", "too_large", "session_ended"})
 
 
 class Forged(unittest.TestCase):

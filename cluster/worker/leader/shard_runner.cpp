@@ -8,6 +8,7 @@
 #include "cluster/worker/flow/queue_budgets.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::cluster {
 namespace {
@@ -36,6 +37,13 @@ bool waits(const CommandResult& result) {
     }
     const auto* route = std::get_if<RouteResult>(&result);
     return route != nullptr && route->wait_for.value() != 0;
+}
+
+bool will_replay(const ShardState& state, SessionId session, std::string_view topic) {
+    return std::ranges::any_of(state.subscriptions(session), [topic](const SubscriptionView& each) {
+        return each.replay && each.qos != mqtt::QoS::AtMostOnce &&
+               mqtt::filter_matches(each.filter, topic);
+    });
 }
 
 }  // namespace
@@ -515,6 +523,10 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
     std::vector<SessionId> sleepers;  // of those
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
     state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
+        // Its route is not made yet, and its replay will bring this value at the right QoS.
+        if (message.retain && std::min(message.qos, match.qos) != mqtt::QoS::AtMostOnce &&
+            will_replay(*state_, match.session, message.topic))
+            return;
         // A live message would overtake one that is on its way into the queue.
         const bool sleeper = match.sleeper || promotions_.names(match.session);
         if (sleeper) sleepers.push_back(match.session);

@@ -389,7 +389,7 @@ TEST_CASE("Retained messages are asked for shard by shard, and again where a sha
           "[R-4]") {
     Rig rig;
     const auto client = rig.memory_client("c");
-    rig.subscribe(*client, "r/#:1");
+    rig.begin_replay(*client, "r/#:1");
     std::set<ShardId> asked;
     for (std::size_t at = 0; at < 4; ++at) {
         REQUIRE(rig.until([&] { return rig.port->queries.size() > at; }));
@@ -403,7 +403,7 @@ TEST_CASE("Retained messages are asked for shard by shard, and again where a sha
     CHECK(asked.size() == 4);
     CHECK(rig.port->queries.size() == 4);
 
-    rig.subscribe(*client, "s/#:1");
+    rig.begin_replay(*client, "s/#:1");
     REQUIRE(rig.until([&] { return rig.port->queries.size() == 5; }));
     const cluster::RetainedQuery first = rig.port->queries[4];
     rig.moved(ShardId((first.at.shard.value() + 1) % 4));
@@ -426,7 +426,7 @@ TEST_CASE("Retained messages are asked for shard by shard, and again where a sha
 TEST_CASE("A page of retained messages that does not come is asked for again", "[R-4]") {
     Rig rig;
     const auto client = rig.memory_client("c");
-    rig.subscribe(*client, "r:1");
+    rig.begin_replay(*client, "r:1");
     REQUIRE(rig.until([&] { return rig.port->queries.size() == 1; }));
     REQUIRE(rig.until([&] {
         rig.clock.skip(std::chrono::milliseconds(100));

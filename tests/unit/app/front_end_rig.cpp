@@ -185,6 +185,20 @@ std::unique_ptr<FrontEndRig::Mqtt> FrontEndRig::durable_client(const std::string
 }
 
 void FrontEndRig::subscribe(Mqtt& client, const std::string& filter) {
+    begin_replay(client, filter);
+    finish_replays();
+}
+
+void FrontEndRig::finish_replays() {
+    while (!port->queries.empty()) {
+        cluster::RetainedPage page;
+        page.token = port->queries.back().token;
+        port->queries.pop_back();
+        arrive([&](cluster::LoopSink& sink) { sink.on_retained(page); });
+    }
+}
+
+void FrontEndRig::begin_replay(Mqtt& client, const std::string& filter) {
     client.send("SUBSCRIBE 9 " + filter);
     turn(2);
     loop.mail();

@@ -62,6 +62,10 @@ class FrontEndRig {
     [[nodiscard]] std::unique_ptr<Mqtt> durable_client(const std::string& id,
                                                        const std::string& more = "");
     void subscribe(Mqtt& client, const std::string& filter);
+    // The same, but its query for retained messages stays unanswered, so live ones wait.
+    void begin_replay(Mqtt& client, const std::string& filter);
+    // Answers all such queries with empty pages.
+    void finish_replays();
 
     // Turns the loop until `done`, at most ten seconds; false when it never was.
     bool until(const std::function<bool()>& done);

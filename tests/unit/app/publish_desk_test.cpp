@@ -287,11 +287,30 @@ TEST_CASE("A client's own message reaches it by the subscriptions that are not N
     CHECK(client->receive(2) == Lines{"PUBLISH a seen qos=0 sub-id=8", "PUBACK 6 0x00"});
 }
 
+TEST_CASE("Live messages wait for a replay, but not for one that stalls", "[R-4]") {
+    FrontEndRig rig;
+    const auto client = rig.memory_client("c");
+    rig.subscribe(*client, "other:0");
+    rig.begin_replay(*client, "a:0");
+    client->send("PUBLISH other 1 qos=0");
+    client->send("PUBLISH a 2 qos=0");
+    client->send("PUBLISH other 3 qos=0");
+    client->send("PINGREQ");
+    CHECK(client->receive(2) == Lines{"PUBLISH other 1 qos=0", "PINGRESP"});
+    SECTION("it ends") {
+        rig.finish_replays();
+    }
+    SECTION("it stalls") {
+        rig.clock.skip(LiveHolds::kStall);
+    }
+    CHECK(client->receive(2) == Lines{"PUBLISH a 2 qos=0", "PUBLISH other 3 qos=0"});
+}
+
 TEST_CASE("No Local holds for what a client has retained itself", "[MQTT-3.8.3-3]") {
     FrontEndRig rig;
     const auto client = rig.memory_client("c");
     const auto retained_of = [&](const char* filter) {
-        rig.subscribe(*client, filter);
+        rig.begin_replay(*client, filter);
         REQUIRE(rig.until([&] { return !rig.port->queries.empty(); }));
         cluster::RetainedPage page;
         page.token = rig.port->queries.back().token;
