@@ -85,6 +85,7 @@ int main(int argc, char** argv) {
     app.add_option("--seconds", seconds,
                    "Virtual time of each run; default 60 (s2) or 30 (s3, without its end)");
     app.add_option("--mutant", replicated.mutant, "s2, s3: with a deliberate mistake, by number");
+    app.add_flag("--backlog", whole.backlog_only, "s3: only the backlog run of each seed");
     CLI11_PARSE(app, argc, argv);
     if (layer == "s1") {
         raft.first_seed = seed;

@@ -4,6 +4,9 @@ quorate_library(quorate_whole_sim
     SOURCES checkers/access.cpp checkers/conservation.cpp checkers/expiry.cpp checkers/ledger.cpp
             checkers/flow.cpp checkers/full_disk.cpp checkers/order.cpp
             checkers/wrap.cpp changes.cpp node/process_copies.cpp
+            backlog/events.cpp backlog/mistakes.cpp backlog/workload.cpp
+            checkers/account.cpp checkers/backlog.cpp checkers/replay.cpp
+            clients/endpoint.cpp clients/reader.cpp clients/writer.cpp node/process_stop.cpp
             clients/guest.cpp clients/lines.cpp clients/sim_client.cpp clients/sim_client_packets.cpp
             counters.cpp edge/disk.cpp edge/event_loop.cpp edge/links.cpp faults.cpp node/loops.cpp
             node/process.cpp node/process_wires.cpp node/questions.cpp node/rights.cpp node/site.cpp

@@ -12,17 +12,23 @@ Changes::Changes(Stage& stage, Sites& sites)
     : stage_(stage),
       sites_(sites),
       random_(stage.random("operator")),
+      wanted_(stage.plan.changes),
       newcomer_(stage.plan.founders()) {
     choose();
-    if (!stage_.plan.changes.empty())
-        stage_.after(around(random_, 4 * kSecond_us), [this] { step(); });
+    if (!wanted_.empty()) stage_.after(around(random_, 4 * kSecond_us), [this] { step(); });
+}
+
+void Changes::request(Change change, uint32_t node) {
+    chosen_ = node;
+    wanted_.push_back(change);
+    if (wanted_.size() == 1) step();
 }
 
 std::string Changes::unfinished() const {
-    if (stage_.plan.changes.empty()) return "";
-    if (made_ < stage_.plan.changes.size())
+    if (wanted_.empty()) return "";
+    if (made_ < wanted_.size())
         return fmt::format("change {} of kind {} at node {} is not made; ", made_ + 1,
-                           static_cast<int>(stage_.plan.changes[made_]), chosen_ + 1);
+                           static_cast<int>(wanted_[made_]), chosen_ + 1);
     const auto group = moving();
     return group ? fmt::format("group {} moves; ", group->value()) : "";
 }
@@ -39,11 +45,11 @@ void Changes::step() {
             meta_ = site->process()->meta();
     }
     if (meta_.state == nullptr || meta_.state->cluster_id() == 0) return;
-    if (made_ == stage_.plan.changes.size() || !make(stage_.plan.changes[made_])) return;
+    if (made_ == wanted_.size() || !make(wanted_[made_])) return;
     // In the order of Change.
     constexpr Count kMade[] = {Count::Joined, Count::Drained, Count::Decommissioned,
                                Count::Replaced};
-    const Count count = kMade[static_cast<std::size_t>(stage_.plan.changes[made_++])];
+    const Count count = kMade[static_cast<std::size_t>(wanted_[made_++])];
     ++stage_.counts[count];
     stage_.note(fmt::format("{}: chosen {}, newest {}", to_string(count), chosen_ + 1, newcomer_));
     choose();

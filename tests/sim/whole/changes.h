@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "tests/sim/whole/faults.h"
 
@@ -17,6 +18,8 @@ class Changes {
   public:
     Changes(Stage& stage, Sites& sites);
 
+    // One more, to that node unless it is a Join. Requires: the others are made.
+    void request(Change change, uint32_t node);
     // Empty: all are made, and no group moves any more.
     [[nodiscard]] std::string unfinished() const;
 
@@ -37,6 +40,7 @@ class Changes {
     Stage& stage_;
     Sites& sites_;
     Random random_;
+    std::vector<Change> wanted_;
     cluster::MetaView meta_;  // the latest that any node has had
     std::size_t made_ = 0;
     uint32_t newcomer_;    // the node that joins next

@@ -115,6 +115,18 @@ void make_room_for_mistake(Plan& plan) {
     plan.crash_every_us = 0;
 }
 
+std::string describe_backlog(const Plan& plan) {
+    const NodeLimits& limits = plan.limits;
+    return fmt::format(
+        "backlog run of seed {}: {} nodes, {} workers, {} loops, {} shards, delay {}+{} us, sync "
+        "{}+{} us, queue {} bytes, max inflight {}, outbox of {} with a window of {}, strategy {}, "
+        "handover on disconnect {}",
+        plan.seed, plan.founders(), plan.workers, plan.loops, plan.shards, plan.delay_us,
+        plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.queue_bytes,
+        limits.max_inflight, limits.outbox_entries, limits.outbox_window,
+        static_cast<int>(limits.strategy), limits.handover_on_disconnect);
+}
+
 }  // namespace
 
 const char* to_string(Mistake mistake) {
@@ -163,7 +175,32 @@ Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake) {
     return plan;
 }
 
+Plan draw_backlog_plan(uint64_t seed) {
+    Plan plan;
+    plan.seed = seed;
+    Random random = named_random(seed, "backlog plan");
+    draw_sizes(plan, random);
+    plan.backlog = true;
+    plan.seconds = plan.clients = 0;
+    plan.newcomers = 1;
+    plan.nodes = one_of(random, {3U, 3U, 3U, 4U, 5U}) + plan.newcomers;
+    plan.mqtt3 = random.chance(1, 2);
+    plan.large = random.chance(1, 16);
+    make_room_for_large(plan);
+    plan.limits.max_inflight = one_of<uint16_t>(random, {20, 1024, 1024});
+    plan.limits.outbox_window = one_of(random, {16U, 32U, 256U});
+    if (random.chance(1, 3)) plan.limits.outbox_entries = 64;
+    using Strategy = cluster::SharedStrategy;
+    if (random.chance(1, 4)) {
+        plan.limits.strategy = one_of(random, {Strategy::Random, Strategy::HashClientId,
+                                               Strategy::HashTopic, Strategy::Sticky});
+    }
+    plan.limits.handover_on_disconnect = random.chance(1, 4);
+    return plan;
+}
+
 std::string describe(const Plan& plan) {
+    if (plan.backlog) return describe_backlog(plan);
     static constexpr const char* kMembers[] = {"none", "durable", "in memory", "both"};
     return fmt::format(
         "seed {}: {} nodes, {} of them later, {} workers, {} loops, {} shards, {} clients, {} "

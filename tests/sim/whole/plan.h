@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/sessions/shared_dispatcher.h"
 #include "tests/sim/kernel/event_queue.h"
 
 namespace quorate::sim::whole {
@@ -52,6 +53,33 @@ enum class Members : uint8_t { None, Durable, InMemory, Both };
 
 // What a server would do wrong about G11, made by its settings: checkers/flow.h must notice it.
 enum class FlowMistake : uint8_t { None, DropsWhileConnected, NeverPaces };
+
+// The same about M14 and M15: see backlog/mistakes.h.
+enum class BacklogMistake : uint8_t {
+    None,
+    GroupLosesOne,
+    GroupRepeatsOne,
+    StuckReaderStopsAll,
+    Reordered,
+    WillsLost,
+    DropsUncounted,
+    LiveBeforeReplay,
+    ReplaySkipsOne,
+    ReplayedAndLive,
+};
+
+// Options of the nodes. A backlog run scales them down, so that a short burst reaches them.
+struct NodeLimits {
+    static constexpr uint32_t kOutboxEntries = 100'000;
+
+    uint16_t max_inflight = 32;
+    uint32_t outbox_window = 256;
+    uint32_t outbox_entries = kOutboxEntries;
+    cluster::SharedStrategy strategy = cluster::SharedStrategy::RoundRobin;
+    bool handover_on_disconnect = false;
+
+    [[nodiscard]] bool small_outbox() const { return outbox_entries < kOutboxEntries; }
+};
 
 // What an operator does to the cluster.
 enum class Change : uint8_t { Join, Drain, Decommission, Replace };
@@ -103,6 +131,9 @@ struct Plan {
     bool mqtt3 = false;        // most clients speak MQTT 3.1.1 or 3.1
     bool large = false;        // some payloads have 3 to 8 MiB, and memory is short at times
     Members members = Members::None;
+    NodeLimits limits;
+    bool backlog = false;  // see checkers/backlog.h and checkers/replay.h
+    BacklogMistake backlog_mistake = BacklogMistake::None;
 
     // Faults; 0: none of that kind.
     Micros crash_every_us = 0;
@@ -116,6 +147,9 @@ struct Plan {
 };
 
 [[nodiscard]] Plan draw_plan(uint64_t seed, uint32_t seconds, Mistake mistake = Mistake::None);
+// The second run of a seed. Its cluster is new, so that it can have other limits, and so that every
+// counted drop is one of this run's messages.
+[[nodiscard]] Plan draw_backlog_plan(uint64_t seed);
 [[nodiscard]] std::string describe(const Plan& plan);
 
 }  // namespace quorate::sim::whole

@@ -12,12 +12,14 @@
 #include "proto/base/hash.h"
 #include "tests/sim/whole/changes.h"
 #include "tests/sim/whole/checkers/access.h"
+#include "tests/sim/whole/checkers/backlog.h"
 #include "tests/sim/whole/checkers/conservation.h"
 #include "tests/sim/whole/checkers/expiry.h"
 #include "tests/sim/whole/checkers/flow.h"
 #include "tests/sim/whole/checkers/full_disk.h"
 #include "tests/sim/whole/checkers/ledger.h"
 #include "tests/sim/whole/checkers/order.h"
+#include "tests/sim/whole/checkers/replay.h"
 #include "tests/sim/whole/checkers/wrap.h"
 #include "tests/sim/whole/clients/lines.h"
 #include "tests/sim/whole/clients/sim_client.h"
@@ -227,6 +229,11 @@ void Simulation::play_epilogues() {
     };
     const auto leading = [this](ShardId shard) { return leader_of(cluster::group_of(shard)); };
     const Epilogue world{stage_, lines_, ledger_, until, disturb, transfer, leading};
+    if (stage_.plan.backlog && !stage_.broken()) {
+        Events events(world, links_, sites_, changes_);
+        check_backlog(world, events);
+        if (!stage_.broken()) check_replay(world, events);
+    }
     if (stage_.plan.flow && !stage_.broken()) {
         check_flow(world);
         if (!stage_.broken()) conserve();

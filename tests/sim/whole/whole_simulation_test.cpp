@@ -1,5 +1,6 @@
 #include <array>
 #include <string>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -22,6 +23,32 @@ TEST_CASE("the checker of G11 notices a server that drops in silence, or never p
     CHECK(violation_with(FlowMistake::DropsWhileConnected).starts_with("G11: a hung subscriber"));
     CHECK(violation_with(FlowMistake::NeverPaces)
               .starts_with("G11: a subscriber that makes progress"));
+}
+
+TEST_CASE("the checkers of a backlog run notice each known mistake", "[M14][M15][mutants]") {
+    using enum BacklogMistake;
+    constexpr uint64_t kSeedsMax = 30;
+    for (const auto& [mistake, expected] : {
+             std::pair{GroupLosesOne, "M14: lost: $share"},
+             {GroupRepeatsOne, "M2: $share"},
+             {StuckReaderStopsAll, "M14: stalled"},
+             {Reordered, "M3:"},
+             {WillsLost, "M14: lost: bystanders"},
+             {DropsUncounted, "M14: uncounted"},
+             {LiveBeforeReplay, "M15: replayed after"},
+             {ReplaySkipsOne, "M15: neither"},
+             {ReplayedAndLive, "M15: replayed and"},
+         }) {
+        bool noticed = false;
+        for (uint64_t seed = 1; !noticed && seed <= kSeedsMax; ++seed) {
+            Plan plan = draw_backlog_plan(seed);
+            plan.backlog_mistake = mistake;
+            noticed = simulate(plan).violation.starts_with(expected) &&
+                      !simulate(draw_backlog_plan(seed)).violation.starts_with(expected);
+        }
+        INFO(expected);
+        CHECK(noticed);
+    }
 }
 
 TEST_CASE("a retained write that a full disk refused is not written after a fail-over", "[M5]") {

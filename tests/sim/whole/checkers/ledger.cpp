@@ -126,6 +126,11 @@ void Ledger::session_resumed(uint32_t client) {
 }
 
 void Ledger::session_ended(uint32_t client) {
+    if (newest(client, std::string(kSharedFilter)) != nullptr) {
+        const Plan& plan = stage_.plan;
+        const uint32_t most = plan.limits.max_inflight;
+        shared_qos2_at_risk_ += plan.mqtt3 ? most : std::min(most, plan.receive_maximum);
+    }
     sessions_[client] = {};
 }
 
@@ -339,9 +344,11 @@ bool Ledger::lacks(const Session& session, const Subscription& by, MessageNo num
     const Message& message = messages_[number - 1];
     if (by.filter != kSharedFilter)
         return !session.had.contains(number) && mqtt::filter_matches(by.filter, message.topic);
+    if (message.topic != kSharedTopic || message.member) return false;
+    if (stage_.plan.flow_control && stage_.plan.old_level_until_us == 0) return true;
     const bool kept =
         message.qos == mqtt::QoS::AtLeastOnce || stage_.plan.members == Members::Durable;
-    return session.durable && kept && message.topic == kSharedTopic && !message.member;
+    return session.durable && kept;
 }
 
 // Of what was acknowledged; 0: nothing.
@@ -349,10 +356,13 @@ MessageNo Ledger::missing(const Session& session) const {
     for (const Subscription& each : session.subscriptions) {
         if (each.made == 0 || each.leaving != 0 || each.qos == mqtt::QoS::AtMostOnce) continue;
         const auto first = std::ranges::upper_bound(messages_, each.made, {}, &Message::sent);
+        uint64_t at_risk = each.filter == kSharedFilter ? shared_qos2_at_risk_ : 0;
         for (auto at = first; at != messages_.end(); ++at) {
             const auto number = static_cast<MessageNo>(at - messages_.begin()) + 1;
             if (at->qos == mqtt::QoS::AtMostOnce || at->acknowledged == 0) continue;
-            if (lacks(session, each, number)) return number;
+            if (!lacks(session, each, number)) continue;
+            if (at->qos != mqtt::QoS::ExactlyOnce || at_risk == 0) return number;
+            --at_risk;
         }
     }
     return 0;

@@ -18,7 +18,8 @@
 //   M10 a node that reaches no other acknowledges nothing that was sent since
 //
 // The shared group counts as one session for M1 and M2, and has no order. It is owed what was sent
-// while a durable member stayed; QoS 2 only if all are durable, since it ends with its member.
+// while a member stayed, but for one window of QoS 2 for each clean member that is gone. Below
+// feature level 9 the member that stays must be durable, and for QoS 2 all must be.
 //
 // *Thread*: one. *Owner*: the simulation. *Errors*: Stage::violate.
 #pragma once
@@ -159,6 +160,7 @@ class Ledger {
     std::map<uint32_t, uint32_t> connections_;  // made so far, by client
     // Of retained topics: the newest that was acknowledged or came to anybody.
     std::map<std::string, MessageNo> known_;
+    uint64_t shared_qos2_at_risk_ = 0;
     OrderCheck order_;
 };
 

@@ -22,8 +22,10 @@ class NodeClock final : public Clock {
     [[nodiscard]] std::chrono::nanoseconds now() const override {
         return std::chrono::nanoseconds(offset_ + stage_.now() * rate_);
     }
+    // True time on every node: G8 excepts wall clocks that disagree.
     [[nodiscard]] std::chrono::milliseconds wall() const override {
-        return std::chrono::duration_cast<std::chrono::milliseconds>(now());
+        constexpr uint64_t kOrigin_ms = 1'700'000'000'000;
+        return std::chrono::milliseconds(kOrigin_ms + stage_.now() / 1000);
     }
     // How long it is from now until the clock shows that, in virtual time.
     [[nodiscard]] Micros until(std::chrono::nanoseconds time) const {

@@ -1,5 +1,6 @@
 #include "tests/sim/whole/node/loops.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/net/connection_set.h"
@@ -15,6 +16,8 @@ Loops::Loops(const Place& place, const Log& log, const Random& random, const Mak
     options.anonymous_at = {true};
     options.queue_rules = flow_rules(place_.stage.plan);
     const Plan& plan = place_.stage.plan;
+    options.limits.max_inflight_out = plan.limits.max_inflight;
+    options.limits.adaptive_window = plan.backlog && plan.seed % 2 == 0;
     if (plan.large) options.retained_bytes_max = options.limits.max_packet_size = 16U << 20U;
     if (plan.ordered && plan.mistake != Mistake::Unordered) options.ordered_topics = {"t/#", "r/#"};
     if (plan.mistake != Mistake::UnorderedQos0) options.ordered_topics.emplace_back("$order/#");
@@ -40,12 +43,32 @@ void Loops::tell(uint32_t loop) {
                        [this, loop] { turn(loop); });
 }
 
+void Loops::drain() {
+    status_.draining.store(true);
+    for (const auto& one : loops_) {
+        one->front_end->post([front_end = one->front_end.get()] {
+            front_end->disconnect_all(mqtt::ReasonCode::ServerShuttingDown, "shutting down");
+        });
+    }
+}
+
+bool Loops::has_clients() const {
+    return std::ranges::any_of(loops_,
+                               [](const auto& one) { return one->front_end->clients() > 0; });
+}
+
 void Loops::stop() {
     stopped_ = true;
     for (uint32_t i = 0; i < count(); ++i) {
         loops_[i]->loop.stop();
         place_.turned(i);
     }
+}
+
+Drops Loops::drops() const {
+    return {metrics_.value<Metric::PublishDropped>(DropReason::Expired),
+            metrics_.value<Metric::PublishDropped>(DropReason::TooLarge),
+            metrics_.value<Metric::PublishDropped>(DropReason::SessionEnded)};
 }
 
 void Loops::turn(uint32_t loop) {
@@ -65,6 +88,7 @@ void Loops::tick(uint32_t loop) {
 void Loops::connect(uint32_t loop, int fd) {
     broker::Connection::Origin origin;
     origin.socket = UniqueFd(fd);
+    if (draining()) return tell(loop);
     // A Unix socket's input is not gathered: the kernel would not say when it is enough.
     origin.kind = broker::TransportKind::Unix;
     loops_[loop]->loop.connections().add(std::move(origin), *loops_[loop]->front_end);

@@ -13,6 +13,7 @@
 #include "broker/frontend/front_end.h"
 #include "cluster/exchange/exchange.h"
 #include "tests/sim/whole/edge/node_clock.h"
+#include "tests/sim/whole/node/drops.h"
 #include "tests/sim/whole/stage.h"
 
 namespace quorate::sim::whole {
@@ -36,9 +37,14 @@ class Loops {
     void connect(uint32_t loop, int fd);
     // Something may have come on a socket.
     void tell(uint32_t loop);
+    // Sends all clients away, and accepts no more.
+    void drain();
+    [[nodiscard]] bool draining() const { return status_.draining.load(); }
+    [[nodiscard]] bool has_clients() const;
     // As LoopGroup::stop: the connections are closed, and no loop has another turn.
     void stop();
     [[nodiscard]] bool stopped() const { return stopped_; }
+    [[nodiscard]] Drops drops() const;
     [[nodiscard]] uint32_t count() const { return static_cast<uint32_t>(loops_.size()); }
     [[nodiscard]] broker::FrontEnd& front_end(uint32_t loop) { return *loops_[loop]->front_end; }
 

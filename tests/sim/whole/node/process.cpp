@@ -155,11 +155,17 @@ void Process::make_machines() {
     if (world_.stage.plan.large) options.queue_bytes_max = cluster::kDefaultQueueLimits.bytes_max;
     if (options.flow_control) options.queue_full = cluster::QueuePolicy::Pace;
     if (world_.stage.plan.flow_mistake == FlowMistake::NeverPaces) options.pace_delay_max = {};
+    const NodeLimits& limits = world_.stage.plan.limits;
+    options.outbox_window = limits.outbox_window;
+    options.outbox_entries_max = limits.outbox_entries;
+    options.shared_handover_on_disconnect = limits.handover_on_disconnect;
+    cluster::SharedLeaderOptions shared;
+    shared.strategy = limits.strategy;
+    shared.member_window = limits.max_inflight;
     for (uint32_t s = 0; s < layout_.shards; ++s) {
         const GroupId group = cluster::group_of(ShardId(s));
         shards_.push_back(std::make_unique<cluster::ShardRunner>(
-            ShardId(s), options, cluster::SharedLeaderOptions{}, router_of(group),
-            log_.as("shard")));
+            ShardId(s), options, shared, router_of(group), log_.as("shard")));
         shards_.back()->set_worker(&worker_of(group));
         router_of(group).add_runner(group, *shards_.back());
         enforcers_[router_of(group).id().value()]->add_shard(*shards_.back());
@@ -268,7 +274,7 @@ void Process::put_rules(const std::string& name, const std::string& text, const 
 cluster::NodeCondition Process::condition() const {
     const auto now = world_.clock.now();
     cluster::NodeCondition out;
-    out.leaving = loops_ != nullptr && loops_->stopped();
+    out.leaving = loops_ != nullptr && (loops_->draining() || loops_->stopped());
     out.lease_age = std::max(meta_lease_.age(now), wildcards_lease_.age(now));
     if (now < grace_until()) {
         out.lease_age =
@@ -313,6 +319,19 @@ void Process::told_to_end(const link::Fencing& fencing) {
 void Process::stop_loops() {
     loops_->stop();
     exchange_.note_loops_stopped();
+}
+
+DropCounters Process::drops() const {
+    const auto of = [](const cluster::ShardCounters& counters) {
+        return Drops{counters.expired, counters.too_large, counters.session_ended};
+    };
+    DropCounters sum;
+    if (loops_ != nullptr) sum.reported = loops_->drops();
+    for (const auto& shard : shards_) {
+        sum.reported += of(shard->counted());
+        if (shard->loaded()) sum.applied += of(shard->state().counters());
+    }
+    return sum;
 }
 
 // Among the faults of a seed with large messages: each of their steps may find no memory.

@@ -89,6 +89,8 @@ class Process final : public LinkEnds,
     void told_to_end(const link::Fencing& fencing) override;
     // The first half of a stop. Requires: it has its incarnation.
     void stop_loops();
+    // A graceful stop, up to where the process may end. Requires: it has its incarnation.
+    void leave(const Work& left);
 
     // What other nodes sent. In this process's name.
     void raft_arrived(GroupId group, const raft::Message& message);
@@ -110,6 +112,7 @@ class Process final : public LinkEnds,
     [[nodiscard]] bool unfit() const {
         return cluster::fitness(condition()) >= cluster::Fitness::Unfit;
     }
+    [[nodiscard]] DropCounters drops() const;
     [[nodiscard]] cluster::MetaView meta() const { return meta_.view(); }
     // Its state is loaded when this node has a copy of the group.
     [[nodiscard]] const cluster::ShardRunner& shard(ShardId id) const {
@@ -134,6 +137,8 @@ class Process final : public LinkEnds,
     void form();
     void started(Incarnation incarnation);
     void tick(uint32_t worker, uint32_t count);
+    void await_clients(Micros until, const Work& left);
+    void await_successors(Micros until, const Work& left);
     void count_routes();
     void look();
     void learn_peers(const cluster::MetaState& meta);

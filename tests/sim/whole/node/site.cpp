@@ -60,7 +60,23 @@ void Site::rejoin() {
     world_.stage.after(around(random_, kReopen_us), [this] { open(true); });
 }
 
+void Site::stop(Micros down) {
+    world_.stage.note(fmt::format("node {} stops", world_.node + 1));
+    process_->leave([this, down] {
+        disk_.close();
+        end_process();
+        world_.stage.after(down, [this] { start(); });
+    });
+}
+
+DropCounters Site::drops() const {
+    DropCounters sum = earlier_drops_;
+    if (process_ != nullptr) sum += process_->drops();
+    return sum;
+}
+
 void Site::end_process() {
+    earlier_drops_ = drops();
     world_.links.set_ends(world_.node, nullptr);
     world_.stage.end_life(world_.node);
     process_.reset();

@@ -39,7 +39,11 @@ class Site {
     void remove();
     // Ends it, as a power loss would when `power`, else as SIGKILL; another begins `down` later.
     void crash(Micros down, bool power);
+    // The same as SIGTERM would. Requires: serves().
+    void stop(Micros down);
 
+    // Of all its processes, each up to its last moment.
+    [[nodiscard]] DropCounters drops() const;
     [[nodiscard]] NodeDisk& disk() { return disk_; }
     // Null: none runs.
     [[nodiscard]] Process* process() { return process_.get(); }
@@ -58,6 +62,7 @@ class Site {
     NodeClock clock_;
     NodeDisk disk_;
     Process::Origin origin_;
+    DropCounters earlier_drops_;
     std::unique_ptr<Process> process_;
 };
 

@@ -27,10 +27,24 @@ struct Layer {
     const Campaign& campaign;
 
     [[nodiscard]] Plan draw(uint64_t seed, uint32_t seconds) const {
+        if (campaign.backlog_only) return draw_backlog_plan(seed);
         return draw_plan(seed, seconds, static_cast<Mistake>(campaign.mistake));
     }
     [[nodiscard]] Outcome simulate(const Plan& plan, const Trace& trace) const {
-        return whole::simulate(plan, trace);
+        Outcome first = whole::simulate(plan, trace);
+        if (plan.backlog || plan.mistake != Mistake::None || !first.violation.empty()) return first;
+        const Plan backlog = draw_backlog_plan(plan.seed);
+        if (trace) trace(describe(backlog));
+        Outcome both = whole::simulate(backlog, trace);
+        both.counts.add(first.counts);
+        if (!both.violation.empty()) {
+            both.violation += " (--backlog repeats this run alone)";
+            return both;
+        }
+        both.time += first.time;
+        both.steps += first.steps;
+        both.trace_hash ^= first.trace_hash;
+        return both;
     }
     [[nodiscard]] std::string describe(const Plan& plan) const { return whole::describe(plan); }
     [[nodiscard]] std::string least(const Plan& /*plan*/) const { return {}; }

@@ -12,8 +12,9 @@
 namespace quorate::sim::whole {
 
 struct Campaign : CampaignOptions {
-    uint32_t seconds = 30;  // of the first phase
-    uint32_t mistake = 0;   // see Mistake
+    uint32_t seconds = 30;      // of the first phase
+    uint32_t mistake = 0;       // see Mistake
+    bool backlog_only = false;  // leaves out the first of the two runs of a seed
 };
 
 using CampaignResult = SeedRunsResult<Counts>;
