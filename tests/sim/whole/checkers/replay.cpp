@@ -101,12 +101,17 @@ class ReplayStory {
         std::vector<Receipt> receipts = reader.receipts();
         falsify_replay(stage_.plan.backlog_mistake, receipts);
         std::map<std::size_t, bool> replayed;  // of all that came
-        bool live = false;
+        const Publication* live = nullptr;     // the last receipt, if it was not replayed
         for (const Receipt& each : receipts) {
             const auto [first, fresh] = replayed.try_emplace(each.message, each.retained);
-            if (each.retained && live && !held_up_)
+            // A leader may have committed a value without distributing it. The older one that was
+            // held then has to leave first (G4).
+            const Publication& sent = journal_[each.message];
+            if (disturbed_ && live != nullptr && live->retain && live->topic == sent.topic && fresh)
+                live = nullptr;
+            if (each.retained && live != nullptr && !held_up_)
                 return "replayed after a live message: " + describe(journal_, each.message);
-            live = !each.retained;
+            live = each.retained ? nullptr : &sent;
             // Below QoS 2, a new leader or link may repeat a publish.
             if (!fresh && first->second && (each.qos == QoS::ExactlyOnce || !disturbed_))
                 return "replayed and sent again: " + describe(journal_, each.message);
