@@ -65,5 +65,9 @@ class ThreeNodesOfLevel8(EdgeChecks, ConnectorChecks, ThreeNodes):
     release = "level8"
 
 
+class ThreeNodesOfLevel9(EdgeChecks, ConnectorChecks, ThreeNodes):
+    release = "level9"
+
+
 if __name__ == "__main__":
     unittest.main()

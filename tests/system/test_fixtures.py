@@ -92,5 +92,13 @@ class BackupOfLevel8(EdgeChecks, ConnectorChecks, Backup):
     release = "level8"
 
 
+class OneNodeOfLevel9(EdgeChecks, ConnectorChecks, OneNode):
+    release = "level9"
+
+
+class BackupOfLevel9(EdgeChecks, ConnectorChecks, Backup):
+    release = "level9"
+
+
 if __name__ == "__main__":
     unittest.main()

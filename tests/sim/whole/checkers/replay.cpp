@@ -101,7 +101,8 @@ class ReplayStory {
         std::vector<Receipt> receipts = reader.receipts();
         falsify_replay(stage_.plan.backlog_mistake, receipts);
         std::map<std::size_t, bool> replayed;  // of all that came
-        const Publication* live = nullptr;     // the last receipt, if it was not replayed
+        std::set<std::size_t> sent_live;
+        const Publication* live = nullptr;  // the last receipt, if it was not replayed
         for (const Receipt& each : receipts) {
             const auto [first, fresh] = replayed.try_emplace(each.message, each.retained);
             // A leader may have committed a value without distributing it. The older one that was
@@ -112,8 +113,13 @@ class ReplayStory {
             if (each.retained && live != nullptr && !held_up_)
                 return "replayed after a live message: " + describe(journal_, each.message);
             live = each.retained ? nullptr : &sent;
-            // Below QoS 2, a new leader or link may repeat a publish.
-            if (!fresh && first->second && (each.qos == QoS::ExactlyOnce || !disturbed_))
+            // A new leader distributes such a value when its publish is resent, perhaps after the
+            // replay.
+            // Below QoS 2 it may do so more than once.
+            const bool once_more =
+                disturbed_ && !each.retained && sent_live.insert(each.message).second;
+            if (!fresh && first->second && !once_more &&
+                (each.qos == QoS::ExactlyOnce || !disturbed_))
                 return "replayed and sent again: " + describe(journal_, each.message);
         }
         return disturbed_ && reader.qos() == QoS::AtMostOnce ? "" : gap(reader, replayed);
