@@ -33,7 +33,8 @@ uint64_t LiveHolds::begin(Client& client, std::string_view filter) {
     if (!client.session.attached) return 0;
     if (client.session.durable && !loop_.port->has(cluster::Feature::RetainedFirst)) return 0;
     Hold& of = holds_[client.key()];
-    if (!client.replay.holds) of.began = of.progress_at = loop_.now;
+    if (!client.replay.holds) of.began = loop_.now;
+    if (of.pushed == of.popped) of.progress_at = loop_.now;
     client.replay.holds = true;
     of.replays.emplace_hint(of.replays.end(), next_ticket_, Replay{std::string(filter), of.pushed});
     return next_ticket_++;
@@ -129,6 +130,7 @@ void LiveHolds::offer_retained(Client& client, const Offer& offer) {
     const bool queued = wanted && client.channel().offer(loop_.now, offer) == OfferResult::Queued;
     Hold* of = find(client);
     if (of == nullptr) return;
+    of->progress_at = loop_.now;
     if (queued) of->in_channel = client.channel().dequeued() + client.channel().queued_messages();
     if (!client.session.durable) return;
     --of->copies_due;
@@ -137,7 +139,8 @@ void LiveHolds::offer_retained(Client& client, const Offer& offer) {
 
 void LiveHolds::on_page(const Client& client, const cluster::ReplayOutput& output) {
     Hold* of = find(client);
-    if (of == nullptr) return;
+    // Empty pages are no progress: thousands of filters would hold live messages for minutes.
+    if (of == nullptr || output == cluster::ReplayOutput()) return;
     of->progress_at = loop_.now;
     of->last_queued = std::max(of->last_queued, output.last_queued);
     of->copies_due += output.live_copies;
@@ -189,6 +192,7 @@ bool LiveHolds::release(Client& client, Hold& of, uint64_t below) {
         if (entry.message.qos == mqtt::QoS::AtMostOnce) of.qos0_bytes -= cost;
         counters.queued_bytes -= cost;
         --counters.queued_messages;
+        of.progress_at = loop_.now;
     }
     return true;
 }

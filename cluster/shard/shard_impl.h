@@ -244,7 +244,7 @@ class ShardState::Impl {
     void release_held(Session& session, const std::optional<ReplayId>& pending = {});
     void abandon_hold(Session& session, QueueLimit limit);
     // After a replay has begun, moved on or ended.
-    void advance_hold(Session& session);
+    void advance_hold(Session& session, bool progress = true);
     void check_hold(Session& session);
 
     // In shard_messages.cpp.

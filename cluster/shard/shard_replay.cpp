@@ -63,7 +63,8 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
     }
 
     const uint64_t topic = hash64(message.topic);
-    ReplayHolds::Mark mark{replay_range(durable).second, 0, {}, {}};
+    ReplayHolds::Mark mark;
+    if (waits || message.retain) mark.after = replay_range(durable).second;
     if (waits) {
         if (entry.body == BodyId()) {
             entry.body = bodies_.add(incoming.flat, *batch_);
@@ -118,14 +119,15 @@ void ShardState::Impl::abandon_hold(Session& session, QueueLimit limit) {
     release_held(session);
 }
 
-void ShardState::Impl::advance_hold(Session& session) {
-    if (holds_.find(session.id) == nullptr) return;
+void ShardState::Impl::advance_hold(Session& session, bool progress) {
+    const ReplayHolds::Hold* hold = holds_.find(session.id);
+    if (hold == nullptr) return;
     if (session.durable->replays.empty()) {
         release_held(session);
         return holds_.erase(session.id, *batch_);
     }
-    release_held(session, replay_range(*session.durable).first);
-    holds_.note_progress(session.id, now_, *batch_);
+    if (!hold->held.empty()) release_held(session, replay_range(*session.durable).first);
+    if (progress) holds_.note_progress(session.id, now_, *batch_);
 }
 
 // A shard of topics may have no quorum, which must not stop the session's other messages.

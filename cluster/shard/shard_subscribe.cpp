@@ -284,7 +284,8 @@ void ShardState::Impl::on(const Replay& body) {
         result.left.reset();
     }
     set_replay(*session, body.filter, result.left);
-    advance_hold(*session);
+    // Thousands of filters that find nothing would hold live messages for minutes.
+    advance_hold(*session, !body.messages.empty());
     if (!result.left) result.then = owed_soon_after(*session, body.filter);
     answer(AnswerCode::Applied, std::move(result));
 }

@@ -51,7 +51,8 @@ class Runs(unittest.TestCase):
     def test_counts_per_message_on_three_nodes(self) -> None:
         for seconds in ("0.5", "5"):
             done, rows = compare("--only", "G", "--seconds", seconds)
-            if ", syncs " in done.stderr:  # else the load had ended before the first scrape
+            # A short load can end before the first scrape, or before the links report their counts.
+            if ", syncs " in done.stderr and rows["G", "quorate"]["runs"][0]["grpc"] > 1:
                 break
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         figures = rows["G", "quorate"]["runs"][0]

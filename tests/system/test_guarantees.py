@@ -147,8 +147,9 @@ class Retained(Concurrent):
                 started = time.monotonic()
                 reader.subscribe(topic, qos=1)
                 packet = reader.message()
-                while not packet.retain:
-                    packet = reader.message()
+                if not packet.retain:  # the value came live, behind those written before it
+                    reader.ping()
+                    packet = [packet, *reader.inbox][-1]
                 note("read", packet.payload.decode(), started)
                 reader.unsubscribe(topic)
                 while reader.inbox:

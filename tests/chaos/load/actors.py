@@ -223,9 +223,14 @@ class Reader(Client):
             self.finish("fail", code=max(packet.codes))
         elif packet.kind == wire.PUBLISH and packet.qos:
             self.send(acknowledgement(wire.PUBACK, packet.packet_id))
-        if packet.kind == wire.PUBLISH and packet.retain and self.reading:
+        if packet.kind != wire.PUBLISH or not self.reading:
+            return
+        if packet.retain:
             self.read_at_drain += self.world.draining
             self.finish("ok", value=packet.payload.decode())
+        else:
+            # The value was rewritten meanwhile and comes live, which is no read of the register.
+            self.finish("info")
 
     def finish(self, event, **details):
         self.history.answer(self.reading, event, self.base, "read", **details)

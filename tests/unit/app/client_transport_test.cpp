@@ -63,6 +63,7 @@ TEST_CASE("A client on an in-memory transport connects, subscribes, publishes an
     rig.loop.mail();
     REQUIRE(rig.until([&] { return transport.output_bytes() != 0; }));
     CHECK(transport.take() == std::vector<std::string>{"SUBACK 9 0x00"});
+    rig.finish_replays();
 
     transport.send("PUBLISH t x qos=1 id=5");
     CHECK(transport.take() == std::vector<std::string>{"PUBLISH t x qos=0", "PUBACK 5 0x00"});

@@ -87,6 +87,7 @@ TEST_CASE("Live messages follow the retained ones, and replace their own values"
     SECTION("a stalled replay holds nothing up for good") {
         scene.pass(5'000);
         CHECK(scene.queued().empty());
+        scene.run(Replay{scene.session.session, "#", scene.replay_id, {}, {}, Replay::Position{}});
         scene.pass(5'000);
         CHECK(scene.queued() == Payloads{"a1"});
     }
