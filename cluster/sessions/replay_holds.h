@@ -1,4 +1,4 @@
-// What durable sessions have been published while they wait for retained messages.
+// Live messages that arrive for durable sessions while these wait for retained messages.
 //
 // Live messages of a connected session are *held* outside its queue, so that the retained ones get
 // the lower numbers. Each live message that was also retained leaves a *mark*, by which the replay

@@ -118,9 +118,9 @@ std::optional<GroupMember> SharedDispatcher::pick(const SharedMessage& message) 
     const bool keeps_together =
         strategy_ == SharedStrategy::HashClientId || strategy_ == SharedStrategy::HashTopic ||
         (strategy_ == SharedStrategy::Sticky && favoured_ == wanted.member.member);
-    waits_ = keeps_together && bounded_ && wanted.connected && !takes(wanted, message) &&
-             message.now_ms < wanted.progress_at_ms + kPatience_ms;
-    if (waits_) return std::nullopt;
+    const bool waits = keeps_together && bounded_ && wanted.connected && !takes(wanted, message) &&
+                       message.now_ms < wanted.progress_at_ms + kPatience_ms;
+    if (waits) return std::nullopt;
     const auto at = from(first, message);
     if (!at) return std::nullopt;
     Member& member = members_[*at];

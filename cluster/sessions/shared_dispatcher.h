@@ -65,14 +65,13 @@ class SharedDispatcher {
     [[nodiscard]] bool any_connected() const;
     // Whether pick() could find a member for a message of QoS 1.
     [[nodiscard]] bool any_takes() const;
-    // The last pick() found nobody because it waits for its preferred member, at most kPatience_ms.
-    [[nodiscard]] bool waits_for_preferred() const { return waits_; }
+    // How long pick() waits for a preferred member that makes no progress.
     static constexpr uint64_t kPatience_ms = 2'000;
     [[nodiscard]] std::optional<mqtt::QoS> granted(const Destination& member) const;
 
     // Picks a member and uses one of its credits. Hash strategies and sticky prefer a member but
-    // pass over one without credit: a slow member holds up no group. When bounded, they wait
-    // for it as long as it makes progress, since they are chosen to keep messages together.
+    // pass over one without credit. When bounded, they wait for it as long as it makes progress,
+    // since they are chosen to keep messages together.
     [[nodiscard]] std::optional<GroupMember> pick(const SharedMessage& message);
     // Gives a credit back: the pick came to nothing.
     void unpick(const Destination& member, uint64_t bytes = 0);
@@ -109,7 +108,6 @@ class SharedDispatcher {
     Random random_;
     std::vector<Member> members_;
     bool bounded_ = false;
-    bool waits_ = false;
     std::size_t next_ = 0;                 // of round robin
     std::optional<Destination> favoured_;  // of sticky
 };

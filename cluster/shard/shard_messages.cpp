@@ -226,7 +226,11 @@ MessageNumber ShardState::Impl::append(Session& session, const EntryRecord& entr
     SessionQueue& queue = session.durable->queue;
     const uint32_t bytes = entry.bytes;
     const BodyId body = entry.body;
-    if (!make_room(session, bytes, result)) return {};
+    // A held message comes without `incoming`. It has been acknowledged: too late to reject it.
+    const bool accepted = incoming.flat.empty() &&
+                          limits_of(session).policy == QueuePolicy::Reject &&
+                          queue.span() < SessionQueue::kSpanMax;
+    if (!accepted && !make_room(session, bytes, result)) return {};
     record_.clear();
     RecordWriter out(record_);
     write_entry_head(out, entry);

@@ -27,6 +27,18 @@ std::pair<ReplayId, ReplayId> replay_range(const DurableState& durable) {
     return {oldest->second.id, newest->second.id};
 }
 
+// The limit that leaves no room to hold `bytes` more. Pacing begins at half the queue's limits, and
+// sees only the queue.
+std::optional<QueueLimit> hold_limit(const DurableState& durable, const QueueLimits& limits,
+                                     const ReplayHolds::Hold& hold, uint64_t bytes) {
+    const uint64_t messages = durable.queue.messages() + hold.held.size();
+    if (durable.flow.cap != 0 && messages >= durable.flow.cap) return QueueLimit::Cap;
+    if (hold.held.size() >= kHeldMax || messages >= limits.messages_max / 2)
+        return QueueLimit::Messages;
+    if (durable.queue.bytes() + hold.bytes + bytes > limits.bytes_max / 2) return QueueLimit::Bytes;
+    return std::nullopt;
+}
+
 bool stalled(const ReplayHolds::Hold& hold, ClusterTime now) {
     return now.value() >= hold.progress_at.value() + kStallMs;
 }
@@ -47,20 +59,13 @@ void ShardState::Impl::push_during_replay(Session& session, const Incoming& inco
     if (hold == nullptr) holds_.note_progress(session.id, now_, *batch_);
     hold = holds_.find(session.id);
 
-    // Pacing begins at half the limit, and sees only the queue.
-    const QueueLimits limits = limits_of(session);
-    const bool count_fits = hold->held.size() < kHeldMax &&
-                            durable.queue.messages() + hold->held.size() < limits.messages_max / 2;
-    const bool fits =
-        count_fits && durable.queue.bytes() + hold->bytes + entry.bytes <= limits.bytes_max / 2;
     // A sleeper's QoS 0 has to be in the queue, or later live copies would overtake it.
-    const bool waits =
-        session.attached() && fits && !stalled(*hold, now_) && entry.qos != mqtt::QoS::AtMostOnce;
-    if (behind && !waits) {
-        abandon_hold(session, fits         ? QueueLimit::ReplayStall
-                              : count_fits ? QueueLimit::Bytes
-                                           : QueueLimit::Messages);
-    }
+    const bool may_wait = session.attached() && entry.qos != mqtt::QoS::AtMostOnce;
+    auto limit = hold_limit(durable, limits_of(session), *hold, entry.bytes);
+    if (!limit && stalled(*hold, now_)) limit = QueueLimit::ReplayStall;
+    const bool waits = may_wait && !limit;
+    if (!waits && (behind || may_wait))
+        abandon_hold(session, limit.value_or(QueueLimit::ReplayStall));
 
     const uint64_t topic = hash64(message.topic);
     ReplayHolds::Mark mark;

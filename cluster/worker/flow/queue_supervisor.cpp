@@ -27,7 +27,7 @@ LogMessage text_of(LimitAction::Kind kind) {
                     "slow subscriber disconnected: its queue is full"};
         case LimitAction::Kind::Reordered:
             return {"retained_order_abandoned",
-                    "live messages no longer wait for retained messages"};
+                    "live messages sent before retained messages: a limit was reached"};
         case LimitAction::Kind::Capped:
             break;
     }

@@ -111,6 +111,42 @@ TEST_CASE("Live messages follow the retained ones, and replace their own values"
     }
 }
 
+TEST_CASE("A queue that rejects keeps what it accepted during a replay", "[G1][G11]") {
+    AccountingScene scene;
+    Attach body = AccountingScene::attach("c");
+    body.queue_limits = QueueLimits{20, 1'000, QueuePolicy::Reject};
+    scene.connect(body);
+    scene.subscribe();
+    const std::string first(200, 'a');
+    scene.publish(first);
+    scene.publish("b1");
+    SECTION("a budget caps it") {
+        scene.run(CapQueue{scene.session.session, {}, 1});
+        const Answer& late = scene.run(Enqueue{AccountingScene::value("c1"), {}, {}});
+        CHECK(std::get<EnqueueResult>(late.result).rejected == 1);
+        scene.leave();
+        CHECK(scene.queued() == Payloads{first, "b1"});
+    }
+    SECTION("a retained message fills it") {
+        const std::string large(850, 'c');
+        scene.replay(large, "b1");
+        CHECK(scene.queued() == Payloads{large, first, "b1"});
+    }
+}
+
+TEST_CASE("A live message that overtakes a replay behind a backlog is reported", "[R-4]") {
+    AccountingScene scene;
+    scene.connect();
+    scene.subscribe();
+    scene.replay("a1", "b1");
+    for (int backlog = 0; backlog < 10; ++backlog)
+        scene.publish("a2");
+    scene.subscribe();
+    scene.publish("a3");
+    REQUIRE(scene.harness.actions.limited.size() == 1);
+    CHECK(scene.harness.actions.limited[0].kind == LimitAction::Kind::Reordered);
+}
+
 TEST_CASE("Every will gets into the outbox, and too many refuse the next", "[G6]") {
     AccountingScene scene;
     const std::string will = flat("w", "gone");
