@@ -214,10 +214,10 @@ void LiveHolds::offer_held(Client& client, const Hold& of, PendingQueue::Entry& 
 }
 
 void LiveHolds::abandon(Client& client, Hold& of, std::string_view option) {
-    loop_.log_limit(
-        {{"retained_order_abandoned", "live messages no longer wait for retained messages"},
-         client.client_id(),
-         option});
+    loop_.log_limit({{"retained_order_abandoned",
+                      "live messages sent before retained messages: a limit was reached"},
+                     client.client_id(),
+                     option});
     of.abandoned = true;
     release(client, of);
 }
@@ -227,6 +227,11 @@ void LiveHolds::sweep() {
     for (auto at = holds_.begin(); at != holds_.end();) {
         auto& [key, of] = *at++;
         Client& client = *loop_.find(key);
+        // The budget is kept by evicting from channels, so others would pay for what waits here.
+        if (loop_.channels.queue_pressure && of.queue && of.queue->bytes() > kBytesUnderPressure) {
+            abandon(client, of, "limits.queue_memory_bytes");
+            continue;
+        }
         const Channel& channel = client.channel();
         const bool unwritten = of.in_channel != 0 || channel.next_number() <= of.last_queued;
         const bool reader_is_slow =

@@ -39,7 +39,9 @@ const char* attach_refusal(mqtt::ReasonCode reason) {
         case mqtt::ReasonCode::NotAuthorized:
             return "the session of this client ID belongs to another user";
         case mqtt::ReasonCode::QuotaExceeded:
-            return "there are too many sessions or pending wills, or the disk is full";
+            return "there are too many sessions (limits.max_sessions, "
+                   "limits.max_sessions_per_user) "
+                   "or pending wills (mqtt.max_outbox_messages), or the disk is full";
         case mqtt::ReasonCode::ServerBusy:
             return "another connection with this client ID took the session first";
         case cluster::kNotSleeping:

@@ -15,9 +15,10 @@
 //
 // Inbound: on_bytes() takes whole packets from the front of the input. At a packet that has to wait
 // (no credit, too many unanswered SUBSCRIBEs) it stops consuming, but looks on past it for
-// acknowledgements and PINGREQ, up to max_look_ahead_bytes, so that a client that may not publish
-// can still acknowledge. What it looked at is not looked at again when the packet's turn
-// comes. PUBACK and PUBREC leave in the order of the PUBLISH packets, per QoS [MQTT-4.6.0-2, -3].
+// acknowledgements and PINGREQ, as far as wants_read() allows, so that a client that may not
+// publish can still acknowledge. What it looked at is not looked at again when the packet's
+// turn comes. PUBACK and PUBREC leave in the order of the PUBLISH packets, per QoS [MQTT-4.6.0-2,
+// -3].
 //
 // Outbound: durable sessions give each message its number and pull by window: deliver(). A session
 // of expiry 0 lives here: offer() numbers, sends while the window is open, else keeps in a bounded

@@ -316,6 +316,7 @@ TEST_CASE("A filter that is named again outlives the refusal of the SUBSCRIBE be
     CHECK(client->receive(1) == Lines{"SUBACK 9 0x83"});
     rig.arrive([&](cluster::LoopSink& sink) { sink.on_shown(rig.port->routes_asked[0]); });
     CHECK(client->receive(1) == Lines{"SUBACK 10 0x01"});
+    rig.finish_replays();
     rig.copy(7, "a");
     CHECK(client->receive(1).at(0).starts_with("PUBLISH a x qos=1"));
 }

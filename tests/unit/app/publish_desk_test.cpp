@@ -306,6 +306,19 @@ TEST_CASE("Live messages wait for a replay, but not for one that stalls", "[R-4]
     CHECK(client->receive(2) == Lines{"PUBLISH a 2 qos=0", "PUBLISH other 3 qos=0"});
 }
 
+TEST_CASE("Live messages stop waiting when memory runs short, without another arrival", "[G11]") {
+    FrontEndOptions options = FrontEndRig::anonymous();
+    options.limits.queue_memory_bytes = 128U << 10U;
+    FrontEndRig rig(options);
+    const auto client = rig.memory_client("c");
+    const auto began = rig.clock.now();
+    rig.begin_replay(*client, "a:1");
+    client->send("PUBLISH a " + std::string(70'000, 'x') + " qos=1 id=5");
+    CHECK(client->receive(1) == Lines{"PUBACK 5 0x00"});
+    CHECK(client->receive(1).at(0).starts_with("PUBLISH a "));
+    CHECK(rig.clock.now() - began < LiveHolds::kStall);
+}
+
 TEST_CASE("No Local holds for what a client has retained itself", "[MQTT-3.8.3-3]") {
     FrontEndRig rig;
     const auto client = rig.memory_client("c");
