@@ -298,11 +298,11 @@ class Holds(FlowCase):
 
     options = {"mqtt.max_pace_delay": "50s", "node.loops": 1}
 
-    def crawling_subscriber(self, prefix, threshold):
+    def crawling_subscriber(self, prefix, backlog):
         topic = self.topic("slow")
         reader = self.subscriber(prefix, topic, window=1)
         self.addCleanup(lambda: self.client(client_id=reader.client_id).disconnect())
-        self.fill(topic, range(threshold))
+        self.fill(topic, range(backlog))
         return reader
 
     def hold(self, reader, publishers, count):
@@ -339,12 +339,15 @@ class Holds(FlowCase):
                          [(wire.PUBACK, 0)] * 250 + [(wire.DISCONNECT, 0x8E)])
 
     def test_twenty_thousand_held_answers_keep_nobody_else_waiting(self):
-        reader = self.crawling_subscriber("medium", 15_000)
+        reader = self.crawling_subscriber("medium", 0)
         server = self.servers[0]
         publishers = [server.client() for _ in range(21)]
         for publisher in publishers:
             self.addCleanup(publisher.close)
             publisher.connect(self.new_id())
+        for publisher in publishers[1:]:  # only those who fill the queue are held
+            codes = upload(publisher, self.topic("slow"), range(750), window=200)
+            self.assertEqual(set(codes), {0})
         elsewhere = self.subscriber("c", self.topic("elsewhere"))
         self.hold(reader, publishers[1:], 1000)
         self.assertEqual(publishers[0].publish(self.topic("elsewhere"), "1", qos=1).code, 0)
