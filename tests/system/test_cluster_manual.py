@@ -24,7 +24,9 @@ class Manual(unittest.TestCase):
             result = self.terminal.run(command)
             report = f"\n$ {command}\n{result.output}{result.errors}"
             status = re.search(r"# exits with (\d+)$", command)
-            self.assertEqual(result.status, int(status.group(1)) if status else 0, report)
+            if result.status != (int(status.group(1)) if status else 0):
+                nodes = self.terminal.run("jobs; tail -n 60 ./*.log").output
+                self.fail(f"exit code {result.status}{report}{nodes}")
             if printed := re.search(r"# prints: (.*)$", command):
                 self.assertIn(printed.group(1), result.output, report)
             # A reader types the next command after the signalled processes have exited.
