@@ -21,7 +21,7 @@ def main():
         messages = rule(tree)
         if messages is None:
             skipped += 1
-            print(f"{rule.__name__}: skipped")
+            print(f"SKIPPED {rule.__name__}: {rule.__doc__}")
             continue
         if not messages:
             passed += 1

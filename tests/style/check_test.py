@@ -302,6 +302,8 @@ def main():
     result = unittest.TextTestRunner(verbosity=1).run(suite)
     failed = len(result.failures) + len(result.errors)
     skipped = len(result.skipped)
+    for test, reason in result.skipped:
+        print(f"SKIPPED {test.id()}: {reason}")
     print(f"{result.testsRun - failed - skipped} passed, {failed} failed, {skipped} skipped")
     return 1 if failed else 0
 
