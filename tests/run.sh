@@ -9,7 +9,7 @@
 #
 #   --list           print the parts, the jobs and how long they take; run nothing
 #   --seed N         the seed of the random tests; default 1, and a new one for `all`
-#   --strict         fail for a skip that tests/runner/skips.txt does not list
+#   --strict         fail for a compiler warning, or a skip that runner/skips.txt does not list
 #   --record-times   write the jobs' times to tests/runner/times.txt
 #
 # Each job's output is in build/test-logs/. docs/testing.md lists the suites and the variables.

@@ -21,7 +21,10 @@ endif()
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     # With these settings, all checkouts share one cache, and precompiled headers are cached too.
+    # -Werror changes no object file, so builds with and without it share their results. ccache
+    # prints the warnings of a result again, and CI fails for them.
     set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
+                                    CCACHE_IGNOREOPTIONS=-Werror
                                     CCACHE_SLOPPINESS=pch_defines,time_macros "${CCACHE_PROGRAM}")
 endif()
 

@@ -4,6 +4,7 @@ import argparse
 import concurrent.futures as futures
 import os
 import random
+import re
 import signal
 import sys
 from pathlib import Path
@@ -18,6 +19,7 @@ from suites import FIXED_SEED
 from tally import Tally
 
 NO_COST = Cost(0, 0)
+COMPILER_WARNING = re.compile(r"^\S+:\d+: warning: .*$", re.MULTILINE)
 
 
 def run(schedule: Schedule, report: Report, logs: Path) -> None:
@@ -50,6 +52,12 @@ def unlisted_skips(outcomes: list[Outcome], listed: list[str]) -> list[str]:
     return [name for name in names if not matches(name, listed)]
 
 
+def compiler_warnings(outcomes: list[Outcome]) -> list[str]:
+    """-Werror does not see those of an object that a build without it left in the cache."""
+    return [line for each in outcomes if each.job.suite == "build" and each.log
+            for line in COMPILER_WARNING.findall(each.log.read_text("utf-8", "replace"))]
+
+
 def announce(title: str, jobs: list[Job], costs: Costs) -> None:
     tests = [job for job in jobs if job.kind is not Kind.BUILD]
     built, cold = (minutes(Schedule(each, costs, CORES).seconds_left()) for each in (tests, jobs))
@@ -78,6 +86,9 @@ def run_plan(title: str, plan: plans.Plan, seed: int, options: argparse.Namespac
     if options.strict:
         for name in unlisted_skips(report.outcomes, list(read_list(HERE / "skips.txt"))):
             print(f"FAILED: {name} was skipped, and tests/runner/skips.txt does not list it")
+            total += Tally(failed=1)
+        if warnings := compiler_warnings(report.outcomes):
+            print("FAILED: the compiler printed warnings:", *warnings, sep="\n    ")
             total += Tally(failed=1)
     if options.record_times:
         costs.record({each.job.name: each.cost for each in report.outcomes

@@ -94,6 +94,12 @@ class Processes(WithFolder):
         self.assertEqual(outcome.tally.failed, 1)
         self.assertEqual(Process(shell("s/a", "true"), self.folder).wait().tally, Tally(1))
 
+    def test_a_warning_that_the_compiler_cache_repeats_is_found(self):
+        warning = "a.cpp:1:5: warning: unused variable [-Wunused-variable]"
+        script = f"echo 'ninja: warning: premature end of file'; echo '{warning}' >&2"
+        outcomes = [Process(shell(name, script), self.folder).wait() for name in ("build/x", "s/a")]
+        self.assertEqual(runner.compiler_warnings(outcomes), [warning])
+
     def test_a_failed_build_fails_what_needs_it_and_the_rest_runs(self):
         jobs = [shell("build/x", "exit 1", kind=Kind.BUILD, read=tally.from_build),
                 shell("s/direct", "true", after=("build/x",)),

@@ -3,7 +3,6 @@
 
 import argparse
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -31,17 +30,13 @@ def unpack(commit: str) -> Path | None:
 
 def build(tree: Path, *targets: str) -> None:
     """With the flags of the current build, so that unchanged units come from the compiler cache."""
-    cache = BUILD / "CMakeCache.txt"
-    werror = re.findall(r"^QUORATE_WERROR:.*$", cache.read_text(encoding="utf-8"),
-                        re.MULTILINE) if cache.exists() else []
     # Without the ceiling, the release would report the revision of the checkout around it.
     env = {**os.environ, "CCACHE_BASEDIR": str(tree), "CCACHE_NOHASHDIR": "1",
            "CCACHE_SLOPPINESS": "pch_defines,time_macros",
            "GIT_CEILING_DIRECTORIES": str(tree.parent)}
     jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 2))
     for arguments in (["-S", ".", "-B", "build", "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release",
-                       "-DQUORATE_TESTS=OFF", f"-DCMAKE_PREFIX_PATH={ROOT}/build-tools/usr",
-                       *(f"-D{each}" for each in werror)],
+                       "-DQUORATE_TESTS=OFF", f"-DCMAKE_PREFIX_PATH={ROOT}/build-tools/usr"],
                       ["--build", "build", "-j", jobs, "--target", *targets]):
         subprocess.run(["cmake", *arguments], cwd=tree, env=env, check=True)
 
