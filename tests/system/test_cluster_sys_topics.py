@@ -49,14 +49,17 @@ class Upgrade(ThreeNodes):
 
     def first_values(self) -> dict[str, str]:
         """What a new subscriber gets as retained, without the numbers."""
+        return wait_until(self.replay, "a subscriber gets every value as retained")
+
+    def replay(self) -> dict[str, str]:
+        """Empty if a value was rewritten meanwhile: that one comes live instead."""
         reader = self.client("reader")
         reader.subscribe("$SYS/brokers/#")
         values: dict[str, str] = {}
-        while len(values) < 3 * NODE_TOPICS:
-            if (message := reader.message()).retain:
-                values[message.topic] = re.sub(r"\d+", "N", message.payload.decode())
-        reader.disconnect()
-        return values
+        while len(values) < 3 * NODE_TOPICS and (message := reader.message()).retain:
+            values[message.topic] = re.sub(r"\d+", "N", message.payload.decode())
+        reader.close()
+        return values if len(values) == 3 * NODE_TOPICS else {}
 
 
 @quorate_only
