@@ -16,6 +16,13 @@ constexpr std::chrono::milliseconds kTryAgain{250};
 constexpr uint32_t kOtherGroups = 2;  // meta and wildcards
 constexpr std::chrono::seconds kKeepEvery{5};
 
+// How long a cut that fails like this is tried again.
+std::chrono::seconds patience_for(ErrorCode code) {
+    // The other backup may have lost its node, and is then forgotten by the rest.
+    if (code == ErrorCode::AlreadyExists) return StateCuts::kIdleMax + kKeepEvery;
+    return code == ErrorCode::Unavailable ? BackupMaker::kTryFor : std::chrono::seconds(0);
+}
+
 }  // namespace
 
 Result<BackupMaker::Answers> BackupMaker::ask_all(const std::vector<NodeId>& nodes,
@@ -70,7 +77,7 @@ Result<std::map<GroupId, NodeId>> BackupMaker::cut(const std::vector<NodeId>& no
 Status BackupMaker::make(const BackupHead& head,
                          const std::function<bool(std::string_view)>& sink) {
     const SystemClock clock;
-    const auto deadline = clock.now() + kTryFor;
+    const auto began = clock.now();
     for (;;) {
         const uint64_t backup = new_token();
         const std::vector<NodeId> nodes = context_.nodes();
@@ -79,8 +86,7 @@ Status BackupMaker::make(const BackupHead& head,
             places.ok() ? write(head, *places, nodes, backup, sink) : Status(places.error());
         ask_all(nodes, {CutRequest::Verb::End, backup, {}})
             .ignore_because("who does not hear it forgets the backup by itself");
-        const bool again = !places.ok() && places.error().code == ErrorCode::Unavailable;
-        if (!again || clock.now() > deadline) return written;
+        if (places.ok() || clock.now() - began >= patience_for(places.error().code)) return written;
         std::this_thread::sleep_for(kTryAgain);
     }
 }

@@ -3,8 +3,8 @@
 //
 // Thread: any but those of the cluster; make() blocks it. Owner: the caller.
 // Errors: Unavailable while a group has no leader or a node that runs does not answer, which is
-// tried again for kTryFor; AlreadyExists while another backup is under way; Stale when `sink` ended
-// it. Bounded: one part in memory.
+// tried again for kTryFor; AlreadyExists when another backup outlasts StateCuts::kIdleMax; Stale
+// when `sink` ended it. Bounded: one part in memory.
 #pragma once
 
 #include <chrono>

@@ -40,7 +40,7 @@ class BackupCase(unittest.TestCase):
 
     def backup(self, broker):
         code, _, complaint = ctl(broker, "backup", "create", "--to", self.folder)
-        self.assertEqual((code, complaint), (OK, ""))
+        self.assertEqual((code, without_progress(complaint)), (OK, ""))
         [path] = glob.glob(self.folder + "/*")
         self.assertEqual(ctl(broker, "backup", "verify", path)[0], OK)
         return path
@@ -215,6 +215,21 @@ class Several(BackupCase):
             with self.subTest(publisher=publisher.client_id, qos=publisher.qos):
                 self.assertEqual(numbers, sorted(set(numbers)), "repeated, or out of order")
                 self.assertEqual(before[publisher.client_id] - set(numbers), set(), "lost")
+
+    def test_a_backup_whose_node_has_died_does_not_refuse_the_next(self):
+        nodes = Nodes(3)
+        self.addCleanup(nodes.stop)
+        nodes.start()
+        publisher = self.durable(nodes[0], "publisher")
+        for number in range(24):  # more than the buffers on the way to a pipe hold
+            publisher.publish(f"kept/{number}", os.urandom(1_000_000), qos=1, retain=True)
+        with subprocess.Popen([*nodes[2].ctl_command(), "backup", "create", "--to", "-"],
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as stalled:
+            self.assertTrue(stalled.stdout.read(1))
+            nodes[2].kill()
+            stalled.kill()
+        nodes[0].await_down("n3")
+        self.backup(nodes[0])
 
 
 if __name__ == "__main__":
