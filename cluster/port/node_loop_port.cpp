@@ -239,6 +239,7 @@ void NodeLoopPort::on_shared(const SharedDelivery& delivery) {
         mine.qos = mqtt::QoS::AtMostOnce;
         mine.ticket = 0;
         if (!shared_.hear(delivery.shard, delivery.term)) return count_stale_qos0();
+        if (delivery.source && shared_.repeats_qos0(delivery.shard, *delivery.source)) return;
         return sink_.on_shared(mine);
     }
     SharedName name{delivery.shard, delivery.term, delivery.number, delivery.done, delivery.source};

@@ -39,6 +39,13 @@ SharedFilter::Verdict SharedFilter::arrived(const SharedName& name, uint64_t tic
     return {Kind::New, own, 0};
 }
 
+bool SharedFilter::repeats_qos0(ShardId shard, const OutboxSource& source) {
+    OutboxNumber& last = outboxes_[{shard, source.stream.generation.value()}].last_qos0;
+    if (source.number <= last) return true;
+    last = source.number;
+    return false;
+}
+
 std::optional<SharedFilter::Asker> SharedFilter::settled(uint64_t ticket, Outcome outcome) {
     const auto waiting = unsettled_.find(ticket);
     if (waiting == unsettled_.end()) return std::nullopt;

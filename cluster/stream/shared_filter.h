@@ -80,6 +80,8 @@ class SharedFilter {
     [[nodiscard]] Verdict arrived(const SharedName& name, uint64_t ticket);
     // False: an earlier leader than one that was heard. An accepted term is the least from now on.
     [[nodiscard]] bool hear(ShardId shard, Term term);
+    // Of a picked message at QoS 0, which nobody settles. Every leader sends those in order.
+    [[nodiscard]] bool repeats_qos0(ShardId shard, const OutboxSource& source);
     // Nothing: nobody asks for it now.
     [[nodiscard]] std::optional<Asker> settled(uint64_t ticket, Outcome outcome);
 
@@ -102,6 +104,7 @@ class SharedFilter {
     struct Outbox {
         OutboxNumber high;
         std::set<OutboxNumber> open;
+        OutboxNumber last_qos0;
 
         [[nodiscard]] bool done(OutboxNumber n) const { return n <= high && !open.contains(n); }
     };

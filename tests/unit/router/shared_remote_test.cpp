@@ -19,6 +19,7 @@ struct Shared {
         delivery.message = SharedBytes(as_bytes(bytes));
         delivery.term = Term(term);
         delivery.number = number;
+        delivery.source = source;
         b.worker->at(delivery.connection).shared.push_back(delivery);
         b.worker->flush();
         deliver(b, a);
@@ -44,6 +45,7 @@ struct Shared {
     Shared() { a.leaders.learn(kGroup, Term(1), NodeId(2)); }
     TestNode a{1};
     TestNode b{2};
+    std::optional<OutboxSource> source;  // of what is sent
 };
 
 TEST_CASE("A member gets a message once, and what became of it is told as often as it is asked",
@@ -72,6 +74,22 @@ TEST_CASE("A member's answer to an earlier leader is not told to a later one", "
     CHECK(setup.a.sink.shared.size() == 2);
     setup.ack(setup.a.sink.shared.at(1), SharedAck::Kind::UnackedQos1);
     CHECK(setup.acks() == std::vector<std::string>{"71@2 2"});
+}
+
+TEST_CASE("A member of QoS 0 does not get a picked message again from the next leader",
+          "[remote][R-5]") {
+    Shared setup;
+    const auto send = [&](uint64_t entry, uint64_t term) {
+        const OutboxTarget node{OutboxTargetKind::Node, ShardId(), setup.a.incarnation};
+        setup.source = OutboxSource{{kShard, Generation(1), node}, OutboxNumber(entry), {}, {}};
+        setup.send(0, 0, term);
+        return setup.a.sink.shared.size();
+    };
+    CHECK(send(1, 1) == 1);
+    CHECK(send(2, 1) == 2);
+    CHECK(send(1, 2) == 2);
+    CHECK(send(2, 2) == 2);
+    CHECK(send(3, 2) == 3);
 }
 
 TEST_CASE("A member that had no room is not waited for when that is told a second time",
