@@ -101,10 +101,11 @@ class Restarts(FlowCase):
     options = {"cluster.shards": 4}
 
     def restart(self, after=0):
+        """Returns as soon as the servers take clients, because sessions age from then on."""
         for server in self.servers:
             server.kill()
         let_pass(after)
-        self.broker.start()
+        (self.broker if self.node_count == 1 else self.broker.nodes).start()
 
     def test_a_kill_loses_only_the_qos_2_in_a_clean_members_window(self):
         topic = self.topic()
@@ -120,11 +121,10 @@ class Restarts(FlowCase):
     def test_messages_expire_while_the_broker_is_down_and_sessions_do_not(self):
         topic = self.topic()
         sessions = [self.offline("away", name) for name in (topic, f"$share/g/{topic}")]
-        brief = self.durable(expiry=12)
-        brief.disconnect()
-        publisher = self.client()
+        brief, publisher = self.durable(expiry=12), self.client()
         publisher.publish(topic, "unlock", qos=1, retain=True, props={"message_expiry": 10})
         publisher.publish(topic, "lasts", qos=1, props={"message_expiry": 1000})
+        brief.disconnect()
         self.restart(after=13)
         self.assertTrue(self.durable(client_id=brief.client_id).connack.session_present)
         self.assertIsNone(self.retained_payload(topic))
@@ -161,10 +161,14 @@ class RetainedFirst(FlowCase):
 
     def test_a_session_that_left_after_suback_gets_each_value_once(self):
         base = self.topic()
-        session = self.offline("away", f"{base}/#")
+        away = self.durable()
+        away.subscribe(f"{base}/#", qos=2)
+        away.disconnect()
         topics, writer = [f"{base}/{number}" for number in range(100)], self.client()
-        retain(writer, topics)
-        reader = self.durable(client_id=session)
+        retain(writer, topics[:50])
+        for topic in topics[50:]:
+            writer.publish(topic, "old", qos=2, retain=True)
+        reader = self.durable(client_id=away.client_id)
         writer.publish(f"{base}/end", "end", qos=1)
         self.assertCountEqual([packet.topic for packet in reader.until("end")], topics)
         reader.silence()
@@ -210,7 +214,27 @@ class RetainedFirst(FlowCase):
 
 
 class Pacing(FlowCase):
-    options = {"mqtt.max_queued_bytes": "8MiB", "mqtt.receive_maximum": 10}
+    """A hold is longer than a test takes, so whatever is answered was not held."""
+
+    options = {"mqtt.max_queued_bytes": "8MiB", "mqtt.receive_maximum": 10,
+               "mqtt.max_pace_delay": "50s"}
+    FRAME = 10_000
+
+    @contextlib.contextmanager
+    def pacing(self, viewer, camera, topic):
+        """The viewer is more than a minute of its reading above the threshold of 4 MiB."""
+        # It paces nobody before it has acknowledged something.
+        self.assertEqual(set(upload(camera, topic, range(600), window=10, pad=self.FRAME)), {0})
+        download(viewer, 2, pause=0.5)  # the second shows that the first is committed
+        with repeating(lambda _: download(viewer, 1, pause=0.5)):
+            self.send_held(camera, topic)
+            yield
+
+    def send_held(self, camera, topic):
+        before = self.total(PACED)
+        camera.send(wire.publish(topic, f"{0:<{self.FRAME}}", qos=1, packet_id=camera.take_id(),
+                                 version=camera.version))
+        wait_until(lambda: self.total(PACED) > before, "the answer to a frame is held")
 
     def test_a_sensor_is_not_held_for_a_cameras_backlog(self):
         for kind, durable in (("", False), ("", True), ("$share/g/", True)):
@@ -218,32 +242,21 @@ class Pacing(FlowCase):
                 base = self.topic(f"{len(kind)}{durable}")
                 viewer = self.subscriber("viewer", f"{kind}{base}/#", durable=durable, window=1)
                 camera, sensor = self.client(), self.client()
-                with repeating(lambda _: download(viewer, 1, pause=0.5)):
-                    self.fill(camera, f"{base}/camera")
-                    upload(sensor, f"{base}/door", range(10), window=1)
-                    camera.silence(0.01)  # its one answer has waited longer than these ten
-
-    def fill(self, camera, topic):
-        """Publishes until the answer to a frame is held for seconds."""
-        frame = f"{0:<100000}"
-        before = self.total(PACED)
-        while self.total(PACED) == before:
-            camera.publish(topic, frame, qos=1)
-        camera.send(wire.publish(topic, frame * 15, qos=1, packet_id=1, version=camera.version))
-        camera.silence(0.3)
+                with self.pacing(viewer, camera, f"{base}/camera"):
+                    before = self.total(PACED)
+                    for number in range(10):
+                        self.assertEqual(sensor.publish(f"{base}/door", str(number), qos=1).code, 0)
+                    self.assertEqual(self.total(PACED), before)
+                    self.send_held(camera, f"{base}/camera")  # the queue still paces
+                    camera.silence(0.01)
 
     def test_a_ping_behind_a_megabyte_of_a_paced_publisher_is_answered(self):
         topic = self.topic()
         viewer, gateway = self.subscriber("viewer", topic, window=1), self.client(4)
-        with repeating(lambda _: download(viewer, 1, pause=0.5)):
-            self.fill(gateway, topic)
-            gateway.send(b"".join(wire.publish(topic, f"{0:<1000}", qos=1, packet_id=2 + number,
-                                               version=4) for number in range(1000)))
-            gateway.send(wire.pingreq())
-            answers = 0
-            while gateway.read_packet().kind != wire.PINGRESP:
-                answers += 1
-            self.assertLess(answers, 30)
+        with self.pacing(viewer, gateway, topic):
+            gateway.send(b"".join(wire.publish(topic, f"{0:<1000}", qos=1, version=4,
+                                               packet_id=gateway.take_id()) for _ in range(1024)))
+            gateway.ping()  # before any PUBACK
 
 
 class Windows(FlowCase):
@@ -264,6 +277,14 @@ class Windows(FlowCase):
                 client.ping()
                 self.assertIn(len(client.inbox), range(15, 161))
                 self.assertEqual(sorted(first + download(client, 895)), list(range(900)))
+
+    def test_the_window_of_a_fast_mqtt_3_client_grows(self):
+        client, widest = self.backlog("", False, 900), 0
+        for _ in range(18):
+            download(client, 50)
+            client.ping()  # a clean session's window is refilled before the answer
+            widest = max(widest, len(client.inbox))
+        self.assertGreaterEqual(widest, 80)
 
     def test_an_mqtt_3_client_that_acknowledges_in_batches_goes_on(self):
         for client in [self.backlog(kind, durable, 300) for kind, durable in self.KINDS]:
