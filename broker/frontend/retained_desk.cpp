@@ -25,6 +25,16 @@ mqtt::MessageView read(const SharedBytes& flat) {
     return *message;
 }
 
+bool output_leaves_no_room(const Client& client, const ChannelLimits& limits) {
+    return client.output_bytes() > limits.max_output_bytes / 4;
+}
+
+// No packet of the client tells that it has read QoS 0, so only the sweep would resume the replay.
+void set_replay_waits(Client& client, const ChannelLimits& limits, bool waits) {
+    client.replay.waits = waits;
+    if (waits && output_leaves_no_room(client, limits)) client.await_drain();
+}
+
 }  // namespace
 
 Client* RetainedDesk::client_of(ReplaySchedule::Who who) {
@@ -84,7 +94,7 @@ void RetainedDesk::ask_next() {
         }
         const ReplaySchedule::Replay& replay = *schedule_.front(*who);
         const uint32_t messages = room(*client, replay.entry);
-        client->replay.waits = messages == 0;
+        set_replay_waits(*client, loop_.channels.limits, messages == 0);
         if (messages == 0) {
             schedule_.wait(*who);
         } else {
@@ -124,7 +134,7 @@ void RetainedDesk::on_page(const cluster::RetainedPage& page) {
             const uint64_t hold = replay->hold;
             holds_.on_page(*client, page.output);
             const Then then = take(*client, *replay, page);
-            client->replay.waits = then == Then::Wait;
+            set_replay_waits(*client, loop_.channels.limits, then == Then::Wait);
             schedule_.settle(who, then);
             // Unless CONNECT was answered with it: there is not room for all.
             if (page.then && !schedule_.has(who, page.then->filter))
@@ -189,6 +199,7 @@ void RetainedDesk::on_room(Client& client) {
     client.replay.waits = false;
     schedule_.wake(who_of(client));
     ask_next();
+    loop_.wakeup();  // output is written after the port's flush, so the query would await a tick
 }
 
 void RetainedDesk::give_up_old() {
@@ -214,7 +225,7 @@ void RetainedDesk::sweep() {
 
 uint32_t RetainedDesk::room(const Client& client, const SubscribeEntry& entry) const {
     const ChannelLimits& limits = loop_.channels.limits;
-    if (client.output_bytes() > limits.max_output_bytes / 4) return 0;
+    if (output_leaves_no_room(client, limits)) return 0;
     if (client.session.durable || entry.qos == mqtt::QoS::AtMostOnce) return kPage;
     const Channel& channel = client.channel();
     const MemoryQueueLimits share = channel.replay_limits();

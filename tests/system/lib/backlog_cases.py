@@ -12,7 +12,7 @@ import unittest
 
 from lib import mqtt_wire as wire
 from lib.flow_cases import PACED, PATIENCE, FlowCase, download, upload
-from lib.wait import let_pass, wait_until
+from lib.wait import DEADLINE, let_pass, wait_until
 
 DROPPED = "quorate_publish_dropped_total"
 NO_RETAINED = 0x20  # Retain Handling 2
@@ -172,6 +172,13 @@ class RetainedFirst(FlowCase):
         writer.publish(f"{base}/end", "end", qos=1)
         self.assertCountEqual([packet.topic for packet in reader.until("end")], topics)
         reader.silence()
+
+    def test_a_replay_of_qos_0_goes_on_as_soon_as_its_output_is_written(self):
+        base = self.topic()
+        retain(self.client(), [f"{base}/{number}" for number in range(1500)], "x" * 16_000, qos=0)
+        reader = self.subscriber("c", f"{base}/#", durable=False)
+        # At one page for each sweep of the loop it would take more than a minute.
+        self.in_background(reader.messages, 1500).result(DEADLINE)
 
     def test_live_messages_beyond_the_limit_lose_their_place_and_nothing_else(self):
         for durable in (False, True):
