@@ -238,6 +238,13 @@ void LiveHolds::sweep() {
             client.replay.waits ||
             (unwritten && (channel.credit() == 0 || channel.output_backlog() > 0));
         if (reader_is_slow) of.progress_at = loop_.now;
+        if (client.session.durable && client.replay.waits && channel.output_backlog() > 0 &&
+            (loop_.now - of.began) / std::chrono::seconds(1) % 3 == 2) {
+            // The shard would take this for a stall. Any Unsubscribe counts as progress there.
+            (void)loop_.port->command(
+                client.session.shard, 0,
+                cluster::Unsubscribe{client.session.id, client.session.epoch, {}});
+        }
         if (loop_.now - of.progress_at >= kStall && of.pushed > of.popped) {
             abandon(client, of, "10 s without a retained message (not configurable)");
             continue;

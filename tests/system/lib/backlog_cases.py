@@ -180,6 +180,16 @@ class RetainedFirst(FlowCase):
         # At one page for each sweep of the loop it would take more than a minute.
         self.in_background(reader.messages, 1500).result(DEADLINE)
 
+    def test_a_reader_that_pauses_gets_retained_qos_0_before_live_qos_1(self):
+        base, writer = self.topic(), self.client()
+        # More than the sockets hold, so the replays wait for their readers.
+        retain(writer, [f"{base}/{number}" for number in range(1000)], "x" * 16_000, qos=0)
+        readers = [self.subscriber("c", f"{base}/#", durable) for durable in (False, True)]
+        writer.publish(f"{base}/live", "live", qos=1)
+        let_pass(11)  # a replay that finds nothing for 10 s is overtaken
+        writer.publish(f"{base}/live", "later", qos=1)
+        self.assertEqual([len(reader.until("live")) for reader in readers], [1000, 1000])
+
     def test_live_messages_beyond_the_limit_lose_their_place_and_nothing_else(self):
         for durable in (False, True):
             base, writer = self.topic(str(durable)), self.client()
