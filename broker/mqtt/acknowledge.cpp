@@ -139,7 +139,12 @@ void Channel::after_acks(LoopTime now) {
     if (state_ != State::Connected) return;
     if (adapts_) {
         const bool busy = window_.in_flight() >= AdaptiveWindow::kMin / 2;
-        resize_window(adaptive_.acknowledged(now, count, window(), busy));
+        uint32_t size = adaptive_.acknowledged(now, count, window(), busy);
+        // Who has acknowledged the newest message has read those that it leaves open, so they delay
+        // no PINGRESP.
+        while (size <= window_.in_flight() && window_.slot(window_.next() - 1) == Slot::Settled)
+            size *= 2;
+        resize_window(size);
     }
     fill_window(now);
 }

@@ -303,6 +303,17 @@ class Windows(FlowCase):
             widest = max(widest, len(client.inbox))
         self.assertGreaterEqual(widest, 80)
 
+    def test_messages_that_an_mqtt_3_client_leaves_open_do_not_close_its_window(self):
+        clients = [self.backlog(kind, durable, 25) for kind, durable in self.KINDS]
+        for client in clients:
+            unacknowledged(client, 25)
+        writer = self.client()
+        for _ in range(3):
+            let_pass(1.6)  # at this rate the window is the smallest
+            for (kind, durable), client in zip(self.KINDS, clients):
+                writer.publish(self.topic(f"{len(kind)}{durable}"), "next", qos=1)
+                client.message(15)  # a closed window would double after 20 s
+
     def test_an_mqtt_3_client_that_acknowledges_in_batches_goes_on(self):
         for client in [self.backlog(kind, durable, 300) for kind, durable in self.KINDS]:
             got = []
