@@ -117,7 +117,8 @@ void ShardRunner::note_route_changes(std::string_view command, std::size_t first
         const auto* route = std::get_if<Route>(&decoded->body);
         if (route == nullptr) continue;
         if (const auto group = shared_group_of(route->filter)) {
-            shared_.touch(*group);
+            // Only a leader forgets a group again, and a new one reads them all.
+            if (leading()) shared_.touch(*group);
         } else {
             changed_filters_.emplace_back(route->filter);
         }

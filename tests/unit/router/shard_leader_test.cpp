@@ -342,5 +342,17 @@ TEST_CASE("A leader keeps nothing for the incarnations of a node that have ended
     }
 }
 
+TEST_CASE("A follower keeps nothing for shared groups whose members have left", "[R-5]") {
+    LedShard shard;
+    shard.runner().on_follower(shard.runner().term());
+    const Destination member = Destination::to_connection(Node::connection(1));
+    for (const bool leaves : {false, true}) {
+        shard.ask(Route{"$share/g/t", member, mqtt::QoS::AtLeastOnce, leaves,
+                        RouteSerial(leaves ? 2 : 1)});
+        REQUIRE(shard.state().groups().size() == (leaves ? 0U : 1U));
+    }
+    CHECK(shard.runner().shared().idle());
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
