@@ -46,6 +46,13 @@ bool will_replay(const ShardState& state, SessionId session, std::string_view to
     });
 }
 
+// Adds what `state` has counted `since` to `sum`, and counts no further.
+void stop_counting(ShardCounters& sum, std::optional<ShardCounters>& since,
+                   const ShardState* state) {
+    if (since) add(sum, state->counters(), *since);
+    since.reset();
+}
+
 }  // namespace
 
 ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
@@ -72,6 +79,7 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
 ShardRunner::~ShardRunner() = default;
 
 Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
+    stop_counting(counted_, before_term_, state_.get());
     // What a replica that stopped in the middle of a turn had not told yet.
     actions_.clear();
     waiting_.clear();
@@ -87,6 +95,7 @@ Status ShardRunner::load(storage::StateStore& store, LogIndex, ClusterTime) {
 
 void ShardRunner::unloaded() {
     set_group(nullptr);
+    stop_counting(counted_, before_term_, state_.get());
     state_.reset();
     report_usage({});
     services_.retained_changed(shard_, std::exchange(retained_count_, 0), 0);
@@ -94,6 +103,8 @@ void ShardRunner::unloaded() {
 }
 
 Status ShardRunner::apply(const CommandEntry& entry, storage::StateBatch& batch) {
+    // A drop is counted by the node that proposed its entry, also if it no longer leads by now.
+    if (entry.id.term > term()) stop_counting(counted_, before_term_, state_.get());
     CommandReader reader = entry.commands;
     while (const auto command = reader.next()) {
         const std::size_t first = actions_.answers.size();
@@ -362,6 +373,7 @@ void ShardRunner::begin_leading() {
     propose_limits();
     set_clock();
     presence_dirty_ = state_->limits().flow_control;  // groups wait to hear of their members' room
+    stop_counting(counted_, before_term_, state_.get());
     before_term_ = state_->counters();
     count_retained();
     count_sessions();
@@ -388,8 +400,6 @@ void ShardRunner::tables_shown(Term term) {
 }
 
 void ShardRunner::end_leading() {
-    if (before_term_) add(counted_, state_->counters(), *before_term_);
-    before_term_.reset();
     if (order_done_) std::exchange(order_done_, nullptr)(std::nullopt);
     announced_ = !policy().announces;
     if (policy().announces && state_ != nullptr) hide_all();

@@ -174,7 +174,7 @@ class ShardRunner final : public GroupRunnerBase {
     bool flow_scheduled_ = false;
     bool gate_scheduled_ = false;
     ShardCounters counted_;                     // in earlier terms
-    std::optional<ShardCounters> before_term_;  // the state's; nothing while it is not led
+    std::optional<ShardCounters> before_term_;  // the state's; nothing after the term's entries
     OrderDone order_done_;                      // null: no order is under way
     std::vector<std::string> changed_filters_;
     // Positions in actions_.answers of those that wait for routes, and for which.

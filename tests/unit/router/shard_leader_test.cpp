@@ -354,5 +354,26 @@ TEST_CASE("A follower keeps nothing for shared groups whose members have left", 
     CHECK(shard.runner().shared().idle());
 }
 
+TEST_CASE("A drop is counted by the leader of its entry's term, also after it has stepped down",
+          "[G1]") {
+    LedShard shard;
+    const Destination member = Destination::to_session(kHere, shard.attach("durable").session);
+    uint64_t serial = 0;
+    const auto drop_one = [&] {
+        shard.ask(
+            Route{"$share/g/t", member, mqtt::QoS::AtLeastOnce, false, RouteSerial(++serial)});
+        shard.ask(EnqueueGroup{"g/t", flat("t", "m"), {}});
+        shard.ask(Route{"$share/g/t", member, mqtt::QoS::AtLeastOnce, true, RouteSerial(++serial)});
+    };
+    shard.runner().on_follower(shard.runner().term());
+    drop_one();
+    CHECK(shard.runner().counted().session_ended == 1);
+
+    shard.runner().on_follower(Term());  // so the next entries are of a later leader
+    drop_one();
+    REQUIRE(shard.state().counters().session_ended == 2);
+    CHECK(shard.runner().counted().session_ended == 1);
+}
+
 }  // namespace
 }  // namespace quorate::cluster::testing
