@@ -49,10 +49,11 @@ SharedFlight* SharedFlights::find(uint64_t ticket) {
 SharedFlight SharedFlights::land(uint64_t ticket) {
     SharedFlight* found = find(ticket);
     ASSERT(found != nullptr, "only a flight that is there can land");
-    SharedFlight landed = std::exchange(*found, {});
+    SharedFlight landed = std::move(*found);
+    found->group = nullptr;  // take_off overwrites the rest
     found->generation = landed.generation + 1;
     free_.push_back(static_cast<uint32_t>(found - flights_.data()));
-    open_.erase(landed.number);
+    if (numbered_) open_.erase(landed.number);
     bytes_ -= landed.message.size();
     return landed;
 }

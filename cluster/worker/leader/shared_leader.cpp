@@ -163,8 +163,10 @@ void SharedLeader::report_memory() {
 
 std::optional<GroupMember> SharedLeader::pick_member(Group& group, const mqtt::MessageView& message,
                                                      ClusterTime now) {
-    auto member = group.dispatcher.pick({message.publisher, hash64(message.topic), message.qos,
-                                         now.value(), message.payload.size()});
+    const uint64_t topic =
+        options_.strategy == SharedStrategy::HashTopic ? hash64(message.topic) : 0;
+    auto member = group.dispatcher.pick(
+        {message.publisher, topic, message.qos, now.value(), message.payload.size()});
     // A member has credit, so only time is missing.
     if (!member && group.dispatcher.any_takes()) waits_ = group.waits = true;
     return member;
@@ -439,17 +441,20 @@ bool SharedLeader::dispatch(Group& group, const WaitingShared& held,
         send_live(group, *member, flat);
         return true;
     }
-    SharedFlight flight{&group, member->member, flat, held.expires_at,
-                        std::min(message.qos, member->qos)};
-    flight.payload_bytes = message.payload.size();
-    if (flight.qos == mqtt::QoS::AtMostOnce) {
+    const mqtt::QoS qos = std::min(message.qos, member->qos);
+    if (qos == mqtt::QoS::AtMostOnce) {
         group.dispatcher.unpick(member->member);
         if (services_.outbound().admit(member->member.connection, flat.size()))
-            send(0, flight, flat);
+            send(0, {&group, member->member, {}, {}, qos}, flat);
         return true;
     }
     ++group.consumed;
-    const uint64_t ticket = flights_.take_off(std::move(flight));
+    const uint64_t ticket = flights_.take_off({.group = &group,
+                                               .member = member->member,
+                                               .message = flat,
+                                               .expires_at = held.expires_at,
+                                               .qos = qos,
+                                               .payload_bytes = message.payload.size()});
     send(ticket, *flights_.find(ticket), flat);
     return true;
 }
