@@ -62,15 +62,17 @@ def queue_messages(release):
     with release.client("away", **DURABLE) as away:
         away.subscribe("queued", qos=1)
         away.disconnect()
-    with release.client("writer") as writer:
+    # Exactly once: QoS 1 may be repeated while a young cluster balances its leaders.
+    with release.client("queue-writer", **DURABLE) as writer:
         for number in range(QUEUED):
-            assert writer.publish("queued", str(number), 1).code == 0
+            assert writer.publish("queued", str(number), 2).code == 0
 
 
 def check_queue(release):
     with release.client("away", **DURABLE) as back:
         assert back.connack.session_present, "the session was lost"
-        assert [int(back.message().payload) for _ in range(QUEUED)] == list(range(QUEUED))
+        received = [int(back.message().payload) for _ in range(QUEUED)]
+        assert received == list(range(QUEUED)), received
     release.client("away").disconnect()
 
 
