@@ -33,10 +33,11 @@ enum class Feature : uint32_t {
     RetainedFirst = 9,      // durable sessions hold live messages behind retained ones
     MessageClock = 9,       // messages also expire while their shard is down
     AdaptiveWindow = 9,  // a connection tells its session's shard a window that changes, on links
+    Zones = 10,          // a command of `meta`, a node's record, and placement by zone and load
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 9;  // of this build
+inline constexpr uint32_t kFeatureLevel = 10;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

@@ -64,6 +64,10 @@ void write_body(RecordWriter& out, const RenameNode& body) {
     out.id(body.node);
     out.text(body.name);
 }
+void write_body(RecordWriter& out, const SetZone& body) {
+    out.id(body.node);
+    out.text(body.zone);
+}
 void write_body(RecordWriter& out, const DrainNode& body) {
     out.id(body.node);
     out.text(body.note);
@@ -229,12 +233,14 @@ MetaCommandBody read_body(RecordReader& in, uint8_t kind) {
             return RenameNode{in.id<NodeId>(), in.text()};
         case 19:
             return ChangeConnector{in.text(), in.text(), in.u64()};
+        case 20:
+            return SetZone{in.id<NodeId>(), in.text()};
         default:
             in.fail();
             return ForgetNode{};
     }
 }
-static_assert(std::variant_size_v<MetaCommandBody> == 20);
+static_assert(std::variant_size_v<MetaCommandBody> == 21);
 
 }  // namespace
 

@@ -58,6 +58,11 @@ struct RenameNode {
     NodeId node;
     std::string_view name;  // not empty, and no other member's
 };
+// Asked by a node whose configured zone is not the recorded one. Requires Feature::Zones.
+struct SetZone {
+    NodeId node;
+    std::string_view zone;  // not empty
+};
 // `note`, of these three: who asked, when and why, for whoever looks at the node later.
 // Leads nothing and serves nobody; keeps its replicas. One node has to go on serving.
 struct DrainNode {
@@ -140,7 +145,7 @@ using MetaCommandBody =
     std::variant<FormCluster, JoinNode, StartNode, IncarnationDown, ForgetNode, SetReplication,
                  DrainNode, UndrainNode, DecommissionNode, NodeGone, PlaceGroup, ReplaceReplica,
                  Configured, PutUser, RemoveUser, PutRules, RemoveRules, ReplaceUser, RenameNode,
-                 ChangeConnector>;
+                 ChangeConnector, SetZone>;
 
 struct MetaCommand {
     uint64_t token = 0;  // not 0; the asker's own, chosen at random

@@ -209,6 +209,23 @@ void MetaState::on(const RenameNode& body, MetaAnswer& answer) {
     }
 }
 
+void MetaState::on(const SetZone& body, MetaAnswer& answer) {
+    const MetaNode* found = node(body.node);
+    if (!allows(cluster_.feature_level, Feature::Zones)) {
+        answer.code = MetaCode::TooOld;
+    } else if (found == nullptr) {
+        answer.code = MetaCode::NotFound;
+    } else if (found->state == NodeState::Gone) {
+        answer.code = MetaCode::Gone;
+    } else if (body.zone.empty()) {
+        answer.code = MetaCode::Invalid;
+    } else if (!fits(body.zone)) {
+        answer.code = MetaCode::LimitExceeded;
+    } else {
+        change_node(body.node)->zone = body.zone;
+    }
+}
+
 void MetaState::raise_feature_level() {
     uint32_t oldest = UINT32_MAX;
     for (const auto& [id, node] : nodes_) {

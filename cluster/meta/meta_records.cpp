@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint8_t kVersion = 3;
 constexpr uint8_t kVersionWithoutLevels = 2;  // in backups
+constexpr uint8_t kVersionWithZone = 4;       // of a node that has one; others keep their bytes
 
 bool known(uint8_t version) {
     return version == kVersion || version == kVersionWithoutLevels;
@@ -110,7 +111,7 @@ bool read_record(RecordReader& in, MetaCluster& cluster) {
 }
 
 void write_record(RecordWriter& out, const MetaNode& node) {
-    out.u8(kVersion);
+    out.u8(node.zone.empty() ? kVersion : kVersionWithZone);
     out.text(node.name);
     out.text(node.address);
     out.u8(static_cast<uint8_t>(node.state));
@@ -123,6 +124,7 @@ void write_record(RecordWriter& out, const MetaNode& node) {
     out.u64(node.join_token);
     out.u64(node.start_token);
     out.u32(node.feature_level);
+    if (!node.zone.empty()) out.text(node.zone);
 }
 
 bool read_record(RecordReader& in, MetaNode& node) {
@@ -139,8 +141,10 @@ bool read_record(RecordReader& in, MetaNode& node) {
     node.next_replica = in.u32();
     node.join_token = in.u64();
     node.start_token = in.u64();
-    if (version == kVersion) node.feature_level = in.u32();
-    return known(version) && in.finished() && state <= static_cast<uint8_t>(NodeState::Gone) &&
+    if (version >= kVersion) node.feature_level = in.u32();
+    if (version == kVersionWithZone) node.zone = in.text();
+    const bool readable = version == kVersionWithZone ? !node.zone.empty() : known(version);
+    return readable && in.finished() && state <= static_cast<uint8_t>(NodeState::Gone) &&
            node.next_incarnation > 0 && node.next_replica > 0;
 }
 

@@ -54,6 +54,7 @@ struct MetaNode {
     uint64_t join_token = 0;  // of the last commands, to answer them again
     uint64_t start_token = 0;
     uint32_t feature_level = kFirstFeatureLevel;  // as of its last start
+    std::string zone;                             // empty: none was reported
 
     [[nodiscard]] bool up() const { return running.value() != 0; }
     // It may be given replicas, and keeps those it has.

@@ -37,7 +37,7 @@ class MetaState {
   public:
     static constexpr std::size_t kNodesMax = 1024;  // those that are gone included
     static constexpr std::size_t kGroupsMax = 1024;
-    static constexpr std::size_t kTextMax = 1024;  // of a name, an address or a note
+    static constexpr std::size_t kTextMax = 1024;  // of a name, an address, a zone or a note
     static constexpr std::size_t kUsersMax = 10'000;
     static constexpr std::size_t kRuleListsMax = 64;
     static constexpr std::size_t kRuleBytesMax = 256U << 10;  // of a list
@@ -117,6 +117,7 @@ class MetaState {
     void on(const JoinNode& body, MetaAnswer& answer);
     void on(const StartNode& body, MetaAnswer& answer);
     void on(const RenameNode& body, MetaAnswer& answer);
+    void on(const SetZone& body, MetaAnswer& answer);
     void on(const DrainNode& body, MetaAnswer& answer);
     void on(const UndrainNode& body, MetaAnswer& answer);
     void on(const DecommissionNode& body, MetaAnswer& answer);

@@ -227,10 +227,15 @@ void run_meta(RecordReader& in) {
     }
     ASSERT(store.write(batch).ok(), "a store in memory");
     MetaState meta;
-    meta.load(store).ignore_because("any bytes are allowed");
+    const bool loaded = meta.load(store).ok();
     batch.clear();
     (void)meta.apply(in.rest(), batch);
-    (void)meta.digest();
+    const uint64_t digest = meta.digest();
+    const auto command = decode_meta_command(in.rest());
+    if (loaded && command.ok() && std::holds_alternative<SetZone>(command->body)) {
+        ASSERT(store.write(batch).ok() && meta.load(store).ok() && meta.digest() == digest,
+               "a zone reads back");
+    }
     MetaState commanded;
     (void)commanded.apply(in.rest(), batch);
 }

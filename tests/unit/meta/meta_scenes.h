@@ -4,6 +4,7 @@
 // | undrain NODE | decommission NODE WHY | gone NODE | forget NODE | down NODE START
 // | place GROUP VERSION voters=1,2 learners=3 | replace GROUP NODE.NUMBER
 // | configured GROUP INDEX voters=1.1,2.1 outgoing= learners= | nodes | group GROUP | restart
+// | zone NODE ZONE; start takes level=N,
 // with token=N for a token of one's own. Replicas are written NODE.NUMBER.
 #pragma once
 
@@ -102,7 +103,11 @@ class MetaScenes {
                                replicas(line.text("learners"))}};
         }
         const NodeId id = node(line.at(1));
-        if (verb == "start") return StartNode{id, line.at(2)};
+        if (verb == "start") {
+            return StartNode{id, line.at(2),
+                             static_cast<uint32_t>(line.number("level", kFeatureLevel))};
+        }
+        if (verb == "zone") return SetZone{id, line.at(2)};
         if (verb == "drain") return DrainNode{id, line.at(2)};
         if (verb == "decommission") {
             return DecommissionNode{id, line.at(2), line.size() > 3 && line.at(3) == "force"};

@@ -227,6 +227,7 @@ TEST_CASE("Every command reads back, and no shorter bytes are one") {
         ReplaceUser{"alice", "hash", 7},
         RenameNode{NodeId(3), "b"},
         ChangeConnector{"sink", "record", 7},
+        SetZone{NodeId(3), "a"},
     };
     REQUIRE(bodies.size() == std::variant_size_v<MetaCommandBody>);
     for (const MetaCommandBody& body : bodies) {
@@ -296,6 +297,26 @@ TEST_CASE("A node is renamed only when every member understands the command") {
     CHECK(meta.code(RenameNode{NodeId(1), "a"}) == MetaCode::Applied);
     REQUIRE(meta.state.load(meta.store).ok());
     CHECK(meta.state.node(NodeId(1))->name == "a");
+}
+
+TEST_CASE("A zone is recorded from feature level 10 on, and outlives the starts of its node") {
+    Meta meta;
+    REQUIRE(meta.code(form_of({"a", "b"}, 1, 1)) == MetaCode::Applied);
+    meta.ask(StartNode{NodeId(1), "h:1", 10});
+    meta.ask(StartNode{NodeId(2), "h:2", 9});
+    CHECK(meta.code(SetZone{NodeId(1), "east"}) == MetaCode::TooOld);
+    meta.ask(StartNode{NodeId(2), "h:2", 10});
+    CHECK(meta.code(SetZone{NodeId(1), "east"}) == MetaCode::Applied);
+    const uint64_t before = meta.state.digest();
+    CHECK(meta.code(SetZone{NodeId(1), ""}) == MetaCode::Invalid);
+    CHECK(meta.code(SetZone{NodeId(1), std::string(1025, 'x')}) == MetaCode::LimitExceeded);
+    CHECK(meta.code(SetZone{NodeId(9), "east"}) == MetaCode::NotFound);
+    CHECK(meta.state.digest() == before);
+    meta.ask(StartNode{NodeId(1), "h:1", 10});
+    REQUIRE(meta.state.load(meta.store).ok());
+    CHECK(meta.state.node(NodeId(1))->zone == "east");
+    CHECK(meta.code(SetZone{NodeId(1), "west"}) == MetaCode::Applied);
+    CHECK(meta.state.node(NodeId(1))->zone == "west");
 }
 
 TEST_CASE("A renamed node is replaced under its new name, and names stay unique") {
