@@ -1,5 +1,6 @@
 set(sources bootstrap.cpp bootstrap_messages.cpp bootstrap_proposals.cpp catch_up.cpp
-            fitness.cpp group_keeper.cpp group_reconciler.cpp liveness.cpp placement.cpp planner.cpp)
+            fitness.cpp group_keeper.cpp group_reconciler.cpp liveness.cpp placement.cpp planner.cpp
+            spread.cpp)
 set(libraries quorate_base quorate_lease quorate_meta quorate_raft quorate_topics)
 quorate_library(quorate_control SOURCES ${sources} DEPS ${libraries})
 

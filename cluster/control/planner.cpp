@@ -1,9 +1,12 @@
 #include "cluster/control/planner.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
 
 #include "cluster/control/placement.h"
+#include "cluster/control/spread.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
 
@@ -54,6 +57,7 @@ void add_voters_of_wildcards(const MetaState& state, const Nodes& voters, Nodes&
 
 void Planner::begin() {
     down_since_.clear();
+    zones_.clear();
 }
 
 void Planner::note_down(const MetaState& state, std::chrono::nanoseconds now) {
@@ -65,6 +69,21 @@ void Planner::note_down(const MetaState& state, std::chrono::nanoseconds now) {
         }
     }
     std::erase_if(down_since_, [&](const auto& each) { return state.node(each.first) == nullptr; });
+}
+
+void Planner::note_zones(const MetaState& state, std::chrono::nanoseconds now) {
+    std::map<NodeId, std::string> zones;
+    for (const auto& [id, node] : state.nodes()) {
+        if (node.stays()) zones.emplace(id, node.zone);
+    }
+    if (zones != zones_) zones_since_ = now;
+    zones_ = std::move(zones);
+}
+
+bool Planner::zones_pending() const {
+    const auto lacks_zone = [](const auto& each) { return each.second.empty(); };
+    return now_ < zones_since_ + options_.zones_within && std::ranges::any_of(zones_, lacks_zone) &&
+           !std::ranges::all_of(zones_, lacks_zone);
 }
 
 bool Planner::dead(NodeId id) const {
@@ -170,6 +189,17 @@ Planner::Nodes Planner::step(GroupId id, const Nodes& base, const Nodes& wanted)
     return next;
 }
 
+Planner::Nodes Planner::next_voters(GroupId id, const Nodes& base) const {
+    if (spread_ != nullptr)
+        return spread_->next_voters(id, base, [this](NodeId node) { return has_room(node); });
+    return step(id, base, everywhere(id) ? wanted_everywhere(id, base) : wanted_of_shard(id, base));
+}
+
+bool Planner::has_room(NodeId id) const {
+    const auto moves = traffic_.to.find(id);
+    return moves == traffic_.to.end() || moves->second < options_.moves_per_node_max;
+}
+
 // It waits for a newcomer that will not come; or a change that was under way when the target was
 // made has ended since, and the target would drop a majority of what it came to.
 bool Planner::stuck(const MetaGroup& group) const {
@@ -178,6 +208,7 @@ bool Planner::stuck(const MetaGroup& group) const {
     });
     const Nodes base = nodes_of(group.configured.voters);
     const bool too_many = dropped(base, nodes_of(group.voters)) > minority(base);
+    if (spread_ != nullptr && spread_->unsafe_in_vain(base, nodes_of(group.voters))) return true;
     return in_vain || (too_many && group.voters.size() > 1);
 }
 
@@ -194,30 +225,64 @@ void Planner::count_moves() {
 }
 
 void Planner::draft_voters(GroupId id, const MetaGroup& group, bool repairs) {
-    Draft& draft = drafts_[id];
     const bool moving = group.target().voters != group.configured.voters;
     if (group.configured.joint() || (moving && !stuck(group))) return;
     const Nodes base = nodes_of(group.configured.voters);
     const bool lacks = !std::ranges::all_of(base, [this](NodeId node) { return keeps(node); });
     if (lacks != repairs) return;
-    const Nodes wanted = everywhere(id) ? wanted_everywhere(id, base) : wanted_of_shard(id, base);
-    const Nodes next = step(id, base, wanted);
-    Nodes fresh;
-    for (const NodeId node : next) {
-        if (!has(base, node)) fresh.push_back(node);
+    const Nodes next = next_voters(id, base);
+    if (!std::ranges::is_permutation(next, base)) {
+        if (!draft_move(id, next, moving)) postponed_ = true;
+    } else if (moving) {
+        drafts_[id].voters = base;  // back: what it was waiting for will not come
+        if (spread_ != nullptr) spread_->place(id, base);
     }
-    if (fresh.empty() && next.size() == base.size()) {
-        if (moving) draft.voters = base;  // back: what it was waiting for will not come
-        return;
-    }
-    const bool room = std::ranges::all_of(
-        fresh, [this](NodeId node) { return traffic_.to[node] < options_.moves_per_node_max; });
+}
+
+bool Planner::draft_move(GroupId id, const Nodes& next, bool moving) {
+    const Nodes base = nodes_of(state_->group(id)->configured.voters);
+    Nodes fresh = next;
+    std::erase_if(fresh, [&](NodeId node) { return has(base, node); });
+    const bool room = std::ranges::all_of(fresh, [this](NodeId node) { return has_room(node); });
     const bool exempt = moving || everywhere(id);
-    if (!exempt && (!room || traffic_.moves >= options_.moves_max)) return;
+    if (!exempt && (!room || traffic_.moves >= options_.moves_max)) return false;
     if (!moving) ++traffic_.moves;
     for (const NodeId node : fresh)
         ++traffic_.to[node];
-    draft.voters = next;
+    drafts_[id].voters = next;
+    if (spread_ != nullptr) spread_->place(id, next);
+    return true;
+}
+
+// Last, because the other moves change the loads too.
+void Planner::draft_for_load() {
+    while (!postponed_) {
+        const std::optional<Spread::Move> move = spread_->next_for_load();
+        if (!move) return;
+        postponed_ = !draft_move(move->group, move->voters, false);
+    }
+}
+
+void Planner::draft_all_voters() {
+    std::optional<Spread> spread;
+    if (allows(state_->cluster().feature_level, Feature::Zones)) {
+        std::set<NodeId> dead_nodes;
+        for (const auto& [id, since] : down_since_) {
+            if (dead(id)) dead_nodes.insert(id);
+        }
+        spread_ = &spread.emplace(*state_, dead_nodes, zones_pending());
+    }
+    postponed_ = false;
+    for (const auto& [id, group] : state_->groups())
+        draft_voters(id, group, true);
+    for (const auto& [id, group] : state_->groups()) {
+        if (drafts_[id].voters.empty()) draft_voters(id, group, false);
+    }
+    if (spread) draft_for_load();
+    for (const auto& [id, group] : state_->groups()) {
+        if (drafts_[id].voters.empty()) drafts_[id].voters = nodes_of(group.voters);
+    }
+    spread_ = nullptr;
 }
 
 void Planner::draft_leaders() {
@@ -242,16 +307,10 @@ std::vector<MetaCommandBody> Planner::plan(const MetaState& state, std::chrono::
     state_ = &state;
     now_ = now;
     note_down(state, now);
+    note_zones(state, now);
     drafts_.clear();
     count_moves();
-    for (const auto& [id, group] : state.groups())
-        draft_voters(id, group, true);
-    for (const auto& [id, group] : state.groups()) {
-        if (drafts_[id].voters.empty()) draft_voters(id, group, false);
-    }
-    for (const auto& [id, group] : state.groups()) {
-        if (drafts_[id].voters.empty()) drafts_[id].voters = nodes_of(group.voters);
-    }
+    draft_all_voters();
     draft_leaders();
     std::vector<MetaCommandBody> out;
     for (const auto& [id, node] : state.nodes()) {

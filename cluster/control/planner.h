@@ -7,9 +7,13 @@
 // the reason for fewer copies. A node on its way out keeps `meta` and `wildcards`, which it needs
 // to serve, until it holds nothing else.
 //
+// From Feature::Zones on, Spread chooses the voters. Below it they are the owners by weight, so
+// that an older leader of `meta` wants the same.
+//
 // How it is driven: `begin` when this node becomes the leader of `meta`, then `plan` after each
 // applied entry and once a second; what it answers is proposed. Nothing is remembered but since
-// when nodes are down, so commands that were lost come again, and those that come twice are Stale.
+// when nodes are down and zones are unchanged, so commands that were lost come again, and those
+// that come twice are Stale.
 //
 // Pure; time is an argument, any monotonic clock. Thread: the worker of `meta`. Owner: its runner.
 // Errors: none. Spec: design §6 (Join, drain, leave), rules "Voters", R-8.
@@ -19,6 +23,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "cluster/meta/meta_state.h"
@@ -26,11 +31,16 @@
 
 namespace quorate::cluster {
 
+class Spread;
+
 struct PlannerOptions {
     std::chrono::nanoseconds replace_after = std::chrono::minutes(10);
     uint32_t moves_max = 4;           // groups whose voters change at a time
     uint32_t moves_per_node_max = 2;  // of these, to the same node
     std::size_t commands_max = 64;    // of one plan
+    // While only some nodes have a zone, the others may report one for this long after a change:
+    // a node has just joined, or a rolling restart is setting the zones.
+    std::chrono::nanoseconds zones_within = std::chrono::minutes(5);
 };
 
 class Planner {
@@ -54,6 +64,8 @@ class Planner {
     };
 
     void note_down(const MetaState& state, std::chrono::nanoseconds now);
+    void note_zones(const MetaState& state, std::chrono::nanoseconds now);
+    [[nodiscard]] bool zones_pending() const;
     // It is not to lose what it has: it stays, and is not down for too long.
     [[nodiscard]] bool keeps(NodeId id) const;
     [[nodiscard]] bool dead(NodeId id) const;
@@ -61,18 +73,28 @@ class Planner {
     [[nodiscard]] Nodes wanted_everywhere(GroupId id, const Nodes& base) const;
     [[nodiscard]] Nodes learners_everywhere(const Nodes& voters) const;
     [[nodiscard]] Nodes step(GroupId id, const Nodes& base, const Nodes& wanted) const;
+    [[nodiscard]] Nodes next_voters(GroupId id, const Nodes& base) const;
+    [[nodiscard]] bool has_room(NodeId id) const;
     [[nodiscard]] bool stuck(const MetaGroup& group) const;
     [[nodiscard]] bool holds_shard(NodeId id) const;
     void count_moves();
     void draft_voters(GroupId id, const MetaGroup& group, bool repairs);
+    // False: too much is moving already.
+    [[nodiscard]] bool draft_move(GroupId id, const Nodes& next, bool moving);
+    void draft_for_load();
+    void draft_all_voters();
     void draft_leaders();
 
     PlannerOptions options_;
     std::map<NodeId, std::chrono::nanoseconds> down_since_;
+    std::map<NodeId, std::string> zones_;  // of the nodes that stay
+    std::chrono::nanoseconds zones_since_{};
 
     // Of the plan being made.
     const MetaState* state_ = nullptr;
     std::chrono::nanoseconds now_{};
+    Spread* spread_ = nullptr;  // null below Feature::Zones
+    bool postponed_ = false;    // a move had no room
     Traffic traffic_;
     std::map<GroupId, Draft> drafts_;
 };

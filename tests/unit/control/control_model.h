@@ -35,6 +35,7 @@ class ControlModel {
 
     NodeId join();
     void decommission(NodeId node);
+    void set_zone(NodeId node, std::string_view zone) { meta_.ask(SetZone{node, zone}); }
     void take_down(NodeId node);
     void bring_up(NodeId node);
     void pass(std::chrono::seconds time) { now_ += time; }

@@ -1,4 +1,5 @@
 // What the model comes to when nothing happens to it any more, and how it is described.
+#include <algorithm>
 #include <string>
 
 #include "cluster/control/placement.h"
@@ -49,13 +50,16 @@ std::string ControlModel::misplaced() const {
     Planner fresh;
     if (!fresh.plan(state(), now_).empty()) return "the planner is not done";
     const std::size_t nodes = serving().size();
-    std::map<NodeId, uint32_t> held;
+    const bool zoned = std::ranges::any_of(
+        state().nodes(), [](const auto& each) { return !each.second.zone.empty(); });
     for (const auto& [id, group] : groups_) {
         const MetaGroup& wanted = *state().group(id);
         const std::string name = "group " + std::to_string(id.value());
         const uint32_t replication =
             shard_of_group(id) ? state().cluster().replication_factor : kEverywhereVotersMax;
-        if (wanted.voters.size() != voters_for(replication, nodes)) return name + " in number";
+        const bool for_zones = zoned && !shard_of_group(id) && wanted.voters.size() == 3;
+        if (wanted.voters.size() != voters_for(replication, nodes) && !for_zones)
+            return name + " in number";
         if (group.pending || group.committed != wanted.target()) return name + " in place";
         if (wanted.configured_index != group.committed_index) return name + " in report";
         // The tables stay with whoever leads them.

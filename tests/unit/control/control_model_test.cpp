@@ -118,6 +118,24 @@ TEST_CASE("No order of moves, faults and operators loses a majority, and all of 
     CHECK(seen.deleted > 2'000);
 }
 
+TEST_CASE("Zones that change amid moves and faults lose no majority, and the moves end",
+          "[R-8][zones]") {
+    for (uint64_t seed = 1; seed <= quorate::test::rounds(kSeeds / 3); ++seed) {
+        Random random(seed);
+        ControlModel model(6, random.chance(1, 3) ? 5 : 3, 4, random.next());
+        for (int i = 0; i < 3'000 && model.violation().empty(); ++i) {
+            model.act();
+            if (!random.chance(1, 50)) continue;
+            const auto node = static_cast<uint32_t>(1 + random.below(model.state().nodes().size()));
+            model.set_zone(NodeId(node), std::string_view("abc").substr(random.below(3), 1));
+        }
+        const bool settled = model.violation().empty() && model.settle(1'500);
+        INFO("seed " << seed << "\n" << model.describe());
+        REQUIRE(model.violation() == "");
+        REQUIRE(settled);
+    }
+}
+
 TEST_CASE("The checker of majorities catches each mistake of reconciler and keeper",
           "[mutants][R-8]") {
     for (const ControlMutant mutant :

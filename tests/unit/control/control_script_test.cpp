@@ -162,6 +162,9 @@ TEST_CASE("A copy is made once, deleted when nobody names it, and begun anew whe
 TEST_CASE("The planner repairs first, moves little at a time and never lets go of a majority") {
     run("plan");
 }
+TEST_CASE("The planner spreads voters over zones, and waits for a newcomer's zone", "[zones]") {
+    run("zones");
+}
 
 }  // namespace
 }  // namespace quorate::cluster
