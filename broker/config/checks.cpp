@@ -333,6 +333,10 @@ std::vector<ConfigProblem> check_rules(const Config& config) {
     if (!config.metrics.grpc_health.empty() && !can_listen(config.metrics.grpc_health)) {
         problems.push_back({"metrics.grpc_health", "expected an IP address and a port"});
     }
+    if (!is_name(config.node.zone)) {
+        problems.push_back(
+            {"node.zone", "expected at most 128 letters, digits, dots, hyphens and underscores"});
+    }
     check_admin(config.admin, problems);
     check_console(config.console, problems);
     check_pair(config.tracing.cert, config.tracing.key, "tracing", problems);

@@ -204,6 +204,7 @@ struct HostPort {
 
 struct NodeConfig {
     std::string name;
+    std::string zone;
     std::string data_dir = "./quorate-data";
     Milliseconds drain_timeout{30'000};
     std::string server_reference;

@@ -73,6 +73,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Name of this node in logs, status output and its link certificate; must be unique in "
            "the cluster. Empty: the host name, plus the port of `cluster.listen` if that is a "
            "loopback address, so that nodes on one machine get different names."),
+    OPTION(node.zone, 0, 0, Restart,
+           "Availability zone, rack or other group of nodes that can fail together. The cluster "
+           "spreads the replicas of each shard over the zones. Empty: the node keeps the zone that "
+           "it last had; a node that never had one is a zone of its own."),
     OPTION(node.data_dir, 0, 0, Restart,
            "Directory for all durable data, created with mode 0700. Only one process can use it at "
            "a time."),

@@ -118,6 +118,7 @@ cluster::NodeOptions node_options(const Config& config) {
     cluster::NodeOptions options;
     options.clustered = from.clustered();
     options.name = node_name(config);
+    options.zone = config.node.zone;
     options.listen = from.listens_at().text();
     options.advertise = from.reached_at().text();
     options.seeds = from.seeds;

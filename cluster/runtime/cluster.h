@@ -51,6 +51,7 @@ struct NodeOptions {
     std::function<void(const link::Fencing&)> fenced;
     bool rejoins = false;            // this process has had an incarnation before
     std::string name;                // unique in the cluster
+    std::string zone;                // empty: the recorded one stays
     std::string listen;              // of the links: a numeric address and a port
     std::string advertise;           // host:port that others use to reach it
     std::vector<std::string> seeds;  // host:port of any nodes

@@ -107,7 +107,7 @@ TEST_CASE("every text option is expanded, unless it is known to be no path", "[c
     const std::vector<std::string_view> others = {
         "node.name",        "node.server_reference", "mqtt.response_information",
         "auth.jwt.issuer",  "auth.jwt.audience",     "auth.client_ids",
-        "auth.hook.target", "tracing.target"};
+        "auth.hook.target", "tracing.target",        "node.zone"};
     for (const OptionRow& row : option_rows()) {
         if (type_text(row) != "text") continue;
         Config config;
