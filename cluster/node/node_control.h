@@ -39,6 +39,7 @@
 #include "cluster/node/name_keeper.h"
 #include "cluster/node/names.h"
 #include "cluster/node/standing.h"
+#include "cluster/node/zone_keeper.h"
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
 #include "proto/base/result.h"
@@ -53,6 +54,7 @@ struct NodeControlOptions {
     uint32_t feature_level = kFeatureLevel;
     std::optional<link::LinkTlsFiles> tls;  // of the links
     bool rejoins = false;  // this process has been in the cluster, so its seeds were checked
+    std::string zone;      // empty: the recorded one stays
 };
 
 // Which start of a node counts; also of this one.
@@ -165,6 +167,7 @@ class NodeControl {
     const SystemClock clock_{};
     MetaAsker asker_;
     NameKeeper name_keeper_{options_.bootstrap.name, options_.tls, asker_, log_};
+    ZoneKeeper zone_keeper_{options_.zone, asker_, log_};
     std::unique_ptr<CopyKeeper> keeper_;
     std::unique_ptr<MetaRenewal> renewal_;  // from the incarnation on; the thread's
     std::unique_ptr<BootstrapDriver> driver_;

@@ -51,6 +51,7 @@ void NodeControl::look() {
     if (own.value() != 0 && running >= own) caught_up_ = true;
     if (!caught_up_) return;
     name_keeper_.step(meta, identity_.node, clock_.now());
+    zone_keeper_.step(meta, identity_.node, clock_.now());
     widen(meta);
     if (!arrival_.record.founded) note_founded();
     keeper_->step(meta, arrival_.record.founded);

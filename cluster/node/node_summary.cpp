@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "cluster/control/planner.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
@@ -50,6 +51,19 @@ GroupSummary summary_of(GroupId id, const MetaGroup& group, NodeId leader) {
             group.version};
 }
 
+// Groups at rest that the next plan moves: between two rounds of moves no target says so.
+uint32_t about_to_move(const MetaState& meta) {
+    uint32_t count = 0;
+    for (const MetaCommandBody& command : Planner().plan(meta, {})) {
+        const auto* place = std::get_if<PlaceGroup>(&command);
+        if (place == nullptr) continue;
+        const MetaGroup& group = *meta.group(place->group);
+        if (group.settled() && !std::ranges::is_permutation(place->voters, nodes_of(group.voters)))
+            ++count;
+    }
+    return count;
+}
+
 }  // namespace
 
 MetaCommandBody command_of(const NodeOrder& order) {
@@ -82,6 +96,7 @@ ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(Group
     out.shards = meta.cluster().layout.shards;
     out.replication_factor = meta.cluster().replication_factor;
     out.feature_level = meta.cluster().feature_level;
+    out.moving = about_to_move(meta);
     std::set<NodeId> running;
     for (const auto& [id, node] : meta.nodes()) {
         if (node.up() && (!reaches || reaches(id, node.running))) running.insert(id);
@@ -105,7 +120,7 @@ ClusterSummary summarize(const MetaState& meta, const std::function<NodeId(Group
     for (const auto& [id, node] : meta.nodes()) {
         out.nodes.push_back({id, node.name, node.address, node.state, node.note, node.replaced_by,
                              runs(id) ? node.running : Incarnation(), replicas_on(meta, id),
-                             leads[id], node.up() && !runs(id)});
+                             leads[id], node.up() && !runs(id), node.zone});
     }
     return out;
 }

@@ -39,6 +39,7 @@ struct NodeSummary {
     uint32_t leads = 0;  // groups, as far as the node that answers has heard
     // `meta` records it as running, but the node that answers has no contact with it.
     bool unreachable = false;
+    std::string zone{};  // empty: none
 };
 
 struct GroupSummary {

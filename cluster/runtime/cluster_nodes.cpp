@@ -165,6 +165,7 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
     control.seed = options_.seed;
     control.feature_level = options_.node.feature_level;
     if (const auto& tls = options_.node.tls) control.tls = {tls->cert, tls->key, tls->ca};
+    control.zone = options_.node.zone;
     control.rejoins = options_.node.rejoins;
     NodeControlHooks hooks;
     hooks.groups.machine = [this](GroupId id) { return id == kMetaGroup ? &meta_ : machine_(id); };

@@ -125,6 +125,10 @@ std::string StandaloneNode::unsound_groups() {
 ClusterSummary StandaloneNode::summary() const {
     // A lone voter leads whatever it has.
     ClusterSummary out = summarize(*meta_.view().state, [this](GroupId) { return self_; });
+    // It is recorded when the node becomes a cluster.
+    for (NodeSummary& node : out.nodes) {
+        if (node.node == self_ && !options_.node.zone.empty()) node.zone = options_.node.zone;
+    }
     out.self = self_;
     out.not_ready = readiness_();
     return out;

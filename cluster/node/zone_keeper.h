@@ -1,0 +1,36 @@
+// Makes `meta` record this node's configured zone. Without one, the record stays as it is, so a
+// start at which the zone could not be found out moves no replica.
+//
+// Thread: that of NodeControl. Owner: NodeControl. Errors: it asks again until the zone is
+// recorded.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <string>
+
+#include "cluster/meta/meta_state.h"
+#include "cluster/node/meta_asker.h"
+#include "proto/base/log.h"
+
+namespace quorate::cluster {
+
+class ZoneKeeper {
+  public:
+    ZoneKeeper(std::string zone, MetaAsker& asker, const Log& log);
+
+    // Requires: `meta` has applied this start of the node.
+    void step(const MetaState& meta, NodeId self, std::chrono::nanoseconds now);
+
+  private:
+    void report_deferred(std::chrono::nanoseconds now);
+
+    const std::string zone_;
+    MetaAsker& asker_;
+    const Log log_;
+    std::chrono::nanoseconds next_attempt_{0};
+    std::optional<std::chrono::nanoseconds> deferred_since_;
+    bool deferral_reported_ = false;
+};
+
+}  // namespace quorate::cluster
