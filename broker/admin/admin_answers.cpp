@@ -112,6 +112,7 @@ void fill(const NodeSummary& from, bool stale, v1::Node& to) {
     to.set_note(from.note);
     to.set_replaced_by(from.replaced_by.value());
     to.set_unreachable(from.unreachable);
+    to.set_zone(from.zone);
     to.set_stale(stale);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <set>
 
 #include <quorate/v1/admin.pb.h>
@@ -17,6 +18,50 @@ namespace {
 
 bool is_missing(const v1::Node& node) {
     return !node.running() && node.state() != "gone";
+}
+
+// How many more of the group's voters may fail.
+long spare_voters(const v1::Group& group, const std::set<uint32_t>& running) {
+    const auto up = std::ranges::count_if(
+        group.voters(), [&running](uint32_t node) { return running.contains(node); });
+    return static_cast<long>(up) - static_cast<long>(group.voters_size() / 2 + 1);
+}
+
+// Names the zones whose loss would cost a quorum. With fewer than three zones some always does, so
+// that is no warning.
+CheckResult with_zones(CheckResult result, const GroupList& groups, const NodeList& nodes,
+                       Bounds bounds) {
+    std::map<std::string, std::set<uint32_t>> running_outside;  // by zone
+    std::vector<std::string> without_zone;
+    for (const v1::Node& node : nodes) {
+        if (node.state() == "gone") continue;
+        if (node.zone().empty()) {
+            without_zone.push_back(node.name());
+        } else {
+            running_outside.try_emplace(node.zone());
+        }
+    }
+    if (running_outside.empty()) return result;
+    std::vector<std::string> needed;
+    for (auto& [zone, running] : running_outside) {
+        for (const v1::Node& node : nodes) {
+            if (node.running() && node.zone() != zone) running.insert(node.id());
+        }
+        const auto lost = std::ranges::count_if(groups, [&left = running](const v1::Group& group) {
+            return spare_voters(group, left) < 0;
+        });
+        if (lost > 0)
+            needed.push_back(
+                fmt::format("{} ({})", zone, counted(static_cast<uint64_t>(lost), "group")));
+    }
+    result.text += needed.empty()
+                       ? "; any one zone may fail"
+                       : fmt::format("; a quorum is lost with zone {}", fmt::join(needed, " or "));
+    if (!without_zone.empty())
+        result.text += fmt::format("; without a zone: {}", fmt::join(without_zone, ", "));
+    const bool warns = !needed.empty() && running_outside.size() >= 3 && bounds.warn > 0;
+    if (warns && result.status == CheckStatus::Ok) result.status = CheckStatus::Warning;
+    return result;
 }
 
 }  // namespace
@@ -59,11 +104,7 @@ CheckResult check_quorum(const GroupList& groups, const NodeList& nodes, Bounds 
     for (const v1::Node& node : nodes) {
         if (node.running()) running.insert(node.id());
     }
-    const auto spare = [&running](const v1::Group& group) {
-        const auto up = std::ranges::count_if(
-            group.voters(), [&running](uint32_t node) { return running.contains(node); });
-        return static_cast<long>(up) - static_cast<long>(group.voters_size() / 2 + 1);
-    };
+    const auto spare = [&running](const v1::Group& group) { return spare_voters(group, running); };
     const v1::Group& worst = *std::ranges::min_element(groups, {}, spare);
     const long left = spare(worst);
     const auto value = static_cast<double>(left);
@@ -71,11 +112,11 @@ CheckResult check_quorum(const GroupList& groups, const NodeList& nodes, Bounds 
                                : value < bounds.warn   ? CheckStatus::Warning
                                                        : CheckStatus::Ok;
     if (left < 0) return {status, fmt::format("group {} has lost its quorum", worst.name()), value};
-    return {status,
-            left == 0 ? fmt::format("no redundancy: group {} can lose its quorum if one node fails",
-                                    worst.name())
-                      : counted(static_cast<uint64_t>(left), "more node") + " may fail",
-            value};
+    const std::string text =
+        left == 0 ? fmt::format("no redundancy: group {} can lose its quorum if one node fails",
+                                worst.name())
+                  : counted(static_cast<uint64_t>(left), "more node") + " may fail";
+    return with_zones({status, text, value}, groups, nodes, bounds);
 }
 
 CheckResult check_replicas(const GroupList& groups, const NodeList& nodes,

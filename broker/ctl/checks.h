@@ -40,7 +40,8 @@ struct Bounds {
 // Bad from so many groups without a leader on.
 [[nodiscard]] CheckResult check_leader(const GroupList& groups, Bounds bounds);
 // How many more nodes may fail, whichever they are, until some group has no majority that runs. Bad
-// when these are fewer; below 0 a group stands still now.
+// when these are fewer; below 0 a group stands still now. Also names the zones whose loss
+// would cost a quorum, which is a warning if there are three or more zones and `warn` is above 0.
 [[nodiscard]] CheckResult check_quorum(const GroupList& groups, const NodeList& nodes,
                                        Bounds bounds);
 // Bad from so many groups on that have fewer working voters than they should; critical when a

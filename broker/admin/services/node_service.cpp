@@ -51,6 +51,7 @@ void describe(const NodeSummary& node, v1::NodeDetail& out) {
     out.set_replicas(node.replicas);
     out.set_leads(node.leads);
     out.set_unreachable(node.unreachable);
+    out.set_zone(node.zone);
 }
 
 void add_problems(const v1::NodeShowReply& nodes, v1::HealthReply& out) {

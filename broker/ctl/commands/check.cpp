@@ -195,7 +195,8 @@ void add_check_commands(CommandTable& table) {
               bounded("NUMBER", "if at least this many groups have no leader", kGroupBounds));
     table.add(
         "check quorum", checking(check_cluster),
-        "Check how many node failures the cluster tolerates. For a standalone node, use --warn 0.",
+        "Check how many node failures the cluster tolerates, and whether a zone may fail. For a "
+        "standalone node, use --warn 0.",
         "--warn 2",
         bounded("NUMBER", "if the cluster tolerates fewer node failures than this", kQuorumBounds));
     table.add("check replicas", checking(check_cluster),

@@ -61,7 +61,9 @@ Answer<ExitCode> show_topology(AdminClient& client, const Request& request) {
         const std::string state = node.running()       ? node.state()
                                   : node.unreachable() ? "unreachable"
                                                        : "down";
-        out.titles.push_back(node.name() + (state == "active" ? "" : " (" + state + ")"));
+        const bool zoned = request.output.for_people() && !node.zone().empty();
+        out.titles.push_back(node.name() + (zoned ? " [" + node.zone() + "]" : "") +
+                             (state == "active" ? "" : " (" + state + ")"));
     }
     for (const v1::Group& group : reply.groups()) {
         out.names.push_back(group.name());

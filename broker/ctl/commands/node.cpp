@@ -26,6 +26,10 @@ Answer<ExitCode> list_nodes(AdminClient& client, const Request& request) {
     if (auto refusal = client.call({"Admin.NodeList"}, reply)) return *refusal;
     const bool for_people = request.output == OutputForm::Table;
     Rows out{{"ID", "NAME", "STATE", "RUNNING", "REPLICAS", "LEADS", "ADDRESS", "NOTE"}, {}, {}};
+    // Programs that count columns find the others where they are without zones.
+    const bool zoned = !std::ranges::all_of(reply.nodes(), &std::string::empty, &v1::Node::zone);
+    const std::ptrdiff_t zone_column = std::ssize(out.titles) - (for_people ? 1 : 0);
+    if (zoned) out.titles.insert(out.titles.begin() + zone_column, "ZONE");
     for (const v1::Node& node : reply.nodes()) {
         out.names.push_back(node.name());
         if (for_people && superseded(node, reply.nodes())) continue;
@@ -36,6 +40,9 @@ Answer<ExitCode> list_nodes(AdminClient& client, const Request& request) {
                             node.running() ? "yes" : "no", std::to_string(node.replicas()),
                             std::to_string(node.leads()),
                             for_people && node.address().empty() ? "-" : node.address(), note});
+        if (!zoned) continue;
+        out.rows.back().insert(out.rows.back().begin() + zone_column,
+                               for_people && node.zone().empty() ? "-" : node.zone());
     }
     const ExitCode code = tell(request, reply, std::move(out));
     if (std::ranges::any_of(reply.nodes(), &v1::Node::stale)) tell_stale(request);

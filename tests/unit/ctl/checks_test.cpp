@@ -58,6 +58,27 @@ TEST_CASE("a check of the quorum says how many more nodes may fail", "[ctl]") {
     CHECK(check_quorum({}, running({1}), Bounds{1, 0}).status == CheckStatus::Unknown);
 }
 
+TEST_CASE("a check of the quorum names each zone whose loss would cost one", "[ctl][zones]") {
+    const auto checked = [](std::string_view zones, const GroupList& groups, double warn = 1) {
+        NodeList nodes = running({1, 2, 3, 4, 5});
+        for (v1::Node& node : nodes) {
+            node.set_name(std::to_string(node.id()));
+            if (zones[node.id() - 1] != '-') node.set_zone(std::string(1, zones[node.id() - 1]));
+        }
+        const CheckResult result = check_quorum(groups, nodes, Bounds{warn, 0});
+        return to_string(result.status) + result.text.substr(result.text.find(';'));
+    };
+    const GroupList two =
+        groups_of({group("shard-0", 1, {1, 2, 3}), group("shard-1", 1, {3, 4, 5})});
+    CHECK(checked("abcab", two) == "OK; any one zone may fail");
+    CHECK(checked("abc-b", two) == "OK; any one zone may fail; without a zone: 4");
+    CHECK(checked("aabcc", two) ==
+          "WARNING; a quorum is lost with zone a (1 group) or c (1 group)");
+    CHECK(checked("aabcc", two, 0).starts_with("OK; a quorum is lost"));
+    // Nothing could be placed better.
+    CHECK(checked("aaaab", two) == "OK; a quorum is lost with zone a (2 groups)");
+}
+
 TEST_CASE("a replica that has stopped on a running node is no spare voter", "[ctl]") {
     const GroupList groups = groups_of({group("shard-0", 1, {1, 2, 3})});
     const auto left = without_stopped(groups, {{groups[0].id(), 2}});

@@ -59,7 +59,8 @@ TEST_CASE("the JSON and YAML of a node have stable names", "[ctl]") {
           "    note: \"a\\nnote\"\n"
           "    replaced_by: 0\n"
           "    unreachable: false\n"
-          "    stale: false\n");
+          "    stale: false\n"
+          "    zone: \"\"\n");
     CHECK(shown(v1::NodeOrderReply(), {}, OutputForm::Json, true) == "{\n  \"node\": null\n}\n");
     CHECK(shown(v1::NodeListReply(), {}, OutputForm::Json, true) == "{\n  \"nodes\": []\n}\n");
 }

@@ -57,7 +57,7 @@ export function nodeCard(target, { overview, chosen }) {
   const { node, own, self } = target;
   const figures = ownFigures(node.running ? own : undefined);
   const classes = ["card node", !node.running && "lost", chosen && "chosen"].filter(Boolean);
-  const about = [`ID ${node.id}`, node.address].filter(Boolean);
+  const about = [`ID ${node.id}`, node.address, node.zone && `zone ${node.zone}`].filter(Boolean);
   return h("section", { class: classes.join(" "), "data-key": node.id, "data-node": node.name },
     h("div", {}, h("header", {}, h("h2", {}, literal(node.name)), stateBadges(node, own)),
       h("small", {}, sentence(about.join(" · ")))),

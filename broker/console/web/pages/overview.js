@@ -76,6 +76,8 @@ function totals(overview) {
 
 /** @param {v1.OverviewReply} overview */
 function nodeTable(overview) {
+  const zone = { title: "Zone",
+    cell: (/** @type {{node: v1.Node}} */ { node }) => (node.zone ? literal(node.zone) : "–") };
   return table({
     rows: overview.nodes.flatMap((own) =>
       (own.node ? [{ node: own.node, own, ...ownFigures(own) }] : [])),
@@ -84,6 +86,7 @@ function nodeTable(overview) {
     columns: [
       { title: "Node", cell: ({ node }) =>
         h("a", { href: href("nodes", { node: String(node.id) }) }, literal(node.name)) },
+      ...(overview.nodes.some((own) => own.node?.zone) ? [zone] : []),
       { title: "State", cell: ({ node, own }) => stateBadges(node, own) },
       { title: "Clients", numeric: true, cell: (row) => row.clients },
       { title: "Leads", numeric: true, cell: ({ node }) => count(node.leads) },
