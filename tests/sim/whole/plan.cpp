@@ -52,6 +52,7 @@ void draw_faults(Plan& plan, Random& random) {
 void draw_features(Plan& plan) {
     Random nodes = named_random(plan.seed, "nodes");
     if (nodes.chance(1, 4)) plan.nodes = one_of(nodes, {4U, 6U, kDrawnNodesMax});
+    if (plan.seed % 11 < 4) plan.zones = plan.seed % 11 == 0 ? 2 : 3;
     Random takeovers = named_random(plan.seed, "takeovers");
     plan.takeovers = one_of(takeovers, {0U, 1U, 3U});
     plan.expiry = named_random(plan.seed, "expiry").chance(1, 4);
@@ -208,14 +209,14 @@ std::string describe(const Plan& plan) {
         "members {}, rules {}, wills {}, takeovers {}, window {}, "
         "receive maximum {}, think {} us, delay {}+{} us, sync {}+{} us, lazy {} us, flush every "
         "{} us, queue {} bytes, drift {}, crash every {}, pause every {} up to {}, partition every "
-        "{} up to {}, break every {} us, MQTT 3 {}, large messages {}",
+        "{} up to {}, break every {} us, MQTT 3 {}, large messages {}, {} zones",
         plan.seed, plan.nodes, plan.newcomers, plan.workers, plan.loops, plan.shards, plan.clients,
         plan.topics, plan.retained, kMembers[static_cast<std::size_t>(plan.members)], plan.rules,
         plan.wills, plan.takeovers, plan.window, plan.receive_maximum, plan.think_us, plan.delay_us,
         plan.delay_spread_us, plan.sync_us, plan.sync_spread_us, plan.lazy_us, plan.flush_every_us,
         plan.queue_bytes, plan.drift, plan.crash_every_us, plan.pause_every_us, plan.pause_max_us,
-        plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3,
-        plan.large);
+        plan.partition_every_us, plan.partition_max_us, plan.break_every_us, plan.mqtt3, plan.large,
+        plan.zones);
 }
 
 }  // namespace quorate::sim::whole

@@ -93,6 +93,8 @@ struct Plan {
     uint32_t newcomers = 0;       // the last of them, which are no founders
     std::vector<Change> changes;  // one after the other
     uint32_t factor = 3;          // replicas of a shard
+    uint32_t zones = 0;           // node n is in zone n % zones; 0: nodes report none
+    bool zone_lost = false;       // the first zone is down while the clients finish
     uint32_t workers = 1;
     uint32_t loops = 1;
     uint32_t shards = 2;
@@ -143,6 +145,8 @@ struct Plan {
     Micros partition_max_us = 0;
     Micros break_every_us = 0;
 
+    // Requires: zones > 0.
+    [[nodiscard]] uint32_t zone_of(uint32_t node) const { return node % zones; }
     [[nodiscard]] uint32_t founders() const { return nodes - newcomers; }
 };
 

@@ -64,6 +64,10 @@ class Simulation {
     void play_epilogues();
     // Null: nobody who serves leads it.
     [[nodiscard]] Site* leader_of(GroupId group) const;
+    // As the leader of `meta` sees it, no group has a majority of its voters in one zone.
+    [[nodiscard]] bool zones_safe() const;
+    // Takes the first zone out of `nodes`, and ends its processes.
+    void lose_zone(std::vector<uint32_t>& nodes);
     void live();
 
     Stage stage_;
@@ -149,12 +153,40 @@ bool Simulation::reach(bool (Simulation::*goal)() const, const char* what) {
     return !stage_.broken();
 }
 
+bool Simulation::zones_safe() const {
+    Site* leader = leader_of(cluster::kMetaGroup);
+    if (leader == nullptr) return false;
+    const cluster::MetaView view = leader->process()->meta();
+    return std::ranges::all_of(view.state->groups(), [this](const auto& each) {
+        const cluster::MetaGroup& group = each.second;
+        std::vector<std::size_t> held(stage_.plan.zones);
+        for (const ReplicaId voter : group.voters)
+            ++held[stage_.plan.zone_of(cluster::node_of(voter).value() - 1)];
+        return group.settled() && std::ranges::max(held) <= group.voters.size() / 2;
+    });
+}
+
+void Simulation::lose_zone(std::vector<uint32_t>& nodes) {
+    const Micros by = stage_.now() + kLiveness_us;
+    while (!zones_safe() && !stage_.broken()) {
+        if (stage_.now() > by) stage_.violate("liveness: replicas are not spread over the zones");
+        run_until(stage_.now() + kTick_us);
+    }
+    stage_.note("the first zone is lost");
+    const auto lost = [this](uint32_t node) { return stage_.plan.zone_of(node) == 0; };
+    for (const uint32_t node : nodes) {
+        if (lost(node)) sites_[node]->crash(3600 * kSecond_us, true);
+    }
+    std::erase_if(nodes, lost);
+}
+
 void Simulation::live() {
     stage_.note("everything is healed");
     faults_.heal();
     std::vector<uint32_t> all;
     for (uint32_t node = 0; node < stage_.plan.nodes; ++node)
         all.push_back(node);
+    if (stage_.plan.zone_lost) lose_zone(all);
     for (const auto& client : clients_)
         client->calm(all);
     constexpr const char* kWhat = "liveness: what was begun does not come to its end";
@@ -166,6 +198,7 @@ void Simulation::live() {
     // What nobody is owed any more would come now.
     run_until(stage_.now() + 2 * kSecond_us);
     ledger_.judge();
+    if (stage_.plan.zone_lost) faults_.heal();
     if (!stage_.broken()) conserve();
     play_epilogues();
 }

@@ -62,6 +62,21 @@ TEST_CASE("a retained write that a full disk refused is not written after a fail
     }
 }
 
+TEST_CASE("six nodes in three zones deliver everything while a zone is lost", "[M1][zones]") {
+    for (uint64_t seed = 1; seed <= 6; ++seed) {
+        Plan plan;
+        plan.seed = seed;
+        plan.seconds = 6;
+        plan.nodes = 6;
+        plan.shards = 8;
+        plan.zones = 3;
+        plan.zone_lost = true;
+        if (seed % 2 == 0) plan.break_every_us = kSecond_us;
+        INFO(seed);
+        CHECK(simulate(plan).violation == "");
+    }
+}
+
 TEST_CASE("a run of a whole cluster is the same each time") {
     for (const uint64_t seed : {2U, 7U, 14U}) {  // the last has large messages
         const Plan plan = draw_plan(seed, 10);

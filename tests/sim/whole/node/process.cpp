@@ -301,10 +301,23 @@ void Process::look() {
     const cluster::MetaNode* own = meta.node(self());
     if (own == nullptr) return;
     learn_peers(meta);
-    if (incarnation_ != Incarnation() && own->running == incarnation_) keep_copies(meta);
+    if (incarnation_ != Incarnation() && own->running == incarnation_) {
+        keep_zone(meta);
+        keep_copies(meta);
+    }
     // One that has left is removed by its operator.
     if (own->state == cluster::NodeState::Gone) return;
     if (const auto fencing = cluster::fencing_of(meta, incarnation_)) told_to_end(*fencing);
+}
+
+// As ZoneKeeper.
+void Process::keep_zone(const cluster::MetaState& meta) {
+    const Plan& plan = world_.stage.plan;
+    if (plan.zones == 0 || !meta.node(self())->zone.empty()) return;
+    if (!cluster::allows(meta.cluster().feature_level, cluster::Feature::Zones)) return;
+    if (std::exchange(zone_asked_, true)) return;
+    questions_.ask(cluster::SetZone{self(), fmt::format("zone-{}", plan.zone_of(world_.node))}, 0,
+                   nullptr);
 }
 
 link::Fencing Process::refusal(Incarnation start) const {

@@ -141,6 +141,7 @@ class Process final : public LinkEnds,
     void await_successors(Micros until, const Work& left);
     void count_routes();
     void look();
+    void keep_zone(const cluster::MetaState& meta);
     void learn_peers(const cluster::MetaState& meta);
     [[nodiscard]] cluster::NodeCondition condition() const;
     void keep_house();
@@ -214,6 +215,7 @@ class Process final : public LinkEnds,
     Incarnation incarnation_;
     LogIndex routes_counted_;  // of `wildcards`
     bool look_due_ = false;
+    bool zone_asked_ = false;
     bool fence_told_ = false;
     std::unique_ptr<Loops> loops_;
 };
