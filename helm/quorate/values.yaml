@@ -123,6 +123,9 @@ updateStrategy: RollingUpdate
 terminationGracePeriodSeconds: 600
 spreadOverHosts: true
 spreadOverZones: true
+zoneLookup:
+  enabled: false
+  image: docker.io/curlimages/curl:8.11.1
 openshift: false
 priorityClassName: ""
 serviceAccountName: ""

@@ -28,7 +28,8 @@ MONITORING = os.path.join(ROOT, "deploy", "monitoring")
 TABLE = re.compile(r"(?<=<!-- values -->\n).*?(?=<!-- end of values -->)", re.DOTALL)
 
 # What the chart decides itself, or what has no meaning in a pod.
-OWNED = re.compile(r"node\.(name|data_dir)$|listeners|cluster\.(listen|advertise|seeds|tls\..*|"
+OWNED = re.compile(r"node\.(name|zone|data_dir)$|listeners|"
+                   r"cluster\.(listen|advertise|seeds|tls\..*|"
                    r"bootstrap_expect|allow_plaintext)$|admin\.|metrics\.listen$|log\.file$|"
                    r"metrics\.grpc_health$|console\.(listen|hosts|tls\..*)$|"
                    r"auth\.(allow_anonymous|password_file|acl|ban_file|jwt\..*)$|storage\.sync$")

@@ -81,6 +81,19 @@ write_options() {
     fi
 }
 
+# From the pod's label, or from the init container. An empty variable would override the
+# configuration file, and a server that does not know the option would refuse it.
+choose_zone() {
+    if [ -z "${QUORATE_NODE__ZONE:-}" ] && [ -e "$run/zone" ]; then
+        export QUORATE_NODE__ZONE
+        QUORATE_NODE__ZONE=$(<"$run/zone")
+    fi
+    if [ -z "${QUORATE_NODE__ZONE:-}" ] ||
+        ! quorate --print-config-reference | grep -F 'node.zone' >/dev/null; then
+        unset QUORATE_NODE__ZONE
+    fi
+}
+
 contents() {
     find -L "$config" "$users" -type f ! -path '*/..*' ! -name replicas ! -name seeds \
         -exec cksum {} + | sort
@@ -172,6 +185,7 @@ await_deletion() {
 echo $$ >"$run/pid"
 if [ -e "$run/left" ]; then await_deletion; fi
 if [ -e "$volume/CLEARING" ]; then clear_volume; fi
+choose_zone
 write_users
 write_options
 if [ -e "$config/await-restore" ] && [ "${name##*-}" = 0 ]; then await_backup; fi

@@ -17,6 +17,9 @@ metadata:
 spec:
   terminationGracePeriodSeconds: {{ $grace }}
   {{- include "quorate.podSecurity" . | nindent 2 }}
+  {{- if and (include "quorate.looksUpZone" .) (not .Values.serviceAccountName) }}
+  serviceAccountName: {{ include "quorate.nodeAccount" . | quote }}
+  {{- end }}
   {{- with .Values.priorityClassName }}
   priorityClassName: {{ . | quote }}
   {{- end }}
@@ -40,6 +43,9 @@ spec:
       labelSelector: {matchLabels: {{ include "quorate.selector" . | fromYaml | toJson }}}
     {{- end }}
   {{- end }}
+  {{- if include "quorate.looksUpZone" . }}
+  initContainers: {{- include "quorate.zoneContainer" . | nindent 4 }}
+  {{- end }}
   containers:
     - name: quorate
       image: {{ include "quorate.image" . }}
@@ -49,6 +55,8 @@ spec:
       env:
         - name: QUORATE_NODE__NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - name: QUORATE_NODE__ZONE
+          valueFrom: {{ include "quorate.zoneLabel" . }}
         {{- include "quorate.ctlEnvironment" . | nindent 8 }}
         - {name: QUORATECTL_SERVER, value: "localhost:7401"}
         - {name: QUORATE_CLUSTER__ADVERTISE, value: "$(QUORATE_NODE__NAME).$(NODES):7400"}
@@ -101,6 +109,9 @@ spec:
       secret: {secretName: {{ include "quorate.usersSecret" . | quote }}, defaultMode: 0440}
     - name: run
       emptyDir: {medium: Memory, sizeLimit: 16Mi}
+    {{- if include "quorate.looksUpZone" . }}
+    {{- include "quorate.zoneVolume" . | nindent 4 }}
+    {{- end }}
     # One volume, so that the certificates can lie below the configuration.
     - name: config
       projected:
