@@ -5,6 +5,7 @@
 
 #include "cluster/link/core.h"
 #include "proto/base/assert.h"
+#include "proto/base/log_names.h"
 
 namespace quorate::link {
 
@@ -108,6 +109,7 @@ void LinkCore::name_member(Member member, TimePoint now) {
         peers_.emplace(member.node, std::move(fresh));
     }
     peer->named = true;
+    log_.names().set_node(member.node, member.name);
     const std::vector<std::string> before = peer->places();
     member.first_up = std::max(member.first_up, peer->member.first_up);
     member.last_start = std::max(member.last_start, peer->member.last_start);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/node/names.h"
+#include "proto/base/log_names.h"
 
 namespace quorate::cluster {
 namespace {
@@ -54,7 +55,10 @@ Result<Arrival> BootstrapDriver::run() {
                 links_.count_refusal(LinkRefusal::Cluster);
             }
         }
-        if (arrived) return *std::move(arrived);
+        if (arrived) {
+            log_.names().set_node(record_.bootstrap.node, options_.bootstrap.name);
+            return *std::move(arrived);
+        }
         tell_what_it_waits_for();
         changed_.wait_for(lock, kTurn);
     }

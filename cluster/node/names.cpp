@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "cluster/group/group_ids.h"
+#include "proto/base/log_names.h"
 #include "proto/base/number.h"
 
 namespace quorate::cluster {
@@ -32,6 +34,12 @@ std::optional<DiskName> decode_disk_name(std::string_view text) {
                       read_number(text.substr(last + 1), name.layout.topic_hash_levels);
     if (!read || name.layout.shards == 0) return std::nullopt;
     return name;
+}
+
+std::string group_display_name(GroupId group) {
+    if (const auto shard = shard_of_group(group)) return shard_display_name(*shard);
+    if (group == kMetaGroup) return "meta";
+    return group == kWildcardsGroup ? "wildcards" : "";
 }
 
 std::optional<link::Fencing> fencing_of(const MetaState& meta, Incarnation start) {

@@ -28,6 +28,9 @@ struct DiskName {
 [[nodiscard]] std::string encode(const DiskName& name);
 [[nodiscard]] std::optional<DiskName> decode_disk_name(std::string_view text);
 
+// meta, wildcards or shard-N.
+[[nodiscard]] std::string group_display_name(GroupId group);
+
 // Why that start of a node is over. Nothing: it is not, or `meta` has not caught up with it.
 [[nodiscard]] std::optional<link::Fencing> fencing_of(const MetaState& meta, Incarnation start);
 // Every node but `self` that may still have something to say, with the address of its last start.

@@ -19,6 +19,7 @@
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/sink.h>
 
+#include "proto/base/log_names.h"
 #include "proto/base/unique_fd.h"
 
 namespace quorate {
@@ -169,6 +170,7 @@ class Logger::Impl {
         sink_->wait([&](uint64_t done) { return done + pool_->overrun_counter() >= goal; });
     }
     void reopen() { sink_->reopen(); }
+    [[nodiscard]] LogNames& names() { return names_; }
     [[nodiscard]] Recent recent() const { return sink_->recent(); }
 
     [[nodiscard]] uint64_t lines(LogLevel level) const {
@@ -226,6 +228,7 @@ class Logger::Impl {
     const LogFormat format_;
     const uint32_t lines_per_second_;
     std::atomic<LogLevel> level_;
+    LogNames names_;
     std::shared_ptr<DescriptorSink> sink_;
     // spdlog's async_logger shares its pool and sinks by contract; nobody else holds them.
     std::shared_ptr<spdlog::details::thread_pool> pool_;
@@ -267,12 +270,16 @@ void Logger::write(LogLevel level, LogText component, LogMessage message,
                    std::initializer_list<LogField> fields) {
     if (!impl_->enabled(level)) return;
     try {
-        impl_->write({level, component.view(), message.text.view(), fields, message.event.view()});
+        impl_->write({level, component.view(), message.text.view(), fields, message.event.view(),
+                      &impl_->names()});
     } catch (...) {  // out of memory or a failed lock: a log line is never worth more than that
         impl_->count_lost();
     }
 }
 
+LogNames& Logger::names() {
+    return impl_->names();
+}
 void Logger::reopen() {
     impl_->reopen();
 }

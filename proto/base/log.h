@@ -14,6 +14,8 @@
 
 namespace quorate {
 
+class LogNames;
+
 // error: someone must act. warn: handled, but not normal. info: role, membership, start, stop.
 // debug: per packet; never a line per message above it.
 enum class LogLevel : uint8_t { Error, Warn, Info, Debug };
@@ -126,6 +128,9 @@ class Logger {
     void write(LogLevel level, LogText component, LogMessage message,
                std::initializer_list<LogField> fields);
 
+    // What lines say beside the numbers of nodes, groups and shards: log_names.h.
+    [[nodiscard]] LogNames& names();
+
     // Opens the file anew under its name, for log rotation; done by the writer thread.
     void reopen();
     // Waits until what was written before this call has left the process; at most two seconds.
@@ -171,6 +176,11 @@ class Log {
             logger_->write(LogLevel::Debug, component_, message, fields);
         }
     }
+    void write(LogLevel level, LogMessage message,
+               std::initializer_list<LogField> fields = {}) const {
+        logger_->write(level, component_, message, fields);
+    }
+    [[nodiscard]] LogNames& names() const { return logger_->names(); }
     [[nodiscard]] bool debug_enabled() const { return logger_->enabled(LogLevel::Debug); }
     // The same target under another component.
     [[nodiscard]] Log as(LogText component) const { return Log(*logger_, component); }
@@ -187,6 +197,7 @@ struct LogLine {
     std::string_view message;
     std::initializer_list<LogField> fields;
     std::string_view event;
+    const LogNames* names = nullptr;  // null: numbers stay without names
 };
 
 // How a line looks, with the bounds and escapes above and without a newline at its end.

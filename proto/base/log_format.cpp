@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <iterator>
@@ -6,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "proto/base/log.h"
+#include "proto/base/log_names.h"
 
 namespace quorate {
 namespace {
@@ -113,15 +115,30 @@ std::string timestamp() {
     return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", fmt::gmtime(ms / 1000), ms % 1000);
 }
 
+void append_field(std::string& out, const LogField& field, LogFormat format) {
+    const bool json = format == LogFormat::Json;
+    out += json ? ",\"" : " ";
+    append_escaped(out, field.key(), format);
+    out += json ? "\":" : "=";
+    append_value(out, field, format);
+}
+
+// The field, then the name of its number, unless the line brings its own.
+void append_named(std::string& out, const LogLine& line, const LogField& field, LogFormat format) {
+    append_field(out, field, format);
+    const std::string name = line.names != nullptr ? line.names->name_of(field) : "";
+    if (name.empty()) return;
+    const std::string key = std::string(field.key()) + "_name";
+    if (std::ranges::find(line.fields, key, &LogField::key) == line.fields.end())
+        append_field(out, {key, name}, format);
+}
+
 std::string format_text(const LogLine& line) {
     std::string out = fmt::format("{} {:<5} {}: {}", timestamp(), to_string(line.level),
                                   line.component, line.message);
     for (const LogField& field : line.fields) {
         if (out.size() > kLineBytesMax) break;
-        out += ' ';
-        append_escaped(out, field.key(), LogFormat::Text);
-        out += '=';
-        append_value(out, field, LogFormat::Text);
+        append_named(out, line, field, LogFormat::Text);
     }
     // The event comes last and survives a cut.
     const std::string event = fmt::format(" event={}", line.event);
@@ -142,10 +159,8 @@ std::string format_json(const LogLine& line) {
     append_escaped(out, line.message, LogFormat::Json);
     out += '"';
     for (const LogField& field : line.fields) {
-        std::string item = ",\"";
-        append_escaped(item, field.key(), LogFormat::Json);
-        item += "\":";
-        append_value(item, field, LogFormat::Json);
+        std::string item;
+        append_named(item, line, field, LogFormat::Json);
         if (out.size() + item.size() + 1 > kLineBytesMax) {
             out += R"(,"cut":true)";
             break;
