@@ -40,7 +40,7 @@ bool PostOffice::settled(link::Offer offered, NodeId to, std::size_t bytes) {
         if (context_.log != nullptr)
             context_.log->error({"link_batch_too_large",
                                  "batch dropped: it exceeds the size limit of cluster links"},
-                                {{"to", to.value()}, {"bytes", bytes}});
+                                {{"to", to.value()}, {"node", to.value()}, {"bytes", bytes}});
     }
     return offered != link::Offer::Full;
 }
@@ -188,7 +188,9 @@ bool PostOffice::take_fragment(const link::StreamId& from, std::string_view frag
                 {"large_message_deferred",
                  "large message from another node skipped: memory is short; it will be resent "
                  "unless it has QoS 0"},
-                {{"from", node.value()}, {"limit", "limits.memory_high_water"}});
+                {{"from", node.value()},
+                 {"node", node.value()},
+                 {"limit", "limits.memory_high_water"}});
         }
         if (!raft) skipped_.skipped(node, context_.clock->now());  // Raft resends by itself
     } else if (!raft && skipped_.any()) {
@@ -248,7 +250,10 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
     context_.log->warn(
         {"link_message_rejected",
          "link message rejected: it is malformed, or its sender is not a cluster member"},
-        {{"from", node.value()}, {"kind", unsigned{kind_of(item)}}, {"bytes", item.size()}});
+        {{"from", node.value()},
+         {"node", node.value()},
+         {"kind", unsigned{kind_of(item)}},
+         {"bytes", item.size()}});
 }
 
 void PostOffice::on_question(const link::QuestionView& question, link::AnswerDoor answer) noexcept {

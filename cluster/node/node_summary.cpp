@@ -9,6 +9,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/meta_state.h"
 #include "cluster/meta/replica_id.h"
+#include "cluster/node/names.h"
 #include "proto/base/bytes.h"
 #include "storage/state_store.h"
 
@@ -34,15 +35,9 @@ std::vector<NodeId> nodes_of(const std::vector<ReplicaId>& replicas) {
     return out;
 }
 
-std::string name_of(GroupId group) {
-    const auto shard = shard_of_group(group);
-    if (shard) return "shard-" + std::to_string(shard->value());
-    return group == kMetaGroup ? "meta" : "wildcards";
-}
-
 GroupSummary summary_of(GroupId id, const MetaGroup& group, NodeId leader) {
     return {id,
-            name_of(id),
+            group_display_name(id),
             leader,
             nodes_of(group.configured.voters),
             nodes_of(group.configured.learners),

@@ -15,6 +15,7 @@
 #include "cluster/backup/restore.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/node/names.h"
 #include "cluster/port/local_port.h"
 #include "cluster/port/node_loop_port.h"
 #include "cluster/routes/directory.h"
@@ -25,6 +26,7 @@
 #include "cluster/worker/leader/count_sums.h"
 #include "cluster/worker/leader/shard_runner.h"
 #include "cluster/worker/worker_router.h"
+#include "proto/base/log_names.h"
 
 namespace quorate::cluster {
 namespace {
@@ -297,6 +299,7 @@ Cluster::~Cluster() {
 }
 
 Result<std::unique_ptr<Cluster>> Cluster::open(ClusterOptions options, const Log& log) {
+    log.names().set_group_namer(group_display_name);
     auto impl = std::make_unique<Impl>(std::move(options), log);
     auto made = std::make_unique<Cluster>(Passkey{}, std::move(impl));  // it stops what was begun
     if (Status status = made->impl_->open(); !status.ok()) return status.error();

@@ -12,6 +12,7 @@
 #include "cluster/meta/replica_id.h"
 #include "cluster/steward/lease_items.h"
 #include "proto/base/assert.h"
+#include "proto/base/log_names.h"
 
 namespace quorate::cluster {
 namespace {
@@ -114,6 +115,8 @@ ClusterNodes::ClusterNodes(const ClusterOptions& options, const Log& log)
     });
     meta_.watch([this](const MetaView& view) {
         peers_.learn_feature_level(view.state->cluster().feature_level);
+        for (const auto& [id, node] : view.state->nodes())
+            log_.names().set_node(id, node.name);
         if (meta_lease_ != nullptr) meta_lease_->committed(view.applied);
     });
     meta_.answer_when_made(
