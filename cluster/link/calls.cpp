@@ -81,10 +81,8 @@ Result<std::string> Asking::judge() {
         core_.judge_question(hello, core_.transport().proof_of(wire_->context.auth_context()));
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
-        log_at(
-            core_.log(), level_of(*verdict.refusal),
-            {"peer_response_rejected", "rejected a response from a peer"},
-            {{"from", address_}, {"reason", to_string(*verdict.refusal)}, {"text", verdict.text}});
+        core_.log_refusal({"peer_response_rejected", "rejected a response from a peer"}, address_,
+                          hello, verdict);
         return Error{ErrorCode::NotAuthorized, verdict.text};
     }
     if (wanted_ != NodeId() && hello.peer.node != wanted_)
@@ -153,12 +151,8 @@ void Answering::on_arrived() {
     }
     if (verdict.refusal) {
         core_.refused(*verdict.refusal);
-        log_at(core_.log(), level_of(*verdict.refusal),
-               {"peer_request_rejected", "rejected a request from a peer"},
-               {{"from", wire_->context.peer()},
-                {"node", hello.peer.node.value()},
-                {"reason", to_string(*verdict.refusal)},
-                {"text", verdict.text}});
+        core_.log_refusal({"peer_request_rejected", "rejected a request from a peer"},
+                          wire_->context.peer(), hello, verdict);
         encode(verdict, *wire_->answer.mutable_refusal());
         answered_ = true;
         core_.metrics().add<Metric::LinkCallsServed>(ResultLabel::Failed);

@@ -15,7 +15,7 @@ constexpr std::chrono::seconds kMetricsInterval{1};
 }  // namespace
 
 LinkCore::Peer::Peer(CompletionLoop& loop, const LinkOptions& options)
-    : failures(options.warn_after),
+    : failures(options.warn_after, kFailureGrace),
       lines{Line(loop, options.queues[0]), Line(loop, options.queues[1]),
             Line(loop, options.queues[2])} {}
 
@@ -240,6 +240,22 @@ void LinkCore::round_trip(const OutgoingStream& stream, std::chrono::nanoseconds
 void LinkCore::refused(LinkRefusal reason) {
     metrics_.add<Metric::LinkRefused>(reason);
 }
+void LinkCore::log_refusal(LogMessage message, const std::string& from, const Hello& hello,
+                           const Verdict& verdict) {
+    const LinkRefusal reason = *verdict.refusal;
+    std::optional<LogLevel> level = level_of(reason);
+    if (level != LogLevel::Warn)
+        level = refusals_.note(verdict.text, false, std::chrono::steady_clock::now());
+    // The same number in another cluster is another node.
+    const Peer* peer = hello.cluster_id == self_.cluster_id ? find(hello.peer.node) : nullptr;
+    log_at(log_, level, message,
+           {{"from", from},
+            {"node", hello.peer.node.value()},
+            {"node_name", peer != nullptr ? peer->member.name : std::string()},
+            {"reason", to_string(reason)},
+            {"text", verdict.text}});
+}
+
 void LinkCore::refused_by_peer(LinkRefusal reason) {
     metrics_.add<Metric::LinkRefusedByPeer>(reason);
 }

@@ -97,6 +97,9 @@ class LinkCore {
     // Something came by that stream.
     void alive(const StreamId& stream);
     void refused(LinkRefusal reason);
+    // Requires: the verdict is a refusal.
+    void log_refusal(LogMessage message, const std::string& from, const Hello& hello,
+                     const Verdict& verdict);
     void refused_by_peer(LinkRefusal reason);
     // This start of the node was refused for good, by whom it had dialed.
     void told_to_end(NodeId by, const Proof& proof, const Fencing& fencing);
@@ -152,7 +155,8 @@ class LinkCore {
         std::array<std::array<std::atomic<int64_t>, 2>, kTrafficClasses> stream_at{};
         PeerAddresses addresses;
         FailureLog failures;
-        uint64_t questions = 0;  // that found no stream up
+        bool logged_down = false;  // and not yet that all streams are up again
+        uint64_t questions = 0;    // that found no stream up
         TimePoint resolve_at{};
         bool resolving = false;
         std::array<Line, kTrafficClasses> lines;
@@ -168,6 +172,10 @@ class LinkCore {
     static void stream_ended(Peer& peer, Incarnation incarnation, LinkEnd reason);
     // Streams with starts of it from `first` on and before `end`; 0 is one that has no number yet.
     static void end_starts(Peer& peer, Incarnation first, Incarnation end);
+    // Of the six streams with a peer, the first that breaks and the last that returns are
+    // information. The others, and those that every start opens and replaces, are for debugging.
+    [[nodiscard]] static LogLevel level_of_up(Peer& peer, Incarnation start);
+    [[nodiscard]] LogLevel level_of_down(Peer* peer, Incarnation start, LinkEnd reason) const;
     void name_member(Member member, TimePoint now);
     void remove_unnamed();
     void dial_soon(Peer& peer, TimePoint now);
@@ -196,6 +204,7 @@ class LinkCore {
     std::function<void(const Fencing&)> ended_;
     FailureLog unknown_names_{options_.warn_after};
     FailureLog silent_connections_{options_.warn_after};
+    FailureLog refusals_{options_.warn_after, kFailureGrace};  // those that may pass
     StreamEpoch last_epoch_;
     std::size_t lookups_ = 0;  // questions whose address is looked up
     TimePoint metrics_at_{};

@@ -218,6 +218,22 @@ std::optional<LinkContact> LinkCore::contact(NodeId node, Incarnation incarnatio
     return LinkContact{connected, !connected && peer->contact_closed.load(), ago};
 }
 
+LogLevel LinkCore::level_of_up(Peer& peer, Incarnation start) {
+    const bool all_up = start != Incarnation() && start == peer.heard &&
+                        peer.contact_streams.load() >= static_cast<int32_t>(2 * kTrafficClasses);
+    return all_up && std::exchange(peer.logged_down, false) ? LogLevel::Info : LogLevel::Debug;
+}
+
+LogLevel LinkCore::level_of_down(Peer* peer, Incarnation start, LinkEnd reason) const {
+    const bool starting = start == Incarnation() || self_.incarnation == Incarnation();
+    const bool wanted = stopping_ || reason == LinkEnd::Removed;
+    // Streams of a start that is over also end as replaced.
+    const bool replaced = reason == LinkEnd::Replaced && peer != nullptr && start == peer->heard &&
+                          start >= peer->member.first_up;
+    if (peer == nullptr || starting || wanted || replaced) return LogLevel::Debug;
+    return std::exchange(peer->logged_down, true) ? LogLevel::Debug : LogLevel::Info;
+}
+
 bool LinkCore::incoming_arrived(IncomingStream& /*stream*/) {
     accept_next();
     loop_.schedule(std::chrono::steady_clock::now());
@@ -239,10 +255,11 @@ void LinkCore::incoming_up(IncomingStream& stream) {
         peer.epochs_heard[index_of(id.traffic)] = id.epoch;
     }
     metrics_.add<Metric::LinkStreamsIn>(id.traffic);
-    log_.info({"link_up", "link up"}, {{"node", id.peer.node.value()},
-                                       {"incarnation", id.peer.incarnation.value()},
-                                       {"class", to_string(id.traffic)},
-                                       {"direction", "in"}});
+    log_.write(level_of_up(peer, id.peer.incarnation), {"link_up", "link up"},
+               {{"node", id.peer.node.value()},
+                {"incarnation", id.peer.incarnation.value()},
+                {"class", to_string(id.traffic)},
+                {"direction", "in"}});
     handler_.on_up(id);
     // It lives and reaches us: no reason to wait with the other direction, nor for an attempt that
     // was made while it was out of reach.
@@ -260,7 +277,8 @@ void LinkCore::incoming_up(IncomingStream& stream) {
 
 void LinkCore::incoming_ended(IncomingStream& stream, LinkEnd reason) {
     const StreamId& id = stream.id();
-    if (Peer* peer = find(id.peer.node)) {
+    Peer* peer = find(id.peer.node);
+    if (peer != nullptr) {
         IncomingStream*& place = peer->incoming[index_of(id.traffic)];
         if (place == &stream) place = nullptr;
         stream_ended(*peer, id.peer.incarnation, reason);
@@ -272,10 +290,11 @@ void LinkCore::incoming_ended(IncomingStream& stream, LinkEnd reason) {
                    "peer sent a malformed batch or exceeded its send window; closing the link"},
                   {{"node", id.peer.node.value()}, {"reason", to_string(reason)}});
     }
-    log_.info({"link_down", "link down"}, {{"node", id.peer.node.value()},
-                                           {"class", to_string(id.traffic)},
-                                           {"direction", "in"},
-                                           {"reason", to_string(reason)}});
+    log_.write(level_of_down(peer, id.peer.incarnation, reason), {"link_down", "link down"},
+               {{"node", id.peer.node.value()},
+                {"class", to_string(id.traffic)},
+                {"direction", "in"},
+                {"reason", to_string(reason)}});
     handler_.on_down(id, reason);
 }
 
@@ -288,11 +307,12 @@ void LinkCore::outgoing_up(OutgoingStream& stream) {
     redial(peer, std::chrono::steady_clock::now());
     stream_began(peer, id.peer.incarnation);
     metrics_.add<Metric::LinkStreamsOut>(id.traffic);
-    log_.info({"link_up", "link up"}, {{"node", id.peer.node.value()},
-                                       {"incarnation", id.peer.incarnation.value()},
-                                       {"class", to_string(id.traffic)},
-                                       {"direction", "out"},
-                                       {"address", stream.route().address}});
+    log_.write(level_of_up(peer, id.peer.incarnation), {"link_up", "link up"},
+               {{"node", id.peer.node.value()},
+                {"incarnation", id.peer.incarnation.value()},
+                {"class", to_string(id.traffic)},
+                {"direction", "out"},
+                {"address", stream.route().address}});
     handler_.on_up(id);
 }
 
@@ -320,10 +340,11 @@ void LinkCore::outgoing_ended(OutgoingStream& stream, LinkEnd reason) {
     if (!stream.was_up()) return;
     stream_ended(*peer, stream.incarnation(), reason);
     metrics_.sub<Metric::LinkStreamsOut>(stream.route().traffic);
-    log_.info({"link_down", "link down"}, {{"node", stream.route().node.value()},
-                                           {"class", to_string(stream.route().traffic)},
-                                           {"direction", "out"},
-                                           {"reason", to_string(reason)}});
+    log_.write(level_of_down(peer, stream.incarnation(), reason), {"link_down", "link down"},
+               {{"node", stream.route().node.value()},
+                {"class", to_string(stream.route().traffic)},
+                {"direction", "out"},
+                {"reason", to_string(reason)}});
     handler_.on_down(stream.id(), reason);
 }
 

@@ -13,19 +13,20 @@ constexpr std::size_t kDistinctTextsMax = 16;
 }  // namespace
 
 std::optional<LogLevel> FailureLog::note(const std::string& text, bool urgent, TimePoint now) {
-    if (first_ && now - last_ > kUnrelatedAfter) clear();
-    if (!first_) first_ = now;
+    if (began_ && now - last_ > kUnrelatedAfter) clear();
+    if (!began_) began_ = now;
     last_ = now;
+    if (!urgent && now - *began_ < grace_) return LogLevel::Debug;
     const bool fresh = texts_.size() < kDistinctTextsMax && texts_.insert(text).second;
     // Another cause, such as the next pod of a rollout, gets its own time to pass.
     if (fresh) first_ = now;
     if (fresh && urgent) return LogLevel::Warn;
-    if (now - *first_ >= warn_after_ && !std::exchange(warned_, true)) return LogLevel::Warn;
+    if (now - first_ >= warn_after_ && !std::exchange(warned_, true)) return LogLevel::Warn;
     return fresh ? std::optional(LogLevel::Info) : std::nullopt;
 }
 
 void FailureLog::clear() {
-    first_.reset();
+    began_.reset();
     warned_ = false;
     texts_.clear();
 }
@@ -40,8 +41,7 @@ LogLevel level_of(LinkRefusal refusal) {
 
 void log_at(const Log& log, std::optional<LogLevel> level, LogMessage message,
             std::initializer_list<LogField> fields) {
-    if (level == LogLevel::Warn) log.warn(message, fields);
-    if (level == LogLevel::Info) log.info(message, fields);
+    if (level) log.write(*level, message, fields);
 }
 
 }  // namespace quorate::link

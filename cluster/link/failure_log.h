@@ -1,9 +1,11 @@
-// Logs a kind of link failure that is normal while a node starts, stops or moves: each text once
-// as information, and once as a warning when the failures have gone on for too long.
+// Logs a kind of link failure that is normal while a node starts, stops or moves: at debug
+// level during a grace period, then each text once as information, and once as a warning when the
+// failures have gone on for too long.
 //
 // Thread: the link thread. Owner: LinkCore.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <initializer_list>
 #include <optional>
@@ -15,11 +17,15 @@
 
 namespace quorate::link {
 
+// Nodes that form a cluster, join it or restart learn of each other within this time.
+inline constexpr std::chrono::seconds kFailureGrace{5};
+
 class FailureLog {
   public:
     using TimePoint = std::chrono::steady_clock::time_point;
 
-    explicit FailureLog(std::chrono::milliseconds warn_after) : warn_after_(warn_after) {}
+    explicit FailureLog(std::chrono::milliseconds warn_after, std::chrono::milliseconds grace = {})
+        : warn_after_(warn_after), grace_(std::min(grace, warn_after)) {}
 
     // The level at which this failure is to be logged; nothing for a repetition. `urgent`: it will
     // not pass by itself.
@@ -29,7 +35,9 @@ class FailureLog {
 
   private:
     std::chrono::milliseconds warn_after_;
-    std::optional<TimePoint> first_;
+    std::chrono::milliseconds grace_;
+    std::optional<TimePoint> began_;  // the first failure of any text
+    TimePoint first_{};               // that of the newest text
     TimePoint last_{};
     bool warned_ = false;
     std::set<std::string> texts_;

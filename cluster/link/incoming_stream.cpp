@@ -193,11 +193,7 @@ void IncomingStream::pump() {
 
 void IncomingStream::refuse(const Verdict& verdict, const Hello& hello) {
     core_.refused(*verdict.refusal);
-    log_at(core_.log(), level_of(*verdict.refusal), {"link_refused", "link refused"},
-           {{"from", wire_->context.peer()},
-            {"node", hello.peer.node.value()},
-            {"reason", to_string(*verdict.refusal)},
-            {"text", verdict.text}});
+    core_.log_refusal({"link_refused", "link refused"}, wire_->context.peer(), hello, verdict);
     encode(verdict, *wire_->out.mutable_refusal());
     const grpc::Status status(grpc::StatusCode::FAILED_PRECONDITION, verdict.text);
     wire_->stream.WriteAndFinish(wire_->out, grpc::WriteOptions(), status, write_.tag());

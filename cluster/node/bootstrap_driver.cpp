@@ -15,6 +15,8 @@ constexpr std::chrono::milliseconds kResolveEvery{1000};
 constexpr std::chrono::milliseconds kAdmissionEvery{300};
 constexpr std::chrono::milliseconds kAdmissionDeadline{3000};
 constexpr std::chrono::seconds kTellEvery{5};
+// Before that, a seed "does not answer" only because it has not been asked yet.
+constexpr std::chrono::seconds kTellAfter{1};
 
 template <class Kind>
 bool is(const BootstrapOutcome& outcome) {
@@ -41,6 +43,7 @@ Result<Arrival> BootstrapDriver::run() {
         bootstrap_.resolved(seed, {});
     settle_until_ = bootstrap_.in_cluster() ? now() + options_.settle : now();
     bootstrap_.start(now(), pending_);
+    const auto tell_from = now() + kTellAfter;
     while (!stopped_) {
         resolve();
         bootstrap_.tick(now(), pending_);
@@ -59,7 +62,7 @@ Result<Arrival> BootstrapDriver::run() {
             log_.names().set_node(record_.bootstrap.node, options_.bootstrap.name);
             return *std::move(arrived);
         }
-        tell_what_it_waits_for();
+        if (now() >= tell_from) tell_what_it_waits_for();
         changed_.wait_for(lock, kTurn);
     }
     return Error{ErrorCode::Unavailable, "the node was stopped while waiting for its cluster"};

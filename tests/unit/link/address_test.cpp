@@ -130,6 +130,19 @@ TEST_CASE("a link failure is information until it lasts", "[link]") {
     CHECK(log.note("refused", false, start + seconds(600)) == LogLevel::Info);
 }
 
+TEST_CASE("a link failure that passes within the grace period is only for debugging", "[link]") {
+    using std::chrono::seconds;
+    FailureLog log(seconds(60), seconds(5));
+    const FailureLog::TimePoint start = std::chrono::steady_clock::now();
+    CHECK(log.note("not a member", false, start) == LogLevel::Debug);
+    CHECK(log.note("wrong certificate", true, start) == LogLevel::Warn);
+    CHECK(log.note("not a member", false, start + seconds(4)) == LogLevel::Debug);
+    CHECK(log.note("not a member", false, start + seconds(5)) == LogLevel::Info);
+    CHECK_FALSE(log.note("not a member", false, start + seconds(6)));
+    log.clear();
+    CHECK(log.note("not a member", false, start + seconds(7)) == LogLevel::Debug);
+}
+
 TEST_CASE("a member that stays unreachable gets a warning", "[link]") {
     TestNode one(1, 1,
                  [](LinkOptions& options) { options.warn_after = std::chrono::milliseconds(50); });
