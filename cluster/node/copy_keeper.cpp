@@ -69,9 +69,9 @@ void CopyKeeper::carry_out(const MetaState& meta, const CreateReplica& create) {
     options.self = create.replica;
     options.configuration =
         create.founding ? create.configuration : newcomers_configuration(*group, create.replica);
-    log_.info({"replica_creating", "creating replica"}, {{"group", create.group.value()},
-                                                         {"replica", number_of(create.replica)},
-                                                         {"founding", create.founding}});
+    log_.debug({"replica_creating", "creating replica"}, {{"group", create.group.value()},
+                                                          {"replica", number_of(create.replica)},
+                                                          {"founding", create.founding}});
     context_.host.create(options, *machine, [this, id = create.group](Result<Group*> made) {
         if (made.ok()) {
             context_.hooks.here(id, *made);
@@ -84,8 +84,8 @@ void CopyKeeper::carry_out(const MetaState& meta, const CreateReplica& create) {
 }
 
 void CopyKeeper::carry_out(const MetaState& /*meta*/, const DeleteReplica& remove) {
-    log_.info({"replica_removing", "removing replica"},
-              {{"group", remove.group.value()}, {"replica", number_of(remove.replica)}});
+    log_.debug({"replica_removing", "removing replica"},
+               {{"group", remove.group.value()}, {"replica", number_of(remove.replica)}});
     context_.host.worker_of(remove.group).post_reserved([this, id = remove.group] {
         context_.hooks.here(id, nullptr);
     });

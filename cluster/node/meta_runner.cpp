@@ -283,7 +283,7 @@ void MetaRunner::end_incarnations(Time now) {
         if (!first && now < last->second + kAgain) continue;
         last->second = now;
         const NodeContact links = contact(node, down.incarnation);
-        log_.info({"node_marked_down", "node is unresponsive; marking it down"},
+        log_.warn({"node_marked_down", "node is unresponsive; marking it down"},
                   {{"node", node.value()},
                    {"incarnation", down.incarnation.value()},
                    {"connected", links.connected},

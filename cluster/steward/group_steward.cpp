@@ -131,12 +131,12 @@ void GroupSteward::carry_out(const ChangeConfiguration& step) {
                    {{"group", id_.value()}, {"error", begun.error().message}});
         return;
     }
-    log_.info({"raft_membership_changing", "changing Raft group membership"},
-              {{"group", id_.value()},
-               {"term", group_->term().value()},
-               {"index", begun->index.value()},
-               {"voters", step.to.voters.size()},
-               {"learners", step.to.learners.size()}});
+    log_.debug({"raft_membership_changing", "changing Raft group membership"},
+               {{"group", id_.value()},
+                {"term", group_->term().value()},
+                {"index", begun->index.value()},
+                {"voters", step.to.voters.size()},
+                {"learners", step.to.learners.size()}});
 }
 
 void GroupSteward::carry_out(const TransferLeadership& step) {
@@ -147,11 +147,11 @@ void GroupSteward::carry_out(const TransferLeadership& step) {
     // An unfit leader cannot pass messages on, so a drain would only delay its successor.
     const bool at_once = fitness_ == Fitness::Unfit;
     if (!(at_once ? group_->transfer(step.to) : group_->plan_transfer(step.to))) return;
-    log_.info({"leadership_transferring", "transferring leadership"},
-              {{"group", id_.value()},
-               {"term", group_->term().value()},
-               {"to_node", node_of(step.to).value()},
-               {"own_fitness", to_string(fitness_)}});
+    log_.debug({"leadership_transferring", "transferring leadership"},
+               {{"group", id_.value()},
+                {"term", group_->term().value()},
+                {"to_node", node_of(step.to).value()},
+                {"own_fitness", to_string(fitness_)}});
 }
 
 void GroupSteward::carry_out(const ReportConfigured& step) {
