@@ -11,6 +11,8 @@ namespace {
 constexpr std::chrono::milliseconds kDrainPoll{5};
 // Clients that are told to go at the same moment, however much time there is.
 constexpr std::size_t kAwayAtOnce = 100;
+// Without a quorum, a stop waits no longer than this for the next client to go.
+constexpr std::chrono::seconds kStalledAfter{2};
 constexpr const char* kShuttingDown = "the server is shutting down";
 
 const char* to_string(cluster::NodeWish wish) {
@@ -68,6 +70,12 @@ void Drainer::send_some_away(mqtt::ReasonCode reason, const char* text,
     }
 }
 
+bool Drainer::lacks_quorum() const {
+    const auto summary = cluster_.summary();
+    return summary.ok() &&
+           !std::ranges::all_of(summary->groups, &cluster::GroupSummary::has_quorum);
+}
+
 void Drainer::drain(const std::function<bool()>& interrupted,
                     const std::function<void()>& meanwhile) {
     node_.status.draining.store(true);
@@ -84,8 +92,22 @@ void Drainer::drain(const std::function<bool()>& interrupted,
     });
     const auto deadline = node_.clock.now() + node_.config.node.drain_timeout;
     const auto all_told = node_.clock.now() + node_.config.node.drain_timeout / 2;
+    uint64_t remaining = 0;
+    std::chrono::nanoseconds look_at{0};
     while (node_.clock.now() < deadline && !interrupted()) {
         if (loops_.clients() == 0) return;
+        if (node_.clock.now() >= look_at) {
+            look_at = node_.clock.now() + kStalledAfter;
+            // A client outlives its connection until its shard has committed that it is gone.
+            const uint64_t left = loops_.clients() + node_.metrics.total(Metric::Connections);
+            if (std::exchange(remaining, left) == left && lacks_quorum()) {
+                node_.log.warn({"drain_incomplete",
+                                "stopping without a quorum; the remaining clients' disconnects "
+                                "cannot be committed"},
+                               {{"clients", loops_.clients()}});
+                return;
+            }
+        }
         meanwhile();
         if (paced) send_some_away(reason, kShuttingDown, all_told);
         std::this_thread::sleep_for(kDrainPoll);

@@ -24,12 +24,14 @@ class Drainer {
     }
     // The node has left its cluster for good: nothing remains but to stop.
     [[nodiscard]] bool left() const { return wish_ == cluster::NodeWish::Left; }
-    // Stops listening and tells every client; then waits until all are gone or the time is over.
+    // Stops listening and tells every client; then waits until all are gone or the time is over,
+    // or until no more of them go and some Raft group has no quorum.
     // `interrupted` is asked now and then; true ends the wait. `meanwhile` is called as often.
     void drain(const std::function<bool()>& interrupted, const std::function<void()>& meanwhile);
 
   private:
     [[nodiscard]] mqtt::ReasonCode farewell(cluster::NodeWish wish) const;
+    [[nodiscard]] bool lacks_quorum() const;
     // Some of the clients, so that all are told by `until`.
     void send_some_away(mqtt::ReasonCode reason, const char* text, std::chrono::nanoseconds until);
 
