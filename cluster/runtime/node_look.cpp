@@ -85,6 +85,12 @@ bool NodeLook::post(WorkerId worker, ReadReplicas read) const {
     return host_.worker(worker).post(task);
 }
 
+bool NodeLook::post_to_shard(ShardId id, std::function<void(const ShardRunner&)> read) const {
+    const ShardRunner& shard = *shards_[id.value()];
+    Task task([&shard, held = std::move(read)] { held(shard); });
+    return host_.worker(shard.services().id()).post(task);
+}
+
 std::vector<ReplicaLook> NodeLook::replicas() const {
     std::vector<ReplicaLook> out;
     on_groups([&out](const Group& group) {

@@ -102,6 +102,9 @@ class NodeLook {
     // mailbox is full.
     using ReadReplicas = std::function<void(const std::vector<const Group*>&)>;
     [[nodiscard]] bool post(WorkerId worker, ReadReplicas read) const;
+    // The same with one shard, led here or not. Workers may call it too.
+    [[nodiscard]] bool post_to_shard(ShardId id,
+                                     std::function<void(const ShardRunner&)> read) const;
 
   private:
     // Those that are open. Thread: that worker's.
