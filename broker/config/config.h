@@ -288,6 +288,7 @@ struct MqttConfig {
     Milliseconds max_keep_alive = kNever;
     Milliseconds server_keep_alive{3'600'000};
     Milliseconds session_expiry_max = kNever;
+    Milliseconds offline_queue_warning = std::chrono::minutes(30);
     Milliseconds message_expiry_max = kNever;
     uint32_t max_topic_levels = 64;
     ByteSize max_topic_bytes{4096};

@@ -251,6 +251,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
     OPTION(mqtt.session_expiry_max, 0, kNeverMax, Live,
            "Maximum time that an offline session is kept, including MQTT 3 sessions with Clean "
            "Session 0."),
+    OPTION(mqtt.offline_queue_warning, kSecond, kNeverMax, Live,
+           "A session that has been offline for this long and has queued 1,000 messages or 16 MiB "
+           "gets a warning in the log and the console. `never`: no warning."),
     OPTION(mqtt.message_expiry_max, kSecond, kNeverMax, Live,
            "Maximum lifetime of QoS 1 and 2 messages, retained messages and wills. It replaces a "
            "longer or missing Message Expiry Interval."),
