@@ -124,6 +124,10 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
                                metrics.value(Metric::QueueBudgetUsed, label),
                                metrics.value(Metric::QueueBudgetLimit, label)});
     }
+    if (const OfflineQueues found = parts_.offline_queues.latest(); found.sessions > 0) {
+        out.offline = {found.sessions, found.messages, found.away_for(),
+                       readable(found.largest.front().client_id)};
+    }
     out.certificates = ending_certificates(metrics, facts);
     const EventCounts totals = events();
     const std::lock_guard lock(mutex_);

@@ -14,6 +14,7 @@
 #include "broker/admin/overview/history_ring.h"
 #include "broker/admin/overview/node_problems.h"
 #include "broker/frontend/front_end_options.h"
+#include "broker/inspect/offline_queues.h"
 #include "broker/inspect/own_facts.h"
 
 namespace quorate::broker {
@@ -26,6 +27,7 @@ class NodeMonitor {
         const NodeStatus& status;
         std::function<void()> refresh_metrics;  // what shards count reaches the metrics only then
         HistoryRing& history;                   // outlives a rejoin; used only through this class
+        const OfflineQueueWatch& offline_queues;
     };
     explicit NodeMonitor(Parts parts);
 

@@ -81,6 +81,19 @@ class NodeJudge {
                         expiry_phrase(first->left)));
     }
 
+    void judge_sessions() {
+        const NodeCondition::Offline& offline = node_.offline;
+        if (offline.sessions == 0) return;
+        v1::Problem& problem = *out_.add_problems();
+        describe_problem(ProblemKind::OfflineSessionsQueueing,
+                         fmt::format("{} keeps queueing for {} offline for at least {}: {} so far.",
+                                     node_.name, count_text(offline.sessions, "session"),
+                                     offline.away_for, count_text(offline.messages, "message")),
+                         offline.away_for, problem);
+        problem.set_node(node_.node);
+        problem.set_client_id(offline.largest);
+    }
+
     void judge_events() {
         const EventCounts& recent = node_.recent;
         add_event(ProblemKind::QueueBudgetDrops, "dropped", recent.budget_drops, "message",
@@ -137,6 +150,7 @@ void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {
     judge.judge_resources();
     judge.judge_certificates();
     judge.judge_events();
+    judge.judge_sessions();
 }
 
 }  // namespace quorate::broker

@@ -52,6 +52,14 @@ struct NodeCondition {
         std::chrono::seconds left{0};  // negative: it has expired
     };
 
+    // Sessions in the shards that it leads: see broker/inspect/offline_queues.h.
+    struct Offline {
+        uint64_t sessions = 0;
+        uint64_t messages = 0;
+        std::string away_for;  // a duration
+        std::string largest;   // a client ID
+    };
+
     uint32_t node = 0;
     std::string name;
     uint64_t disk_bytes = 0;
@@ -63,6 +71,7 @@ struct NodeCondition {
     std::vector<Budget> budgets;
     std::vector<Certificate> certificates;
     EventCounts recent;
+    Offline offline;
 };
 
 void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out);

@@ -90,6 +90,11 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "QuorateQueueBudgetDrops",
      "Find the large queues with `quoratectl queue list` and purge them, or add disk space or "
      "memory."},
+    {ProblemKind::OfflineSessionsQueueing, "offline_sessions_queueing", kSeverityWarning,
+     "QuorateSessionsAbandoned",
+     "`quoratectl queue list --away` lists the queues. `quoratectl session delete --away-for {0} "
+     "--dry-run` shows all sessions that have been offline as long; narrow it with --client, and "
+     "use --yes to delete them. mqtt.session_expiry_max prevents this."},
     {ProblemKind::LoginsFail, "logins_fail", kSeverityWarning, "QuorateLoginsFail",
      "The log of {0} gives the addresses and user names (event=authentication_refused). Update "
      "the devices' credentials, or block the source."},

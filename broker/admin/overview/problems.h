@@ -39,6 +39,7 @@ enum class ProblemKind : uint8_t {
     SubscribersEvicted,
     QueueBudgetHigh,
     QueueBudgetDrops,
+    OfflineSessionsQueueing,
     LoginsFail,
     ConnectorStopped,
     ConnectorRetrying,
@@ -49,7 +50,7 @@ enum class ProblemKind : uint8_t {
 inline constexpr const char* kSeverityWarning = "warning";
 inline constexpr const char* kSeverityCritical = "critical";
 
-// `text` is one sentence. `subject` names the node or connector in the commands of the advice.
+// `text` is one sentence. `subject` is the node, connector or duration in the advice's commands.
 void describe_problem(ProblemKind kind, std::string text, std::string_view subject,
                       v1::Problem& out);
 [[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
