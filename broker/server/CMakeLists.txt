@@ -2,7 +2,7 @@ quorate_library(quorate_server
     SOURCES admin_target.cpp broker.cpp connector_admin.cpp drainer.cpp listener_set.cpp loop_group.cpp
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
-            sys_publisher.cpp watchdog.cpp
+            quorum_watch.cpp raft_summary.cpp sys_publisher.cpp watchdog.cpp
     DEPS quorate_inspect quorate_console
     PRIVATE_DEPS quorate_import quorate_publish quorate_udp quorate_mqttsn quorate_quic
                  fmt::fmt quorate_wire OpenSSL::SSL)

@@ -164,6 +164,15 @@ void Broker::log_starting() const {
     }
 }
 
+void Broker::log_cluster_changes() {
+    if (!node_.deployment.has_peers) return;
+    const auto summary = cluster_->summary();
+    if (!summary.ok()) return;
+    const Log log = node_.log.as("cluster");
+    carried_.quorum.observe(*summary, node_.clock.now(), log);
+    raft_summary_.observe(*summary, node_.clock.now(), log);
+}
+
 int64_t Broker::uptime_ms() const {
     return (node_.clock.now() - node_.started) / std::chrono::milliseconds(1);
 }
@@ -172,6 +181,9 @@ void Broker::supervise() {
     health_.supervise();
     collector_.supervise();
     monitor_->sample();
+    log_cluster_changes();
+    offline_queues_.supervise(*cluster_, node_.clock.now(),
+                              node_.config.mqtt.offline_queue_warning);
     listeners_.rotate_ticket_keys();
     drainer_->follow_wish();
     reconfigurer_->follow_rights();
@@ -376,7 +388,8 @@ void Broker::open_inspector() {
         own.clients_audit_file = audit.client_files.file;
     }
     monitor_.emplace(NodeMonitor::Parts{*cluster_, node_.metrics, node_.status,
-                                        [this] { collector_.refresh(); }, carried_.history});
+                                        [this] { collector_.refresh(); }, carried_.history,
+                                        offline_queues_});
     inspector_ = std::make_unique<Inspector>(
         Inspector::Parts{*cluster_, loops_.front_ends(), listener_urls(node_.config), node_.status,
                          node_.metrics, [this] { return metrics_page(); },

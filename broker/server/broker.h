@@ -20,6 +20,7 @@
 #include "broker/metrics/http_server.h"
 #include "broker/server/drainer.h"
 #include "broker/server/metrics_collector.h"
+#include "broker/server/raft_summary.h"
 #include "broker/server/reconfigurer.h"
 #include "broker/server/server.h"
 
@@ -76,6 +77,7 @@ class Broker {
     [[nodiscard]] Status start_admin(const AdminOptions& options);
     [[nodiscard]] Status open_console();
     void log_starting() const;
+    void log_cluster_changes();
     [[nodiscard]] int64_t uptime_ms() const;
     // Thread: one of the cluster.
     void on_fenced(const link::Fencing& fencing);
@@ -92,6 +94,8 @@ class Broker {
     std::atomic<bool> rights_changed_{false};
     LoopGroup loops_{node_};  // emptied by stop()
     NodeHealth health_{node_, loops_};
+    OfflineQueueWatch offline_queues_{node_.log.as("mqtt")};
+    RaftSummary raft_summary_;
     std::unique_ptr<cluster::Cluster> cluster_;
     ListenerSet listeners_{node_};
     AuditTrail audit_;

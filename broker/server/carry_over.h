@@ -15,6 +15,7 @@
 #include "broker/security/acl_store.h"
 #include "broker/security/credential_store.h"
 #include "broker/security/message_rules.h"
+#include "broker/server/quorum_watch.h"
 
 namespace quorate::broker {
 
@@ -44,6 +45,7 @@ struct CarryOver {
     HeldOptions held;
     uint64_t auth_seed;
     HistoryRing history;
+    QuorumWatch quorum;
     uint64_t rejoins = 0;
     std::optional<CarriedState> state;
 };
