@@ -27,6 +27,17 @@ export function nodeName(id) {
   return latest?.nodes.find((each) => each.node?.id === id)?.node?.name ?? `node ${id}`;
 }
 
+/**
+ * A sentence of the server with a name for the ID in each "node 3".
+ * @param {string} text
+ */
+export function withNodeNames(text) {
+  return text.replace(/\bnode (\d+)(?=[ :,;)]|$)/g, (words, id) => {
+    const name = nodeName(Number(id));
+    return name === words ? words : `node ${name}`;
+  });
+}
+
 /** The members that did not answer for the latest overview. */
 export function silentNodes() {
   return latest?.missing ?? [];

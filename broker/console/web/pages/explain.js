@@ -1,6 +1,7 @@
 // Why a client does or does not get the messages of a topic.
 
 import { call, messageOf } from "../lib/api.js";
+import { withNodeNames } from "../lib/cluster.js";
 import { commandLine, quoratectl } from "../lib/command.js";
 import { h, sentence, shortLiteral, update } from "../lib/dom.js";
 import { time } from "../lib/format.js";
@@ -33,7 +34,9 @@ function answer(client, topic, { outcome, summary, checks, missing }) {
   missingNotice(missing),
   h("ol", { class: "checks" }, checks.map(({ name, result, text }) => h("li", {},
     h("span", {}, badge(...(RESULTS[result] ?? RESULTS.unknown))),
-    h("h3", {}, CHECKS[name] ?? name), sentence(text)))),
+    h("h3", {}, CHECKS[name] ?? name),
+    // The other checks quote filters, which may contain "node 3".
+    sentence(name === "session" ? withNodeNames(text) : text)))),
   commandLine(quoratectl("client explain", [client, topic])));
 }
 
