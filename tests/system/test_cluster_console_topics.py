@@ -325,6 +325,7 @@ class Topics(ConsoleCase):
         self.browser.press("hmi-3", "TAB", OVEN, "ENTER")
         self.browser.await_text("Not delivered", ".verdict")
         self.browser.await_text("Fail\nSubscription", ".checks")
+        self.browser.await_text("Connected to node n3 from", ".checks")
         self.assert_presentable("explain")
         self.browser.fill("Topic", "plant/#")
         self.browser.click("Explain")

@@ -167,6 +167,19 @@ class TracedLog(ClusterCase):
             wait_until(lambda node=node: {"link_up", "server_ready"} <=
                        {each["event"] for each in log_entries(node)}, "its start is logged")
 
+    def test_every_number_of_a_node_or_group_in_the_log_has_its_name(self):
+        names = {each["id"]: name for name, each in self.nodes[0].listed().items()}
+        groups = json.loads(self.nodes[0].ctl("-o", "json", "raft", "groups")[1])["groups"]
+        known = {"node": names, "to_node": names,
+                 "group": {each["id"]: each["name"] for each in groups}}
+        named = 0
+        for entry in (each for node in self.nodes for each in log_entries(node)):
+            # Who is refused may not be known as a member yet.
+            for key in known.keys() & entry.keys() if "from" not in entry else ():
+                self.assertEqual(entry[f"{key}_name"], known[key][entry[key]], entry)
+                named += 1
+        self.assertGreater(named, 0)
+
     def test_a_message_with_a_w3c_context_is_in_the_log_of_every_node_it_passes(self):
         topic = self.topic()
         reader = self.client(self.nodes[0])

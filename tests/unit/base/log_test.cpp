@@ -11,6 +11,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proto/base/log_names.h"
 #include "tests/unit/catch.h"
 
 namespace quorate {
@@ -129,6 +130,24 @@ TEST_CASE("the event ends a text line and precedes the message in JSON", "[log]"
     CHECK(format_line(line, LogFormat::Json)
               .ends_with(
                   R"("auth","event":"jwks_fetch_failed","message":"fetch failed","tries":3})"));
+}
+
+TEST_CASE("numbers of nodes, groups and shards are followed by their names", "[log]") {
+    LogNames names;
+    names.set_node(NodeId(4), "n2");
+    names.set_group_namer([](GroupId group) { return "g" + std::to_string(group.value()); });
+    const auto text = [&](std::initializer_list<LogField> fields, LogFormat format) {
+        return format_line({LogLevel::Info, "raft", "x", fields, "x", &names}, format);
+    };
+    CHECK(tail(text({{"group", 58U}, {"to_node", 4U}, {"shard", 3U}}, LogFormat::Text)) ==
+          "info  raft: x group=58 group_name=g58 to_node=4 to_node_name=n2 shard=3 "
+          "shard_name=shard-3 event=x");
+    CHECK(text({{"node", 4U}}, LogFormat::Json).ends_with(R"("node":4,"node_name":"n2"})"));
+    // An unknown node, a shared subscription group, a count, and a line with its own name.
+    CHECK(tail(text({{"node", 5U}, {"group", "workers"}, {"nodes", 4U}}, LogFormat::Text)) ==
+          "info  raft: x node=5 group=workers nodes=4 event=x");
+    CHECK(text({{"node", 4U}, {"node_name", ""}}, LogFormat::Json)
+              .ends_with(R"("node":4,"node_name":""})"));
 }
 
 TEST_CASE("the event survives when a line is cut", "[log]") {
