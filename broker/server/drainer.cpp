@@ -12,7 +12,7 @@ constexpr std::chrono::milliseconds kDrainPoll{5};
 // Clients that are told to go at the same moment, however much time there is.
 constexpr std::size_t kAwayAtOnce = 100;
 // Without a quorum, a stop waits no longer than this for the next client to go.
-constexpr std::chrono::seconds kStalledAfter{2};
+constexpr std::chrono::seconds kDrainStall{2};
 constexpr const char* kShuttingDown = "the server is shutting down";
 
 const char* to_string(cluster::NodeWish wish) {
@@ -97,7 +97,7 @@ void Drainer::drain(const std::function<bool()>& interrupted,
     while (node_.clock.now() < deadline && !interrupted()) {
         if (loops_.clients() == 0) return;
         if (node_.clock.now() >= look_at) {
-            look_at = node_.clock.now() + kStalledAfter;
+            look_at = node_.clock.now() + kDrainStall;
             // A client outlives its connection until its shard has committed that it is gone.
             const uint64_t left = loops_.clients() + node_.metrics.total(Metric::Connections);
             if (std::exchange(remaining, left) == left && lacks_quorum()) {
