@@ -1,4 +1,4 @@
 quorate_library(quorate_pem
-    SOURCES pem_file.cpp pem_mirror.cpp
+    SOURCES memory_file.cpp pem_file.cpp pem_mirror.cpp tls_probe.cpp validity.cpp
     DEPS quorate_base
-    PRIVATE_DEPS OpenSSL::Crypto fmt::fmt)
+    PRIVATE_DEPS OpenSSL::SSL OpenSSL::Crypto fmt::fmt)

@@ -107,24 +107,12 @@ Result<Bundle> read_bundle(const std::string& file, std::size_t bytes_max, std::
     return bundle;
 }
 
-// The names that `openssl rehash` reads, and those that it makes: "5ed36f99.0" and "5ed36f99.r0".
-// A CA that was retired by renaming it to "ca.crt.old" or "ca.crt.1" must not stay trusted.
-bool is_named_as_pem(const std::filesystem::path& file) {
-    const std::string ending = lower_case(file.extension().string());
-    if (ending == ".pem" || ending == ".crt" || ending == ".cer" || ending == ".crl") return true;
-    const std::string hash = file.stem().string();
-    const std::size_t number = ending.starts_with(".r") ? 2 : 1;
-    return hash.size() == 8 && hash.find_first_not_of("0123456789abcdef") == std::string::npos &&
-           ending.size() > number &&
-           ending.find_first_not_of("0123456789", number) == std::string::npos;
-}
-
 // Collects the files of a CA directory, which may also hold keys, notes and serial numbers.
 class DirectoryReader {
   public:
     Status add(const std::filesystem::path& path) {
         const std::string file = path.string();
-        const bool named_as_pem = is_named_as_pem(path);
+        const bool named_as_pem = is_named_as_pem(file);
         if (!named_as_pem && path.extension() != ".der") return {};
         Result<std::string> bytes = bytes_of(file, kFileBytesMax);
         if (!bytes) return expected(kAuthorities, file, bytes.error().message);
@@ -216,6 +204,19 @@ Result<PrivateKey> decrypt_key(std::string_view text, const std::string& passwor
 }
 
 }  // namespace
+
+// The names that `openssl rehash` reads, and those that it makes: "5ed36f99.0" and "5ed36f99.r0".
+// A CA that was retired by renaming it to "ca.crt.old" or "ca.crt.1" must not stay trusted.
+bool is_named_as_pem(const std::string& name) {
+    const std::filesystem::path file(name);
+    const std::string ending = lower_case(file.extension().string());
+    if (ending == ".pem" || ending == ".crt" || ending == ".cer" || ending == ".crl") return true;
+    const std::string hash = file.stem().string();
+    const std::size_t number = ending.starts_with(".r") ? 2 : 1;
+    return hash.size() == 8 && hash.find_first_not_of("0123456789abcdef") == std::string::npos &&
+           ending.size() > number &&
+           ending.find_first_not_of("0123456789", number) == std::string::npos;
+}
 
 void Free::operator()(X509* certificate) const {
     X509_free(certificate);

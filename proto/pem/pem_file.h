@@ -52,6 +52,8 @@ struct Bundle {
 [[nodiscard]] Result<Bundle> read_authorities(const std::string& file);
 // Of the files named *.pem, *.crt, *.cer, *.crl or by `openssl rehash`; at least one certificate.
 [[nodiscard]] Result<Bundle> read_authority_directory(const std::string& directory);
+// Whether read_authority_directory() reads a file of this name.
+[[nodiscard]] bool is_named_as_pem(const std::string& name);
 // At least one revocation list.
 [[nodiscard]] Result<Bundle> read_crls(const std::string& file);
 // The first line of `password_file` decrypts an encrypted key. Never asks a terminal. Unless `leaf`

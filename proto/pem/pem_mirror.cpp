@@ -5,11 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include <fcntl.h>
 #include <pthread.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "proto/base/text_file.h"
 #include "proto/pem/pem_file.h"
@@ -23,17 +19,6 @@ void wipe_text(std::string& text) {
     ::explicit_bzero(text.data(), text.size());
 }
 
-// -1 when the system refuses.
-int memory_file(const std::string& text) {
-    const int fd = ::memfd_create("pem", MFD_CLOEXEC);
-    // libpq refuses a key whose mode lets others read it.
-    if (fd < 0 || (::fchmod(fd, S_IRUSR | S_IWUSR) == 0 &&
-                   ::write(fd, text.data(), text.size()) == std::ssize(text)))
-        return fd;
-    ::close(fd);
-    return -1;
-}
-
 }  // namespace
 
 Mirror::~Mirror() {
@@ -43,10 +28,8 @@ Mirror::~Mirror() {
     }
     changed_.notify_one();
     if (thread_.joinable()) thread_.join();
-    for (Copy& copy : copies_) {
-        ::close(copy.fd);
+    for (Copy& copy : copies_)
         wipe_text(copy.text);
-    }
 }
 
 Status Mirror::add(std::string& file) {
@@ -58,17 +41,15 @@ Status Mirror::add(std::string& file) {
     const bool plain = *bytes == *text;
     const bool wide = bytes->find("-----BEGIN ") == std::string::npos;
     wipe_text(*bytes);
-    const int fd = plain ? -1 : memory_file(*text);
-    std::string path = "/proc/self/fd/" + std::to_string(fd);
-    if (fd < 0 || ::access(path.c_str(), R_OK) != 0) {
-        if (fd >= 0) ::close(fd);
+    MemoryFile memory;
+    if (plain || !memory.write(*text)) {
         wipe_text(*text);
         if (plain || !wide) return {};  // OpenSSL itself copes with CR LF and a byte order mark
         return Error{ErrorCode::InvalidArgument,
                      "\"" + file + "\" cannot be decoded without /proc; save it as UTF-8"};
     }
     const std::lock_guard lock(mutex_);
-    copies_.push_back({std::exchange(file, std::move(path)), std::move(*text), fd});
+    copies_.push_back({std::exchange(file, memory.path()), std::move(*text), std::move(memory)});
     try {
         if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
     } catch (const std::system_error& error) {
@@ -84,11 +65,7 @@ void Mirror::run() {
         for (Copy& copy : copies_) {
             Result<std::string> text = read_text(copy.file);
             if (!text) continue;
-            if (const int fd = *text != copy.text ? memory_file(*text) : -1; fd >= 0) {
-                // Atomic: a reader opens either the old copy or the new one.
-                if (::dup3(fd, copy.fd, O_CLOEXEC) >= 0) copy.text.swap(*text);
-                ::close(fd);
-            }
+            if (*text != copy.text && copy.memory.write(*text)) copy.text.swap(*text);
             wipe_text(*text);
         }
     }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "proto/base/result.h"
+#include "proto/pem/memory_file.h"
 
 namespace quorate::pem {
 
@@ -31,7 +32,7 @@ class Mirror {
     struct Copy {
         std::string file;
         std::string text;
-        int fd = -1;  // owned; its number never changes
+        MemoryFile memory;
     };
 
     void run();

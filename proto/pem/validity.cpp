@@ -1,0 +1,101 @@
+#include "proto/pem/validity.h"
+
+#include <ctime>
+#include <memory>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+
+namespace quorate::pem {
+namespace {
+
+std::chrono::seconds seconds_of(const ASN1_TIME* time) {
+    std::tm parts{};
+    ASN1_TIME_to_tm(time, &parts);
+    return std::chrono::seconds(::timegm(&parts));
+}
+
+std::string utc_text(std::chrono::seconds time) {
+    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(time.count()));
+}
+
+int ignore_leaf_period(int good, X509_STORE_CTX* context) noexcept {
+    const int error = X509_STORE_CTX_get_error(context);
+    const bool period =
+        error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
+    return good == 1 || (period && X509_STORE_CTX_get_error_depth(context) == 0) ? 1 : 0;
+}
+
+struct FreeStack {
+    void operator()(STACK_OF(X509) * stack) const { sk_X509_free(stack); }
+};
+
+Result<Certificate> verify_for(int purpose, const Bundle& chain, X509_STORE* store) {
+    const std::unique_ptr<STACK_OF(X509), FreeStack> others(sk_X509_new_null());
+    for (const Certificate& each : chain.certificates)
+        sk_X509_push(others.get(), each.get());
+    const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> context(
+        X509_STORE_CTX_new(), &X509_STORE_CTX_free);
+    X509* const leaf = chain.certificates.front().get();
+    if (!context || X509_STORE_CTX_init(context.get(), store, leaf, others.get()) != 1)
+        return Error{ErrorCode::InvalidArgument, openssl_reason()};
+    X509_STORE_CTX_set_purpose(context.get(), purpose);
+    X509_STORE_CTX_set_verify_cb(context.get(), ignore_leaf_period);
+    if (X509_verify_cert(context.get()) != 1) {
+        ERR_clear_error();
+        const X509* const at = X509_STORE_CTX_get_current_cert(context.get());
+        const std::string fault = at != nullptr && at != leaf ? period_of(*at).fault() : "";
+        return Error{ErrorCode::InvalidArgument,
+                     fault.empty()
+                         ? X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get()))
+                         : "its CA " + fault};
+    }
+    const auto* const built = X509_STORE_CTX_get0_chain(context.get());
+    X509* first = sk_X509_value(built, sk_X509_num(built) - 1);
+    for (int i = 1; i < sk_X509_num(built); ++i) {
+        X509* const each = sk_X509_value(built, i);
+        if (period_of(*each).not_after < period_of(*first).not_after) first = each;
+    }
+    X509_up_ref(first);
+    return Certificate(first);
+}
+
+}  // namespace
+
+bool Period::expired() const {
+    return std::time(nullptr) >= not_after.count();
+}
+
+std::string Period::fault() const {
+    if (expired()) return "expired at " + utc_text(not_after);
+    if (std::time(nullptr) >= not_before.count()) return {};
+    return "is not valid before " + utc_text(not_before);
+}
+
+Period period_of(const X509& certificate) {
+    return {seconds_of(X509_get0_notBefore(&certificate)),
+            seconds_of(X509_get0_notAfter(&certificate))};
+}
+
+Status check_period(const X509& certificate, const std::string& file) {
+    const std::string fault = period_of(certificate).fault();
+    if (fault.empty()) return {};
+    return Error{ErrorCode::InvalidArgument,
+                 fmt::format("the certificate in \"{}\" {}", file, fault)};
+}
+
+Result<Certificate> verify_chain(const Bundle& chain, const Bundle& authorities) {
+    const std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> store(X509_STORE_new(),
+                                                                        &X509_STORE_free);
+    for (const Certificate& each : authorities.certificates) {
+        if (!store || X509_STORE_add_cert(store.get(), each.get()) != 1)
+            return Error{ErrorCode::InvalidArgument, openssl_reason()};
+    }
+    if (auto as_client = verify_for(X509_PURPOSE_SSL_CLIENT, chain, store.get()); !as_client)
+        return as_client.error();
+    return verify_for(X509_PURPOSE_SSL_SERVER, chain, store.get());
+}
+
+}  // namespace quorate::pem

@@ -1,0 +1,30 @@
+// Whether a certificate can be used: its validity period, and its chain up to a CA.
+//
+// Thread: any. Errors: InvalidArgument, with the file and what is wrong. Spec: RFC 5280 §6.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "proto/pem/pem_file.h"
+
+namespace quorate::pem {
+
+// Since the Unix epoch.
+struct Period {
+    std::chrono::seconds not_before{0};
+    std::chrono::seconds not_after{0};
+
+    [[nodiscard]] bool expired() const;
+    // "expired at TIME" or "is not valid before TIME"; empty while it is valid.
+    [[nodiscard]] std::string fault() const;
+};
+
+[[nodiscard]] Period period_of(const x509_st& certificate);
+[[nodiscard]] Status check_period(const x509_st& certificate, const std::string& file);
+
+// Verifies `chain` for a TLS client and server, apart from the period of its leaf. Answers the
+// issuer that expires first; the leaf, if that is its own. Errors: only the cause.
+[[nodiscard]] Result<Certificate> verify_chain(const Bundle& chain, const Bundle& authorities);
+
+}  // namespace quorate::pem
