@@ -121,7 +121,7 @@ MAY_INCLUDE = {
     "broker/server": (*BROKER_PARTS, "broker/security", "broker/metrics", "broker/frontend",
                       "broker/connector", "broker/import", "broker/inspect", "broker/publish",
                       "broker/udp", "broker/mqttsn/gateway.h", "broker/quic/server.h", "storage",
-                      "broker/console/console_server.h", "broker/admin"),
+                      "broker/console/console_server.h", "broker/admin", "proto/pem"),
     "broker/ctl": ("proto/audit", "proto/backup", "proto/mqtt", "proto/pem",
                    "broker/config/units.h", "broker/config/yaml_document.h"),
     "bench": ("proto", "storage", "cluster", "broker", "bench", "tests"),
