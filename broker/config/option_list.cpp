@@ -169,7 +169,7 @@ constexpr auto kRows = std::to_array<OptionRow>({
           "console. Empty: `localhost`, `127.0.0.1`, `::1`, the address of `console.listen` and "
           "the names in `console.tls.cert`."),
     OPTION(console.tls.cert, 0, 0, Restart,
-           "Certificate file (PEM) of the console. The file is read again on SIGHUP."),
+           "Certificate file (PEM) of the console. It is reloaded when it changes."),
     OPTION(console.tls.key, 0, 0, Restart, "Private key file (PEM) for `console.tls.cert`."),
     OPTION(console.idle_timeout, kSecond, 30 * 24 * kHour, Restart,
            "Time without a request after which a console session ends."),

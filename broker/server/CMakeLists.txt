@@ -1,11 +1,12 @@
 quorate_library(quorate_server
     SOURCES admin_target.cpp broker.cpp connector_admin.cpp drainer.cpp listener_set.cpp loop_group.cpp
+            certificate_source.cpp certificate_watch.cpp link_diagnosis.cpp
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
             quorum_watch.cpp raft_summary.cpp sys_publisher.cpp watchdog.cpp
     DEPS quorate_inspect quorate_console
     PRIVATE_DEPS quorate_import quorate_publish quorate_udp quorate_mqttsn quorate_quic
-                 fmt::fmt quorate_wire OpenSSL::SSL)
+                 fmt::fmt quorate_pem quorate_wire OpenSSL::SSL)
 
 # The revision is that of the last configuration, which a commit renews.
 find_package(Git QUIET)

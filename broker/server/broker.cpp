@@ -15,6 +15,7 @@
 #include "broker/publish/admin_publisher.h"
 #include "broker/server/admin_target.h"
 #include "broker/server/connector_admin.h"
+#include "broker/server/link_diagnosis.h"
 #include "cluster/link/transport.h"
 #include "proto/base/assert.h"
 
@@ -76,6 +77,7 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     // A node that waits for others says so; a start that needs nobody is over too soon to be asked.
     const bool http_first = node_.deployment.waits_for_peers;
     if (auto failure = failure_of(1, http_first ? open_http() : Status())) return failure;
+    if (auto failure = failure_of(1, carried_.certificates->open(node_.config))) return failure;
     if (auto failure = open_cluster(interrupted)) return failure;
     node_.status.sessions = &cluster_->sessions();
     node_.status.users = cluster_->tally();
@@ -185,6 +187,7 @@ void Broker::supervise() {
     offline_queues_.supervise(*cluster_, node_.clock.now(),
                               node_.config.mqtt.offline_queue_warning);
     listeners_.rotate_ticket_keys();
+    reconfigurer_->follow_certificates();
     drainer_->follow_wish();
     reconfigurer_->follow_rights();
     reconfigurer_->follow_orders();
@@ -260,6 +263,8 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
     node_.status.death_times.enable(node_.config.sparkplug.replace_death_time);
     options.rewrite_will = std::bind_front(&DeathTimes::replace, &node_.status.death_times);
     options.rights_changed = [this] { wake_for_rights(); };
+    if (const auto& files = carried_.certificates->link_files())
+        options.node.tls = {files->cert, files->key, files->ca};
     options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
     options.node.free_memory = [this] {
@@ -407,8 +412,8 @@ Status Broker::open_admin() {
     if (!admin.listen.empty()) options.listen = to_bind(admin.listen).text();
     options.socket = admin.socket;
     options.tokens_file = admin.tokens_file;
-    if (!admin.tls.cert.empty()) {
-        options.tls = AdminTls{admin.tls.cert, admin.tls.key, admin.tls.ca,
+    if (const auto& files = carried_.certificates->admin_files()) {
+        options.tls = AdminTls{files->cert, files->key, files->ca,
                                admin.tls.verify_client == VerifyClient::Require};
     }
     if (for_console)
@@ -431,6 +436,10 @@ Status Broker::start_admin(const AdminOptions& options) {
     target.publish =
         std::bind_front(publish::publish_as_admin, std::ref(*loops_.front_ends().front()));
     target.connectors = make_connector_target(*cluster_, *connectors_);
+    if (const auto& files = carried_.certificates->link_files()) {
+        target.nodes.certificate_fault = std::bind_front(
+            &LinkDiagnosis::explain, std::make_shared<LinkDiagnosis>(*cluster_, *files));
+    }
     target.health = health_.health_probes();
     auto opened = AdminServer::open(options, std::move(target), node_.log.as("admin"));
     if (!opened.ok()) return opened.error();

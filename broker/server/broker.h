@@ -97,7 +97,7 @@ class Broker {
     OfflineQueueWatch offline_queues_{node_.log.as("mqtt")};
     RaftSummary raft_summary_;
     std::unique_ptr<cluster::Cluster> cluster_;
-    ListenerSet listeners_{node_};
+    ListenerSet listeners_{node_, *carried_.certificates};
     AuditTrail audit_;
     std::unique_ptr<SpanExporter> spans_;  // null: nobody is told of traces
     std::optional<AclStore> acl_;

@@ -1,7 +1,7 @@
 // What a process keeps when its node is fenced and rejoins the cluster with a new Broker.
 //
 // A rejoin is not a reload: options set at run time stay, and files that were edited meanwhile, or
-// are broken by now, are not read.
+// are broken by now, are not read. Certificates follow their files at all times.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +16,7 @@
 #include "broker/security/credential_store.h"
 #include "broker/security/message_rules.h"
 #include "broker/server/quorum_watch.h"
+#include "broker/server/certificate_watch.h"
 
 namespace quorate::broker {
 
@@ -38,14 +39,19 @@ struct CarriedState {
 
 struct CarryOver {
     // For the first start of a process.
-    explicit CarryOver(const Config& loaded)
-        : config(loaded), held(loaded), auth_seed(system_seed()), history(loaded.console.history) {}
+    CarryOver(const Config& loaded, Logger& logger)
+        : config(loaded),
+          held(loaded),
+          auth_seed(system_seed()),
+          history(loaded.console.history),
+          certificates(std::make_unique<CertificateWatch>(Log(logger, "broker"))) {}
 
     Config config;
     HeldOptions held;
     uint64_t auth_seed;
     HistoryRing history;
     QuorumWatch quorum;
+    std::unique_ptr<CertificateWatch> certificates;
     uint64_t rejoins = 0;
     std::optional<CarriedState> state;
 };

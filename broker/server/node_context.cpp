@@ -14,7 +14,6 @@ Deployment deployment_of(const Config& config, uint64_t rejoins) {
     if (!config.cluster.clustered()) return {};
     return {.role = "member",
             .sys_prefix = "$SYS/brokers/" + node_name(config),
-            .link_certificate = config.cluster.tls.cert,
             .serve_limit = rejoins > 0 ? kRejoinLimit : kOthersLimit,
             .waits_for_peers = true,
             .has_peers = true,

@@ -177,7 +177,7 @@ int run(StartBroker& start, const ServerSeams& seams) {
     forbid_core_dumps();
     const BuildInfo build{QUORATE_VERSION, QUORATE_REVISION, __VERSION__};
     PidFile pid_file(start.pid_file);
-    CarryOver carried(start.config);
+    CarryOver carried(start.config, **logger);
     for (bool announced = false;;) {
         auto broker =
             std::make_unique<Broker>(std::move(carried), start.sources, **logger, build, seams);

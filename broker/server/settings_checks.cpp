@@ -49,6 +49,9 @@ void check_link_certificate(const ClusterConfig& cluster, std::vector<ConfigProb
     check_tls(files, "cluster.tls", problems);
     const bool usable = std::ranges::count(problems, false, &ConfigProblem::warning) == before;
     if (!cluster.clustered() || files.cert.empty() || !usable) return;
+    if (const auto issuer = link::verify_own_chain({files.cert, files.key, files.ca});
+        !issuer && !files.ca.empty())
+        problems.push_back({"cluster.tls.ca", issuer.error().message, "", true});
     if (link::certificate_names({files.cert, files.key, files.ca}, "", NodeId(), "")) return;
     problems.push_back(
         {"cluster.tls.cert", files.cert + ": expected a subject alternative name of type URI for "
