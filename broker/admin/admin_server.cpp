@@ -27,7 +27,6 @@
 #include "broker/admin/services/upkeep_service.h"
 #include "broker/admin/topic_views.h"
 #include "cluster/link/system/bounded_port.h"
-#include "proto/pem/pem_mirror.h"
 
 namespace quorate::broker {
 namespace {
@@ -86,14 +85,9 @@ std::string told_state(cluster::NodeState state, const std::string& note) {
 }
 
 // style-exempt(shared_ptr): what gRPC hands out.
-Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions& options,
-                                                             pem::Mirror& mirror) {
+Result<std::shared_ptr<grpc::ServerCredentials>> credentials(const AdminOptions& options) {
     if (!options.tls) return grpc::InsecureServerCredentials();
-    AdminTls tls = *options.tls;
-    for (std::string* file : {&tls.cert, &tls.key, &tls.ca}) {
-        if (const Status added = mirror.add(*file); !added)
-            return Error{ErrorCode::InvalidArgument, "admin.tls: " + added.error().message};
-    }
+    const AdminTls& tls = *options.tls;
     // gRPC would abort.
     if (tls.key.empty()) return Error{ErrorCode::InvalidArgument, "admin.tls.key is not set"};
     grpc::experimental::TlsServerCredentialsOptions out(
@@ -374,7 +368,6 @@ class AdminServer::Impl final : public v1::Admin::Service {
     }
 
     AdminAccess access;
-    pem::Mirror tls_files;
     std::unique_ptr<grpc::Server> server;
     std::optional<link::BoundedPort> listener;
     uint16_t port = 0;
@@ -523,7 +516,7 @@ Result<std::unique_ptr<AdminServer>> AdminServer::open(const AdminOptions& optio
     }
     auto impl =
         std::make_unique<Impl>(std::move(target), std::move(tokens), options.console.tails, log);
-    auto made = credentials(options, impl->tls_files);
+    auto made = credentials(options);
     if (!made.ok()) return made.error();
     grpc::ServerBuilder builder;
     if (!options.listen.empty() &&

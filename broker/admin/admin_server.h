@@ -33,7 +33,7 @@
 
 namespace quorate::broker {
 
-// Files, which are read again when they change.
+// Plain PEM files. gRPC reads them every second, and uses them unchecked.
 struct AdminTls {
     std::string cert;  // PEM, the chain with the leaf first
     std::string key;   // PEM

@@ -1,29 +1,26 @@
 // What administrators are told of the certificates that a node shows.
 //
-// Thread: any. Errors: none; where there is no certificate nothing is added.
+// Thread: any. Errors: none.
 #pragma once
 
-#include <chrono>
 #include <string>
-#include <vector>
 
-#include "broker/net/stages/tls_context.h"
+#include "proto/pem/validity.h"
 
 namespace quorate::broker {
 
 struct CertificateFacts {
-    std::string use;      // the URL of a listener, cluster or admin
+    std::string use;  // the URL of a listener, console, admin, cluster or "cluster CA"
+    std::string file;
     std::string subject;  // RFC 2253, in ASCII
     std::string issuer;
-    std::chrono::seconds not_after{0};  // since the Unix epoch
-    std::string sha256;                 // lower case hex
+    pem::Period period;
+    std::string sha256;      // lower case hex
+    bool authority = false;  // it is listed because it expires before what it has issued
+    std::string problem;     // other than its expiry, such as a refused renewal; empty: none
 };
 
-// One for each name that clients may ask for.
-void add_certificates(const std::string& use, const TlsContext& context,
-                      std::vector<CertificateFacts>& out);
-// The first of a PEM file.
-void add_certificate(const std::string& use, const std::string& file,
-                     std::vector<CertificateFacts>& out);
+// All but `use`.
+[[nodiscard]] CertificateFacts facts_of(const x509_st& certificate, const std::string& file);
 
 }  // namespace quorate::broker

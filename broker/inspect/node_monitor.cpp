@@ -20,16 +20,11 @@ uint64_t refused_logins(const Metrics& metrics) {
            metrics.value<Metric::Throttled>(LimitLabel::AuthFailures);
 }
 
-// Reading the certificates parses files, so the metric decides whether that is worth it.
-std::vector<NodeCondition::Certificate> ending_certificates(const Metrics& metrics,
-                                                            const OwnFacts& facts) {
+std::vector<NodeCondition::Certificate> certificates_in_use(const OwnFacts& facts) {
     const auto now = std::chrono::floor<std::chrono::seconds>(SystemClock().wall());
-    const std::chrono::nanoseconds first(
-        static_cast<int64_t>(metrics.value(Metric::CertificateExpiry)));
     std::vector<NodeCondition::Certificate> out;
-    if (first.count() == 0 || first > now + NodeCondition::kCertificateWarning) return out;
     for (const CertificateFacts& each : facts.certificates())
-        out.push_back({each.use, each.not_after - now});
+        out.push_back({each.use, each.period.not_after - now, readable(each.problem)});
     return out;
 }
 
@@ -128,7 +123,7 @@ NodeCondition NodeMonitor::condition(const OwnFacts& facts) const {
         out.offline = {found.sessions, found.messages, found.away_for(),
                        readable(found.largest.front().client_id)};
     }
-    out.certificates = ending_certificates(metrics, facts);
+    out.certificates = certificates_in_use(facts);
     const EventCounts totals = events();
     const std::lock_guard lock(mutex_);
     out.recent = events_.recent(totals);

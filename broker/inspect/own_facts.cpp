@@ -58,10 +58,12 @@ std::string certificates(const OwnFacts& facts, uint32_t self) {
         out.set_subject(each.subject);
         out.set_issuer(each.issuer);
         out.set_not_after(
-            fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(each.not_after.count())));
-        const Days left = each.not_after - SystemClock().wall();
+            fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(each.period.not_after.count())));
+        const Days left = each.period.not_after - SystemClock().wall();
         out.set_days_left(std::floor(left.count() * 100) / 100);
         out.set_sha256(each.sha256);
+        out.set_file(readable(each.file));
+        out.set_problem(readable(each.problem));
     }
     return reply.SerializeAsString();
 }

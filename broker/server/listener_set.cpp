@@ -2,14 +2,18 @@
 
 #include <utility>
 
+#include "broker/server/certificate_source.h"
+
 namespace quorate::broker {
 namespace {
 
 // Longer than a ticket lives, shorter than RFC 9325 §4.3 asks for.
 constexpr std::chrono::hours kTicketKeyLife{24};
-constexpr LogMessage kCertificateReloadFailed{
-    "certificate_reload_failed",
-    "TLS certificate reload failed; keeping the previous certificates"};
+constexpr const char* kConsoleTls = "console.tls";
+
+std::string tls_option(std::size_t listener) {
+    return "listeners[" + std::to_string(listener) + "].tls";
+}
 
 TlsOptions listener_tls(const ListenerConfig& listener) {
     TlsOptions options = tls_options(listener.tls);
@@ -25,9 +29,11 @@ Status ListenerSet::load_certificates(const CarriedState* carried) {
         if (carried != nullptr) {
             tls_.push_back(carried->listeners[tls_.size()].tls);
         } else if (listener.url.secure()) {
-            auto context = TlsContext::create(listener_tls(listener));
-            if (!context.ok()) return context.error();
-            tls_.push_back(std::make_shared<TlsContextSlot>(std::move(context).value()));
+            tls_.push_back(std::make_shared<TlsContextSlot>(nullptr));
+            Status added = watch_.add(
+                tls_option(tls_.size() - 1), listener.url.text(),
+                std::make_unique<ListenerCertificates>(tls_.back(), listener_tls(listener)));
+            if (!added.ok()) return added;
         } else {
             tls_.emplace_back();
         }
@@ -36,9 +42,10 @@ Status ListenerSet::load_certificates(const CarriedState* carried) {
     if (carried != nullptr) {
         console_tls_ = carried->console.tls;
     } else if (!console.listen.empty() && !console.tls.cert.empty()) {
-        auto context = TlsContext::create(tls_options(console.tls));
-        if (!context.ok()) return context.error();
-        console_tls_ = std::make_shared<TlsContextSlot>(std::move(context).value());
+        console_tls_ = std::make_shared<TlsContextSlot>(nullptr);
+        return watch_.add(
+            kConsoleTls, "console",
+            std::make_unique<ListenerCertificates>(console_tls_, tls_options(console.tls)));
     }
     return {};
 }
@@ -71,30 +78,27 @@ std::vector<CarriedListener> ListenerSet::carry_over() const {
 }
 
 bool ListenerSet::reload_certificates(Config& config, ReloadOutcome& outcome) {
-    bool good = reload_console_certificate(outcome);
+    bool good = true;
+    for (const char* option : {CertificateWatch::kLinks, CertificateWatch::kAdmin, kConsoleTls})
+        good = watch_.reload(option, nullptr, outcome) && good;
     for (std::size_t i = 0; i < tls_.size(); ++i) {
         if (tls_[i] == nullptr) continue;
         ListenerConfig& listener = config.listeners[i];
-        if (Status status = tls_[i]->reload(listener_tls(listener)); !status.ok()) {
-            good = false;
-            outcome.problems.push_back(status.error().message);
-            listener.tls = node_.config.listeners[i].tls;
-            node_.log.error(kCertificateReloadFailed,
-                            {{"listener", listener.url.text()}, {"error", status.error().message}});
-        }
+        auto source = std::make_unique<ListenerCertificates>(tls_[i], listener_tls(listener));
+        if (watch_.reload(tls_option(i), std::move(source), outcome)) continue;
+        good = false;
+        listener.tls = node_.config.listeners[i].tls;
     }
-    node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::Certificates, good ? 0 : 1);
+    (void)count_reloads();  // the caller applies them
     return good;
 }
 
-bool ListenerSet::reload_console_certificate(ReloadOutcome& outcome) {
-    if (console_tls_ == nullptr) return true;
-    const Status status = console_tls_->reload(tls_options(node_.config.console.tls));
-    if (status.ok()) return true;
-    outcome.problems.push_back(status.error().message);
-    node_.log.error(kCertificateReloadFailed,
-                    {{"listener", "console"}, {"error", status.error().message}});
-    return false;
+bool ListenerSet::count_reloads() {
+    const CertificateWatch::News news = watch_.take_news();
+    node_.own_metrics.add<Metric::ConfigReload>(ResultLabel::Failed, news.refused);
+    node_.own_metrics.set<Metric::SecurityFileStale>(SecurityFile::Certificates,
+                                                     news.stale ? 1 : 0);
+    return news.loaded > 0;
 }
 
 void ListenerSet::rotate_ticket_keys() {
@@ -117,11 +121,11 @@ std::vector<std::shared_ptr<const TlsContext>> ListenerSet::tls_contexts() const
 
 std::vector<CertificateFacts> ListenerSet::certificates() const {
     std::vector<CertificateFacts> out;
-    add_certificate("cluster", node_.deployment.link_certificate, out);
-    add_certificate("admin", admin_certificate_, out);
-    if (console_tls_ != nullptr) add_certificates("console", *console_tls_->get(), out);
+    watch_.facts(CertificateWatch::kLinks, "cluster", out);
+    watch_.facts(CertificateWatch::kAdmin, "admin", out);
+    watch_.facts(kConsoleTls, "console", out);
     for (std::size_t i = 0; i < tls_.size(); ++i) {
-        if (tls_[i] != nullptr) add_certificates(groups_[i]->text(), *tls_[i]->get(), out);
+        if (tls_[i] != nullptr) watch_.facts(tls_option(i), groups_[i]->text(), out);
     }
     return out;
 }

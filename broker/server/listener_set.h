@@ -14,7 +14,7 @@ namespace quorate::broker {
 
 class ListenerSet {
   public:
-    explicit ListenerSet(NodeContext& node) : node_(node) {}
+    ListenerSet(NodeContext& node, CertificateWatch& watch) : node_(node), watch_(watch) {}
 
     // `carried`, here and in open(): of the incarnation before; may be null.
     [[nodiscard]] Status load_certificates(const CarriedState* carried);
@@ -22,6 +22,10 @@ class ListenerSet {
     [[nodiscard]] std::vector<CarriedListener> carry_over() const;
     // False when some could not be read: then `config` says what is in use.
     bool reload_certificates(Config& config, ReloadOutcome& outcome);
+    // Counts what was refused without a signal. True: something was reloaded without one.
+    [[nodiscard]] bool count_reloads();
+    // Until new connections get what was reloaded, also those of the links and the admin API.
+    void await_reload() const { watch_.await_grpc(); }
     void rotate_ticket_keys();
 
     [[nodiscard]] const std::vector<std::unique_ptr<ListenerGroup>>& groups() const {
@@ -37,10 +41,8 @@ class ListenerSet {
     [[nodiscard]] std::vector<CertificateFacts> certificates() const;
 
   private:
-    [[nodiscard]] bool reload_console_certificate(ReloadOutcome& outcome);
-
     NodeContext& node_;
-    const std::string admin_certificate_ = node_.config.admin.tls.cert;  // gRPC reloads it itself
+    CertificateWatch& watch_;
     std::vector<std::shared_ptr<TlsContextSlot>> tls_;
     std::shared_ptr<TlsContextSlot> console_tls_;
     std::vector<std::unique_ptr<ListenerGroup>> groups_;

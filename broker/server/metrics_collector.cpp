@@ -15,9 +15,10 @@ void report_expiry(MetricsShard& shard, const std::vector<CertificateFacts>& sho
     // "For ever" is the year 9999 (RFC 5280 §4.1.2.5), which nanoseconds do not reach.
     constexpr auto kLast =
         std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds::max());
-    const auto first = std::ranges::min_element(shown, {}, &CertificateFacts::not_after);
+    const auto first =
+        std::ranges::min_element(shown, {}, [](const auto& each) { return each.period.not_after; });
     const std::chrono::nanoseconds end =
-        std::clamp(first->not_after, std::chrono::seconds(1), kLast);
+        std::clamp(first->period.not_after, std::chrono::seconds(1), kLast);
     shard.set<Metric::CertificateExpiry>(static_cast<uint64_t>(end.count()));
 }
 

@@ -37,9 +37,11 @@ Result<T> Reconfigurer::on_main(std::function<Result<T>()> work) {
 
 void Reconfigurer::add_orders(OwnFacts& facts) {
     facts.reload = [this](ReloadScope scope) {
-        return on_main<ReloadOutcome>([this, scope] {
+        auto outcome = on_main<ReloadOutcome>([this, scope] {
             return scope == ReloadScope::Everything ? reload() : reload_certificates_alone();
         });
+        parts_.listeners.await_reload();
+        return outcome;
     };
     facts.set_options = [this](const OptionOrder& order) {
         return on_main<std::vector<OptionChange>>([this, order] { return set_options(order); });
@@ -84,6 +86,12 @@ ReloadOutcome Reconfigurer::reload_certificates_alone() {
     node_.own_metrics.add<Metric::ConfigReload>(good ? ResultLabel::Ok : ResultLabel::Failed);
     parts_.audit.note_act("reload", "certificates", good ? "done" : "done in part; see the log");
     return outcome;
+}
+
+void Reconfigurer::follow_certificates() {
+    if (!parts_.listeners.count_reloads()) return;
+    apply_limits();  // who is revoked now has to go
+    parts_.audit.note_act("reload", "certificates", "done");
 }
 
 ReloadOutcome Reconfigurer::reload() {

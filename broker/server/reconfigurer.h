@@ -43,6 +43,8 @@ class Reconfigurer {
     // Takes all that the cluster says of users and their rights, and tells it when every loop goes
     // by it.
     void follow_rights();
+    // Gives the loops the certificates that were renewed since the last call.
+    void follow_certificates();
     [[nodiscard]] Status load_connectors(const Config& config);
     // Fills in those functions of `facts` that change or read the configuration.
     void add_orders(OwnFacts& facts);

@@ -18,7 +18,6 @@
 #include "cluster/link/system/tls_files.h"
 #include "cluster/link/wire/batch.h"
 #include "proto/base/number.h"
-#include "proto/pem/pem_mirror.h"
 
 namespace quorate::link {
 
@@ -86,7 +85,6 @@ struct Transport::Impl {
     std::string listen;
     bool tls = false;
     bool plain_anywhere = false;
-    pem::Mirror tls_files{};
     // style-exempt(shared_ptr): what gRPC hands out and takes.
     std::shared_ptr<grpc::ServerCredentials> server{};
     // style-exempt(shared_ptr): as above.
@@ -136,11 +134,7 @@ Result<std::unique_ptr<Transport>> Transport::create(const LinkOptions& options)
     if (Status checked = check_tls_files(*options.tls, options.self); !checked) {
         return checked.error();
     }
-    LinkTlsFiles files = *options.tls;
-    for (std::string* file : {&files.cert, &files.key, &files.ca}) {
-        if (const Status added = impl->tls_files.add(*file); !added)
-            return Error{ErrorCode::InvalidArgument, "cluster.tls: " + added.error().message};
-    }
+    const LinkTlsFiles& files = *options.tls;
     grpc::experimental::TlsServerCredentialsOptions server(nullptr);
     share_files(files, server);
     server.set_cert_request_type(GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);

@@ -16,7 +16,7 @@
 #include "broker/net/stages/tls_protocol.h"
 #include "broker/net/stages/tls_stream.h"
 #include "proto/base/hash.h"
-#include "proto/pem/pem_file.h"
+#include "proto/pem/validity.h"
 
 namespace quorate::broker {
 
@@ -290,6 +290,8 @@ std::vector<TlsFault> check_tls_files(const TlsOptions& options) {
         auto chain = pem::read_chain(options.certificate_file);
         check(Option::Certificate, chain);
         if (chain) leaf = std::move(chain->certificates.front());
+        const Status valid = leaf ? pem::check_period(*leaf, options.certificate_file) : Status();
+        if (!valid) faults.push_back({Option::Certificate, valid.error().message, true});
     }
     if (const std::string& file = options.key_file; !file.empty())
         check(Option::Key, pem::read_private_key(file, options.key_password_file, leaf.get()));
@@ -327,12 +329,10 @@ std::shared_ptr<const TlsContext> TlsContextSlot::get() const {
     return context_;
 }
 
-Status TlsContextSlot::reload(const TlsOptions& options) {
-    Result<std::shared_ptr<const TlsContext>> made = TlsContext::create(options);
-    if (!made) return made.error();
+void TlsContextSlot::set(std::shared_ptr<const TlsContext> context) {
+    // The old one is freed without the lock, which the event loops take.
     std::lock_guard lock(mutex_);
-    context_ = std::move(made).value();
-    return {};
+    context_.swap(context);
 }
 
 }  // namespace quorate::broker

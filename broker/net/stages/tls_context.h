@@ -138,8 +138,7 @@ class TlsContextSlot {
     explicit TlsContextSlot(std::shared_ptr<const TlsContext> context)
         : context_(std::move(context)) {}
     [[nodiscard]] std::shared_ptr<const TlsContext> get() const;
-    // Reads the files again; on an error the old context stays.
-    [[nodiscard]] Status reload(const TlsOptions& options);
+    void set(std::shared_ptr<const TlsContext> context);
 
   private:
     mutable std::mutex mutex_;

@@ -69,8 +69,16 @@ Status TlsIdentity::load(const TlsIdentityFiles& files) {
                                               : SSL_CTX_add1_chain_cert(context_, each.get()) == 1;
         if (!taken) return unusable_file("certificate", files.certificate_file);
     }
-    const auto key = pem::read_private_key(files.key_file, files.key_password_file, leaf);
+    const auto key = pem::read_private_key(files.key_file, files.key_password_file, nullptr);
     if (!key) return tls_error(key.error());
+    if (X509_check_private_key(leaf, key->get()) != 1) {
+        ERR_clear_error();
+        // Either file may be the wrong one.
+        return Error{ErrorCode::InvalidArgument,
+                     fmt::format("TLS: expected the private key that matches the certificate in "
+                                 "\"{}\": \"{}\" is issued for another key",
+                                 files.key_file, files.certificate_file)};
+    }
     if (SSL_CTX_use_PrivateKey(context_, key->get()) != 1)
         return unusable_file("key", files.key_file);
     return files.ocsp_file.empty() ? Status() : load_status(files.ocsp_file);

@@ -1,5 +1,6 @@
 #include "cluster/link/system/tls_files.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -9,7 +10,7 @@
 #include <openssl/x509v3.h>
 
 #include "cluster/link/wire/handshake.h"
-#include "proto/pem/pem_file.h"
+#include "proto/pem/validity.h"
 
 namespace quorate::link {
 
@@ -52,6 +53,31 @@ bool certificate_names(const LinkTlsFiles& files, std::string_view cluster_id, N
                        std::string_view name) {
     const auto chain = pem::read_chain(files.cert);
     return chain && certifies(uris_of(chain->certificates.front().get()), cluster_id, node, name);
+}
+
+Result<pem::Certificate> verify_own_chain(const LinkTlsFiles& files) {
+    const auto chain = pem::read_chain(files.cert);
+    if (!chain) return chain.error();
+    const auto authorities = pem::read_authorities(files.ca);
+    if (!authorities) return authorities.error();
+    Result<pem::Certificate> issuer = pem::verify_chain(*chain, *authorities);
+    if (issuer) return issuer;
+    return Error{ErrorCode::InvalidArgument, "the CA file \"" + files.ca +
+                                                 "\" does not verify the certificate in \"" +
+                                                 files.cert + "\": " + issuer.error().message};
+}
+
+bool names_same_node(const X509& in_use, const X509& next, std::string_view name) {
+    const std::vector<std::string> before = uris_of(&in_use);
+    const auto is_number = [](const std::string& uri) {
+        return uri.starts_with("quorate://") && uri.find("/node/") != std::string::npos;
+    };
+    return std::ranges::any_of(uris_of(&next), [&](const std::string& uri) {
+        if (!certifies({uri}, "", NodeId(), "")) return false;
+        if (std::ranges::count(before, uri) > 0) return true;
+        return is_number(uri) ? std::ranges::none_of(before, is_number)
+                              : certifies({uri}, "", NodeId(), name);
+    });
 }
 
 Status check_tls_files(const LinkTlsFiles& files, const Self& self) {

@@ -173,7 +173,7 @@ TEST_CASE("certificates are reloaded without dropping a connection") {
         return before.tls.handshake_done();
     }));
     certificates.renew_server();
-    REQUIRE(slot.reload(certificates.options()));
+    slot.set(TlsContext::create(certificates.options()).value());
     SecureClient after(server, {});
     before.tls.write("old");
     REQUIRE(server.until([&] {
