@@ -1,5 +1,7 @@
 #include "broker/admin/node_asker.h"
 
+#include <algorithm>
+#include <array>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -32,6 +34,16 @@ Result<std::string> without_grpc_text(Result<std::string> answer) {
     const std::size_t cause = text.rfind(": ");
     return Error{ErrorCode::Unavailable,
                  "cannot connect to the node" + (cause == text.npos ? "" : text.substr(cause))};
+}
+
+// A peer that rejects this node's certificate only closes the connection.
+bool may_be_tls_failure(const Result<std::string>& answer) {
+    if (answer.ok() || answer.error().code != ErrorCode::Unavailable) return false;
+    constexpr std::array kSigns{"cannot connect to the node", "Socket closed", "Connection reset",
+                                "Broken pipe", "Stream removed"};
+    const std::string& text = answer.error().message;
+    const auto has = [&text](const char* sign) { return text.find(sign) != std::string::npos; };
+    return std::ranges::any_of(kSigns, has) && !has("Connection refused") && !has("timed out");
 }
 
 }  // namespace
@@ -78,7 +90,14 @@ std::vector<NodeAnswer> NodeAsker::ask_each(
         }
         lock.lock();
     }
-    return gathered->answers;
+    std::vector<NodeAnswer> answers = gathered->answers;
+    lock.unlock();
+    for (NodeAnswer& each : answers) {
+        if (!door_.certificate_fault || !may_be_tls_failure(each.bytes)) continue;
+        if (std::string why = door_.certificate_fault(each.node); !why.empty())
+            each.bytes = Error{ErrorCode::Unavailable, std::move(why)};
+    }
+    return answers;
 }
 
 }  // namespace quorate::broker

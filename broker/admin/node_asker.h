@@ -26,6 +26,8 @@ struct NodeDoor {
     std::function<void(NodeId, std::string question, cluster::BrokerReply)> ask;
     // Why no answer of a node is to be expected; empty: one is. May be null.
     std::function<std::string(NodeId)> unreachable{};
+    // Which certificate keeps this node from connecting to it; empty: none. Blocks. May be null.
+    std::function<std::string(NodeId)> certificate_fault{};
 };
 
 struct NodeAnswer {

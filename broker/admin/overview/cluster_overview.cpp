@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "broker/admin/admin_answers.h"
+#include "broker/admin/overview/certificate_problems.h"
 #include "broker/admin/overview/problems.h"
 
 namespace quorate::broker {
@@ -179,6 +180,7 @@ class ClusterJudge {
     void judge_silent(const NodeSummary& node, const NodeAnswer& answer) {
         v1::MissingNode& missing = *out_.add_missing();
         fill(answer, missing);
+        if (add_link_certificate_problem(missing.why(), out_)) return;
         // That is how a node refuses a question that it does not know.
         if (!answer.bytes.ok() && answer.bytes.error().code == ErrorCode::InvalidArgument) {
             return add(ProblemKind::VersionsDiffer,

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "broker/admin/overview/certificate_problems.h"
 #include "broker/admin/overview/problems.h"
 
 namespace quorate::broker {
@@ -149,6 +150,7 @@ void add_node_problems(const NodeCondition& condition, v1::OverviewPart& out) {
     judge.judge_replicas();
     judge.judge_resources();
     judge.judge_certificates();
+    add_certificate_problems(condition, out);
     judge.judge_events();
     judge.judge_sessions();
 }

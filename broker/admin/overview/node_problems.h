@@ -50,6 +50,7 @@ struct NodeCondition {
     struct Certificate {
         std::string use;
         std::chrono::seconds left{0};  // negative: it has expired
+        std::string problem{};         // other than its expiry; empty: none
     };
 
     // Sessions in the shards that it leads: see broker/inspect/offline_queues.h.

@@ -69,6 +69,13 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "Renew the certificate, then run `quoratectl tls reload`."},
     {ProblemKind::CertificateEndsSoon, "certificate_ends_soon", kSeverityCritical,
      "QuorateCertificateEndsSoon", "Renew the certificate now, then run `quoratectl tls reload`."},
+    {ProblemKind::CertificateRefused, "certificate_refused", kSeverityWarning,
+     "QuorateReloadFailed",
+     "Correct the file before {0} restarts. The node reads it again by itself."},
+    {ProblemKind::CertificateBreaksLinks, "certificate_breaks_links", kSeverityCritical,
+     "QuorateCertificateEndsSoon",
+     "Replace that certificate, or add its CA to cluster.tls.ca; the nodes read the files again "
+     "by themselves. Open links still work, but restart no node until then."},
     {ProblemKind::MessagesDropped, "messages_dropped", kSeverityWarning, "QuorateMessagesDropped",
      "`quoratectl queue list` shows which sessions lost messages. Delete abandoned sessions, or "
      "raise mqtt.max_queued_messages or mqtt.max_queued_bytes."},

@@ -33,6 +33,8 @@ enum class ProblemKind : uint8_t {
     MemoryRefusesConnects,
     CertificateEnds,
     CertificateEndsSoon,
+    CertificateRefused,
+    CertificateBreaksLinks,
     MessagesDropped,
     PublishersPaced,
     PublishesUnanswered,
