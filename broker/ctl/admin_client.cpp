@@ -25,6 +25,9 @@ namespace {
 
 constexpr int kAnswerBytesMax = 64 << 20;  // logs or metrics of many nodes
 
+constexpr const char* kHandshakeFailed = "the TLS handshake failed";
+constexpr const char* kConnectionClosed = "the connection was closed";
+
 // How the errors begin that gRPC itself makes.
 const std::vector<std::string> kTransportErrors = split(
     "failed to connect to all addresses|connections to all backends failing|DNS resolution "
@@ -39,7 +42,7 @@ constexpr std::array<std::pair<std::string_view, const char*>, 11> kTransportCau
     {"is unreachable", "the network is unreachable"},
     {"DNS resolution", "the host name cannot be resolved"},
     {"Peer name", "its certificate is for another name (see --server-name)"},
-    {"andshake", "the TLS handshake failed"},
+    {"andshake", kHandshakeFailed},
     {"http1.x", "it is an HTTP port"},
     {"Deadline Exceeded", "timed out"},
     {"timed out", "timed out"},
@@ -162,7 +165,7 @@ std::string plain_reason(const std::string& text) {
     for (const auto& [part, cause] : kTransportCauses) {
         if (text.find(part, at) != std::string::npos) return text.substr(0, at) + cause;
     }
-    return text.substr(0, at) + "the connection was closed";
+    return text.substr(0, at) + kConnectionClosed;
 }
 
 AdminClient::AdminClient(Endpoint endpoint, std::chrono::milliseconds timeout)
@@ -183,11 +186,13 @@ std::optional<Refusal> AdminClient::read_credentials() {
         token_.resize(std::min(token_.find_first_of("\r\n"), token_.size()));
         // Spaces are sent, since the server's hash may include them.
         if (token_.find('\t') != std::string::npos) token_ = std::string(trim_blanks(token_));
-        credentials_ =
-            endpoint_.tls_ca.empty()
-                ? grpc::InsecureChannelCredentials()
-                : grpc::SslCredentials({pem_text(endpoint_.tls_ca), pem_text(endpoint_.tls_key),
-                                        pem_text(endpoint_.tls_cert)});
+        credentials_ = grpc::InsecureChannelCredentials();
+        if (!endpoint_.tls_ca.empty()) {
+            tls_.authorities = pem_text(endpoint_.tls_ca);
+            tls_.key = pem_text(endpoint_.tls_key);
+            tls_.chain = pem_text(endpoint_.tls_cert);
+            credentials_ = grpc::SslCredentials({tls_.authorities, tls_.key, tls_.chain});
+        }
     }
     // gRPC aborts on other metadata.
     if (std::ranges::all_of(token_, [](char c) { return c >= ' ' && c <= '~'; }))
@@ -206,6 +211,22 @@ std::shared_ptr<grpc::Channel> AdminClient::connect(const std::string& server) {
     if (!endpoint_.server_name.empty()) arguments.SetSslTargetNameOverride(endpoint_.server_name);
     connected_ = server;
     return channel_ = grpc::CreateCustomChannel(server, credentials_, arguments);
+}
+
+std::string AdminClient::with_tls_cause(const std::string& server, const std::string& reason) {
+    if (tls_.authorities.empty() || (reason != kHandshakeFailed && reason != kConnectionClosed))
+        return reason;
+    tls_.address = server;
+    const std::optional<pem::HandshakeFault> fault = pem::probe_tls(tls_);
+    if (!fault) return reason;
+    std::string cause = "the admin certificate of " + server;
+    if (fault->own) {
+        cause = endpoint_.tls_cert.empty() ? "a client certificate"
+                                           : "the client certificate " + endpoint_.tls_cert;
+    }
+    cause += fault->text.empty() ? " was rejected" : " " + fault->text;
+    if (fault->period) invalid_certificate_ = {cause, *fault->period};
+    return reason + ", because " + cause;
 }
 
 std::optional<Refusal> AdminClient::call(const Call& what, const google::protobuf::Message& request,
@@ -245,7 +266,7 @@ std::optional<Refusal> AdminClient::call(const Call& what, const google::protobu
             (code != grpc::StatusCode::UNAVAILABLE && code != grpc::StatusCode::DEADLINE_EXCEEDED))
             return Refusal{exit_code_of(code), server + ": " + reason};
         if (from_grpc || !connected) {
-            unreachable.push_back(server + ": " + reason);
+            unreachable.push_back(server + ": " + with_tls_cause(server, reason));
         } else {
             unavailable = {ExitCode::Unavailable, server + ": " + reason};
         }

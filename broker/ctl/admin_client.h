@@ -13,6 +13,7 @@
 #include <string>
 
 #include "broker/ctl/request.h"
+#include "proto/pem/tls_probe.h"
 
 namespace grpc {
 class Channel;
@@ -64,8 +65,18 @@ class AdminClient {
     [[nodiscard]] std::optional<Refusal> call(const Call& what, google::protobuf::Message& reply);
     // Cached. The ID itself if the cluster does not know the node or does not answer.
     [[nodiscard]] std::string node_name(uint32_t id);
+    // A certificate that has kept a call from a server, because it is outside its validity period.
+    struct InvalidCertificate {
+        std::string text;
+        pem::Period period;
+    };
+    [[nodiscard]] const std::optional<InvalidCertificate>& invalid_certificate() const {
+        return invalid_certificate_;
+    }
 
   private:
+    // `reason`, with the certificate that is its cause if there is one.
+    [[nodiscard]] std::string with_tls_cause(const std::string& server, const std::string& reason);
     // Once, because the files may be pipes.
     [[nodiscard]] std::optional<Refusal> read_credentials();
     [[nodiscard]] std::shared_ptr<grpc::Channel> connect(const std::string& server);
@@ -73,6 +84,8 @@ class AdminClient {
     const Endpoint endpoint_;
     const std::chrono::milliseconds timeout_;
     std::string token_;
+    pem::TlsProbe tls_;  // the texts of the files
+    std::optional<InvalidCertificate> invalid_certificate_;
     // style-exempt(shared_ptr): what gRPC hands out.
     std::shared_ptr<grpc::ChannelCredentials> credentials_;
     std::shared_ptr<grpc::Channel> channel_;

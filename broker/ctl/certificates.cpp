@@ -9,6 +9,7 @@
 #include <ctime>
 #include <filesystem>
 #include <memory>
+#include <random>
 #include <string_view>
 
 #include <arpa/inet.h>
@@ -170,6 +171,11 @@ bool add_extensions(const CertificateRequest& request, X509* certificate, X509* 
            (names.empty() || add(NID_subject_alt_name, names.c_str()));
 }
 
+// Unique, so that people and TLS libraries can tell a CA from its successor.
+std::string new_ca_name() {
+    return fmt::format("Quorate CA {:08x}", std::random_device()());
+}
+
 // Self-signed if `ca` is empty. Sets the expiry in `files`.
 Result<KeyPair> issue_key_pair(const CertificateRequest& request, const KeyPair& ca,
                                CertificateFiles& files) {
@@ -181,7 +187,7 @@ Result<KeyPair> issue_key_pair(const CertificateRequest& request, const KeyPair&
     const KeyPair& signer = root ? made : ca;
     X509* const certificate = made.certificate.get();
     X509* const issuer = signer.certificate.get();
-    const std::string name = root ? "Quorate CA" : request.name.substr(0, kCommonNameMax);
+    const std::string name = root ? new_ca_name() : request.name.substr(0, kCommonNameMax);
     const std::chrono::seconds usual = (root ? 10 : 1) * kCertificateYear;
     const long seconds = (request.validity.count() > 0 ? request.validity : usual).count();
     bool ok = certificate != nullptr && made.key && serial &&
@@ -244,8 +250,32 @@ class StagedFile {
     int descriptor_ = -1;
 };
 
+// Gives the files of a CA a second name with a number that neither has yet. No directory of CAs
+// trusts a file of such a name.
+Status keep_replaced_ca(CertificateFiles& files) {
+    const auto exists = [](const std::string& path) {
+        struct stat status {};
+        return ::lstat(path.c_str(), &status) == 0;
+    };
+    std::string suffix = ".1";
+    for (int next = 2; exists(files.certificate + suffix) || exists(files.key + suffix); ++next)
+        suffix = fmt::format(".{}", next);
+    for (const std::string& path : {files.certificate, files.key}) {
+        if (!exists(path)) continue;
+        const std::string kept = path + suffix;
+        if (::link(path.c_str(), kept.c_str()) != 0) {
+            return Error{ErrorCode::Io,
+                         fmt::format("cannot keep {} as {}: {}", path, kept, std::strerror(errno))};
+        }
+        files.kept.push_back(kept);
+    }
+    return {};
+}
+
 // Neither file gets its name before both are complete.
-Status write_key_pair(const KeyPair& pair, const CertificateFiles& files, bool force) {
+Status write_key_pair(const KeyPair& pair, const CertificateRequest& request,
+                      CertificateFiles& files) {
+    const bool force = request.force;
     const auto unwritable = [](const std::string& path) {
         return Error{ErrorCode::Io, fmt::format("cannot write {}: {}", path, std::strerror(errno))};
     };
@@ -264,6 +294,9 @@ Status write_key_pair(const KeyPair& pair, const CertificateFiles& files, bool f
     if (!key.write(0600, encode_key)) return unwritable(files.key);
     const StagedFile certificate(files.certificate);
     if (!certificate.write(0644, encode)) return unwritable(files.certificate);
+    if (force && request.kind == CertificateKind::Ca) {
+        if (Status kept = keep_replaced_ca(files); !kept) return kept;
+    }
     if (!key.publish(force)) return unwritable(files.key);
     if (certificate.publish(force)) return {};
     Error error = unwritable(files.certificate);
@@ -289,7 +322,7 @@ Result<CertificateFiles> create_certificate(const CertificateRequest& request) {
     CertificateFiles files{stem + ".crt", stem + ".key", "", false};
     const Result<KeyPair> made = issue_key_pair(request, *ca, files);
     if (!made) return made.error();
-    if (const Status written = write_key_pair(*made, files, request.force); !written)
+    if (const Status written = write_key_pair(*made, request, files); !written)
         return written.error();
     return files;
 }

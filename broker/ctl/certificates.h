@@ -33,10 +33,11 @@ struct CertificateRequest {
 };
 
 struct CertificateFiles {
-    std::string certificate;  // path
-    std::string key;          // path; mode 0600
-    std::string expires;      // RFC 3339
-    bool shortened = false;   // it expires with the CA, earlier than requested
+    std::string certificate;          // path
+    std::string key;                  // path; mode 0600
+    std::string expires;              // RFC 3339
+    bool shortened = false;           // it expires with the CA, earlier than requested
+    std::vector<std::string> kept{};  // the new paths of a replaced CA's files
 };
 
 // InvalidArgument: a bad request. NotFound: the directory has no CA. AlreadyExists: a file exists

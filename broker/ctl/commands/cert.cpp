@@ -49,12 +49,18 @@ Answer<ExitCode> issue_certificate(AdminClient& /*client*/, const Request& reque
                                    request.force};
     const Result<CertificateFiles> made = create_certificate(asked);
     if (!made.ok()) return refusal_of(made.error());
-    const Json json{
-        {"certificate", made->certificate}, {"key", made->key}, {"not_after", made->expires}};
+    Json json{{"certificate", made->certificate}, {"key", made->key}, {"not_after", made->expires}};
+    if (!made->kept.empty()) json["kept"] = made->kept;
     const ExitCode code = tell_json(
         request, json, {{}, fields_in(json, request.output).rows, {made->certificate, made->key}});
     if (request.output.for_people())
         print(fmt::format("\n{}\n", fmt::join(certificate_usage(asked, *made), "\n")));
+    if (!made->kept.empty()) {
+        remark(
+            fmt::format("the previous CA is kept as {}. Its certificates do not verify against "
+                        "the new one; see \"Replace a CA\" in docs/certificates.md",
+                        fmt::join(made->kept, " and ")));
+    }
     if (made->shortened)
         remark("the certificate expires together with its CA, earlier than requested");
     return code;
@@ -74,8 +80,10 @@ void add_cert_commands(CommandTable& table) {
                      "Lifetime, such as 90d (default: ten years for a CA, otherwise one year)"};
     const Flag force{"--force", &to.force, "", "Replace existing files"};
     table.add_group("cert", "Create a CA and certificates. Needs no server.");
-    table.add("cert ca", issue_certificate<CertificateKind::Ca>, "Create a certificate authority.",
-              "--dir admin-certs", dir, valid, force);
+    table.add(
+        "cert ca", issue_certificate<CertificateKind::Ca>,
+        "Create a certificate authority. --force keeps the previous one as ca.crt.N and ca.key.N.",
+        "--dir admin-certs", dir, valid, force);
     table.add(
         "cert node", issue_certificate<CertificateKind::Node>,
         "Issue a node's certificate, for cluster.tls and admin.tls. NAME must be its node.name.",

@@ -1,5 +1,7 @@
 // `check`: asks the cluster for what checks.h judges. Without an answer the result is Unknown.
 #include <algorithm>
+#include <cmath>
+#include <ctime>
 #include <set>
 #include <utility>
 
@@ -143,9 +145,26 @@ CheckResult worst_of(const v1::CertificateListReply& reply, Bounds bounds, const
         const double days = each.days_left();
         if (out.value && days >= *out.value) continue;
         out = {judged(-days, {-bounds.warn, -bounds.critical}),
-               fmt::format("the certificate of node {} for {} expires at {}",
-                           request.output.node_name(each.node()), each.use(), each.not_after()),
+               fmt::format("the certificate of node {} for {} {} at {}",
+                           request.output.node_name(each.node()), each.use(),
+                           days < 0 ? "expired" : "expires", each.not_after()),
                days};
+        if (days < 0 && !each.file().empty()) out.text += fmt::format(" ({})", each.file());
+    }
+    std::vector<std::string> problems;
+    for (const v1::Certificate& each : reply.certificates()) {
+        if (each.problem().empty()) continue;
+        problems.push_back(fmt::format("TLS files of node {} for {}: {}",
+                                       request.output.node_name(each.node()), each.use(),
+                                       each.problem()));
+    }
+    if (!problems.empty()) {
+        out.text = fmt::format("{}; {}", fmt::join(problems, "; "), out.text);
+        if (out.status == CheckStatus::Ok) out.status = CheckStatus::Warning;
+    }
+    // check_nodes() adds the reason.
+    for (const v1::MissingNode& each : reply.missing()) {
+        if (each.why().starts_with(pem::kLinkFaultPrefix)) out.status = CheckStatus::Critical;
     }
     return out;
 }
@@ -161,6 +180,20 @@ CheckResult check_nodes(const char* method, Bounds normal, AdminClient& client,
     out.text += "; " + missing_text(reply, request.output.for_errors());
     if (out.status == CheckStatus::Ok) out.status = CheckStatus::Unknown;
     return out;
+}
+
+// An expired certificate of the admin API keeps the node from answering, and is the answer.
+CheckResult ask_certificates(AdminClient& client, const Request& request) {
+    CheckResult out = check_nodes<v1::CertificateListReply>("Nodes.CertificateList",
+                                                            kCertificateBounds, client, request);
+    const auto& invalid = client.invalid_certificate();
+    if (!invalid) return out;
+    constexpr double kDaySeconds = 86'400;
+    const auto left = static_cast<double>(invalid->period.not_after.count() - std::time(nullptr));
+    const double days = std::floor(left / kDaySeconds * 100) / 100;
+    // With a value, another server has answered.
+    return {CheckStatus::Critical, out.value ? invalid->text + "; " + out.text : invalid->text,
+            std::min(days, out.value.value_or(days))};
 }
 
 // A handler that prints what `ask` finds; `bound` are its first arguments.
@@ -212,10 +245,8 @@ void add_check_commands(CommandTable& table) {
               "Check the fullest disk.", "--warn 70 --crit 85",
               bounded("NUMBER", "if disk usage reaches this percentage", kDiskBounds));
     table.add(
-        "check cert",
-        checking(check_nodes<v1::CertificateListReply>, "Nodes.CertificateList",
-                 kCertificateBounds),
-        "Check the certificate that expires first.", "--warn 30d",
+        "check cert", checking(ask_certificates),
+        "Check the certificate that expires first, and that no renewal was refused.", "--warn 30d",
         bounded("DAYS", "if the certificate expires in fewer days than this", kCertificateBounds));
     table.add("check latency", checking(ask_latency),
               "Measure the round trip of a message, as an MQTT client.",

@@ -75,8 +75,8 @@ void add_listener_commands(CommandTable& table) {
     table.add("tls expiry", show_expiry, "List the certificates by expiry, earliest first.", "",
               table.one_node);
     table.add("tls reload", reload_nodes,
-              "Reload the TLS files of listeners. Those of cluster.tls and admin.tls are reloaded "
-              "automatically.",
+              "Reload the TLS files at once and report the result. Nodes also notice changed "
+              "files by themselves.",
               "", table.one_node);
 }
 
