@@ -54,8 +54,40 @@ class Manual(unittest.TestCase):
         self.assert_no_broker_is_left()
 
     def test_security(self):
-        self.follow(commands("docs/security.md"))
+        steps = commands("docs/security.md")
+        stop = next(at for at, command in enumerate(steps) if command.startswith("kill "))
+        self.follow(steps[:stop])
+        self.replace_ca_with_connected_clients()
+        self.follow(steps[stop:])
         self.assert_no_broker_is_left()
+
+    def replace_ca_with_connected_clients(self):
+        """A publisher on n1 and a subscriber on n2 stay connected. After each reload, n3 restarts
+        or a new client connects to it."""
+        device = '-p 8883 --cafile nodes/ca.crt -q 1 -u pump-7 -P "$(cat pump-7.password)"'
+        self.follow([
+            "cp nodes/ca.crt old-ca.crt; mkfifo lines",
+            "stdbuf -oL mosquitto_sub -d -h 127.0.0.2 -p 8883 --cafile nodes/ca.crt -q 1 "
+            "-u dashboard -P \"$(cat dashboard.password)\" -t devices/pump-7/n >sub.log & sub=$!",
+            f"stdbuf -oL mosquitto_pub -d -h 127.0.0.1 {device} -t devices/pump-7/n -l "
+            "<lines >pub.log & pub=$!", "exec 7>lines"])
+        self.terminal.wait_for("grep -q SUBACK sub.log")
+        for number, command in enumerate(commands("docs/certificates.md")):
+            self.follow([command, f"echo step-{number} >&7"])
+            self.terminal.wait_for(f"grep -qx step-{number} sub.log")
+            if "tls reload" not in command:
+                continue
+            if "admin.tls" not in command:
+                self.follow(["kill ${pid[3]}; wait ${pid[3]}",
+                             "quorate --config n3.yaml >>n3.log 2>&1 7>&- & pid[3]=$!"])
+                self.terminal.wait_for("curl -fs http://127.0.0.3:9641/readyz")
+                self.follow(["quoratectl cluster wait --for healthy --timeout 60s"])
+            self.follow([f"mosquitto_pub -h 127.0.0.3 {device} -t devices/pump-7/new -m hello"])
+        self.follow(["exec 7>&-; kill $sub $pub; wait $sub $pub; true",
+                     "grep -c CONNACK sub.log pub.log | xargs  # prints: sub.log:1 pub.log:1",
+                     "grep -E 'certificate_(reload_failed|invalid)' n?.log  # exits with 1",
+                     "quoratectl --cacert old-ca.crt node list 2>&1 | grep 'is not trusted' >out"
+                     "; test -s out"])
 
     def test_mqtt_sn(self):
         self.follow(commands("docs/mqtt-sn.md"))

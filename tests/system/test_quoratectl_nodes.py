@@ -178,15 +178,15 @@ class Single(unittest.TestCase):
             self.assertEqual(round((ends - time.time()) / 86400), round(told["days_left"]))
             return round(told["days_left"]), ctl(broker, "check", "cert")[0]
 
+        self.assertEqual(shown(), (2, CRITICAL))
         cert, _ = make_leaf(broker.certificates.folder, "server", broker.certificates.authority,
                             days="30")
-        self.assertEqual(shown(), (2, CRITICAL))
         self.assertEqual(ctl(broker, "tls", "reload")[0], OK)
         self.assertEqual(shown(), (30, OK))
         self.assertEqual(ctl(broker, "check", "cert", "--warn", "40")[0], WARNING)
         os.truncate(cert, 10)
         self.assertEqual(ctl(broker, "tls", "reload")[0], FAILURE)
-        self.assertEqual(shown(), (30, OK))
+        self.assertEqual(shown(), (30, WARNING))
 
     def test_bans_count_beside_those_of_the_file_after_reload_and_restart_and_are_no_users(self):
         broker = self.start({"auth.ban_file": "bans", "auth.cluster_users": True,

@@ -121,7 +121,7 @@ def certificates(scene):
     for signer, trusted in ((old, [old, new]), (new, [old, new]), (new, [new])):
         for each in scene.members:
             certify(each, signer, trusted)
-        scene.hold(2.0)  # files are read each second
+        scene.hold(3.0)  # until the new files are in use
     # Its next start knows the new authority alone: it gets in only if those that kept running both
     # show their new certificates and trust its own.
     node.terminate()

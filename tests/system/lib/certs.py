@@ -33,8 +33,8 @@ def make_leaf(folder, name, authority, subject_alt="DNS:localhost,IP:127.0.0.1",
     return cert, key
 
 
-def make_expiring(folder, name, authority, end, is_authority=False):
-    """Like make_leaf, but valid until `end`, in seconds since the epoch."""
+def make_expiring(folder, name, authority, end, is_authority=False, start=None):
+    """Like make_leaf, but valid from `start` until `end`, in seconds since the epoch."""
     stem = os.path.join(folder, name)
     with open(f"{stem}.index", "w", encoding="ascii"):
         pass
@@ -47,7 +47,7 @@ def make_expiring(folder, name, authority, end, is_authority=False):
         "-subj", f"/CN={name}", "-keyout", f"{stem}.key", "-out", f"{stem}.csr")
     run("ca", "-batch", "-config", f"{stem}.cnf", "-cert", authority[0], "-keyfile", authority[1],
         "-enddate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(end)), "-in", f"{stem}.csr",
-        "-out", f"{stem}.crt")
+        "-startdate", time.strftime("%y%m%d%H%M%SZ", time.gmtime(start)), "-out", f"{stem}.crt")
     return f"{stem}.crt", f"{stem}.key"
 
 
