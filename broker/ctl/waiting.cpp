@@ -50,7 +50,9 @@ bool reached(const Goal& goal, const v1::ClusterStatusReply& cluster) {
     const bool healthy = cluster.not_ready().empty() &&
                          cluster.nodes_running() == cluster.nodes() && cluster.meta_leader() != 0 &&
                          cluster.groups_leaderless() == 0;
-    return healthy && (goal.kind != Goal::Kind::Settled || cluster.groups_moving() == 0);
+    if (goal.kind != Goal::Kind::Settled) return healthy;
+    // Between two rounds of moves nothing moves, although replicas are still missing.
+    return healthy && cluster.groups_moving() == 0 && cluster.groups_under_replicated() == 0;
 }
 
 Waiting::Waiting(AdminClient& client, const Request& request)

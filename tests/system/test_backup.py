@@ -216,6 +216,26 @@ class Several(BackupCase):
                 self.assertEqual(numbers, sorted(set(numbers)), "repeated, or out of order")
                 self.assertEqual(before[publisher.client_id] - set(numbers), set(), "lost")
 
+    def test_settled_after_a_restore_means_that_every_node_has_every_replica(self):
+        # More shards than move at once, so that there are pauses between the moves.
+        options = {"cluster.shards": 32}
+        old = Broker(options)
+        self.addCleanup(old.stop)
+        path = self.backup(old.start())
+        old.kill()
+        new = Nodes(3, options)
+        self.addCleanup(new.stop)
+        self.assertEqual(restore(new[0], path), (OK, ""))
+        new[0].start()
+        for node in new.others(new[0]):
+            node.launch()
+        for goal in ("members=3", "settled"):
+            code, out, err = new[0].ctl("cluster", "wait", "--for", goal, "--timeout", "100")
+            self.assertEqual(code, OK, err)
+        self.assertNotIn("under-replicated", out)
+        self.assertEqual([each["replicas"] for each in new[0].listed().values()], [34] * 3)
+        self.assertEqual(new[0].ctl("check", "replicas")[0], OK)
+
     def test_a_backup_whose_node_has_died_does_not_refuse_the_next(self):
         nodes = Nodes(3)
         self.addCleanup(nodes.stop)

@@ -202,7 +202,8 @@ void add_cluster_commands(CommandTable& table) {
                       "--for settled --timeout 10m\n--for nodes=3",
                       Flag{"--for", &table.to.value, "GOAL",
                            "healthy (default): all nodes run and every group has a leader; "
-                           "settled: healthy, and no replica is moving; leader: every group has a "
+                           "settled: healthy, and no replica is missing or moving; "
+                           "leader: every group has a "
                            "leader; nodes=N: at least N nodes run; members=N: there are exactly N "
                            "members, and all run; version=X: healthy, and all nodes run version X",
                            check_goal});

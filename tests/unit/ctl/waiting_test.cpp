@@ -16,6 +16,10 @@ TEST_CASE("a cluster is healthy when all run and all is led, settled when nothin
     const Goal settled{Goal::Kind::Settled, 0};
     CHECK(reached(healthy, view));
     CHECK(reached(settled, view));
+    view.set_groups_under_replicated(1);
+    CHECK(reached(healthy, view));
+    CHECK_FALSE(reached(settled, view));
+    view.set_groups_under_replicated(0);
     view.set_groups_moving(1);
     CHECK(reached(healthy, view));
     CHECK_FALSE(reached(settled, view));
