@@ -201,6 +201,26 @@ class AdminServer::Impl final : public v1::Admin::Service {
         return gate_.perform(*context, AdminRole::Admin, act_name("user put", request->dry_run()),
                              name, put, told);
     }
+    grpc::Status UserSetPassword(grpc::ServerContext* context,
+                                 const v1::UserSetPasswordRequest* request,
+                                 v1::UserReply*) override {
+        // What follows a colon may be a hash or a password, and stays out of the logs.
+        const std::string name = request->name().substr(0, request->name().find(':'));
+        AdminChange audited;
+        const auto set = [&]() -> grpc::Status {
+            if (!target_.set_password) return users_disabled();
+            grpc::Status status =
+                told("user", name,
+                     target_.set_password({request->name(), request->password(), request->hash_as(),
+                                           request->dry_run()}));
+            if (!status.ok()) return status;
+            const std::string user = user_now(name);
+            audited = {user, user + ", with a new password"};
+            return status;
+        };
+        return gate_.perform(*context, AdminRole::Admin,
+                             act_name("user set-password", request->dry_run()), name, set, audited);
+    }
     grpc::Status UserRemove(grpc::ServerContext* context, const v1::UserRemoveRequest* request,
                             v1::UserReply*) override {
         AdminChange told;

@@ -72,7 +72,8 @@ struct AdminTarget {
     std::function<cluster::MetaUsers()> users;
     // Null: this node does not ask them.
     std::function<Result<cluster::MetaCode>(const UserOrder&)> change_user;
-    std::function<Result<cluster::MetaCode>(const UserForm&)> put_user;  // null likewise
+    std::function<Result<cluster::MetaCode>(const UserForm&)> put_user;            // null likewise
+    std::function<Result<cluster::MetaCode>(const PasswordChange&)> set_password;  // likewise
     std::function<cluster::MetaRules()> rules;
     std::function<Result<CheckedRules>(const std::string& name, const std::string& text)>
         check_rules;

@@ -27,6 +27,14 @@ struct UserForm {
     bool dry_run = false;
 };
 
+// A new password for a user who keeps their groups. The views live as long as the call.
+struct PasswordChange {
+    std::string name;
+    std::string_view password;
+    std::string_view hash_as;  // see new_hash()
+    bool dry_run = false;
+};
+
 // As UserOrder, for a list of access rules.
 struct RulesOrder {
     std::string name;

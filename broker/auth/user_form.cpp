@@ -64,6 +64,21 @@ Result<std::string> check_user_form(std::string_view name, std::string_view pass
     return stored_groups(groups);
 }
 
+bool is_hash_form(std::string_view form) {
+    return form.empty() || form == "argon2id" || form == "scram-sha-256" || form == "scram-sha-512";
+}
+
+std::string new_hash(std::string_view form, std::string_view existing, std::string_view password) {
+    if (form.empty()) return hash_like(existing.substr(0, existing.find(':')), password);
+    if (form == "scram-sha-256") return PasswordHash::make_scram(password, ScramHash::Sha256);
+    if (form == "scram-sha-512") return PasswordHash::make_scram(password, ScramHash::Sha512);
+    return PasswordHash::make(password);
+}
+
+std::string with_hash(std::string_view existing, std::string_view hash) {
+    return std::string(hash).append(existing.substr(std::min(existing.find(':'), existing.size())));
+}
+
 std::string user_entry(std::string_view existing, std::string_view password,
                        std::string_view groups) {
     const std::string_view hash = existing.substr(0, existing.find(':'));

@@ -28,6 +28,7 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Admin/NodeForget",
     "Admin/UserList",
     "Admin/UserPut",
+    "Admin/UserSetPassword",
     "Admin/UserRemove",
     "Admin/AclList",
     "Admin/AclGet",

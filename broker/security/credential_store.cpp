@@ -14,15 +14,16 @@ namespace {
 
 constexpr std::size_t kWaitingMax = 128;  // hashes that wait to be renewed
 
-// Compare and swap: a stale replica must not bring back an old password or a removed user.
-Result<cluster::MetaCode> replace_groups(cluster::Cluster& cluster, const std::string& name,
-                                         const std::string& groups) {
+// Compare and swap: a stale replica or a concurrent change must not bring back an old password,
+// old groups or a removed user. `edit` makes the new entry from the present one.
+Result<cluster::MetaCode> edit_user(cluster::Cluster& cluster, const std::string& name,
+                                    const std::function<std::string(std::string_view)>& edit) {
     constexpr int kAttempts = 4;  // of two seconds each, which outlast the failure of a node
     for (int attempt = 1;; ++attempt) {
         const auto users = cluster.users();
         const auto found = users->find(name);
         if (found == users->end()) return cluster::MetaCode::NotFound;
-        const std::string entry = user_entry(found->second, "", groups);
+        const std::string entry = edit(found->second);
         auto code = cluster.replace_user({name, entry, hash64(found->second)});
         if (code.ok() && *code != cluster::MetaCode::Stale) return code;
         if (attempt < kAttempts) continue;
@@ -207,8 +208,30 @@ Result<cluster::MetaCode> CredentialStore::put_user(const UserForm& form) {
                      "user \"" + form.name + "\" does not exist, and a new user needs a password"};
     }
     if (form.dry_run) return cluster::MetaCode::Applied;
-    if (form.password.empty()) return replace_groups(parts_.cluster, form.name, *groups);
+    if (form.password.empty()) {
+        return edit_user(parts_.cluster, form.name,
+                         [&](std::string_view entry) { return user_entry(entry, "", *groups); });
+    }
     return change_user({form.name, user_entry(existing, form.password, *groups)});
+}
+
+Result<cluster::MetaCode> CredentialStore::set_password(const PasswordChange& change) {
+    if (const auto checked = check_user_form(change.name, change.password, ""); !checked.ok())
+        return checked.error();
+    if (change.password.empty())
+        return Error{ErrorCode::InvalidArgument, "expected a password of 1 to 65535 bytes"};
+    if (!is_hash_form(change.hash_as)) {
+        return Error{ErrorCode::InvalidArgument,
+                     "expected the hash format argon2id, scram-sha-256 or scram-sha-512"};
+    }
+    const auto users = parts_.cluster.users();
+    const auto found = users->find(change.name);
+    if (found == users->end()) return cluster::MetaCode::NotFound;
+    if (change.dry_run) return cluster::MetaCode::Applied;
+    // Hashing is slow, so it stays outside the compare and swap.
+    const std::string hash = new_hash(change.hash_as, found->second, change.password);
+    return edit_user(parts_.cluster, change.name,
+                     [&](std::string_view entry) { return with_hash(entry, hash); });
 }
 
 void CredentialStore::rehash(const std::string& user, std::string_view password) const {

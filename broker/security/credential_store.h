@@ -63,6 +63,7 @@ class CredentialStore {
     [[nodiscard]] Result<cluster::MetaCode> change_user(const UserOrder& order);
     // The same; it hashes the password on the calling thread.
     [[nodiscard]] Result<cluster::MetaCode> put_user(const UserForm& form);
+    [[nodiscard]] Result<cluster::MetaCode> set_password(const PasswordChange& change);
 
   private:
     [[nodiscard]] AuthSecrets auth_secrets() const;

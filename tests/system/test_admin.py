@@ -35,7 +35,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "retained delete", "queue peek", "config set", "config unset", "config apply",
                    "limits set", "audit tail", "token issue", "token revoke", "token list",
                    "connector put", "connector test", "connector remove", "topic tree",
-                   "topic publish", "user set-groups")}
+                   "topic publish", "user set-groups", "user set-password")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
              "role list", "config validate", "cert", "help")

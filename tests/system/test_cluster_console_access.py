@@ -291,10 +291,12 @@ class Access(ConsoleCase):
 
         browser.click("Edit", "press-7")
         browser.fill("New password", "second secret")
+        self.assertIn("user set-password press-7", self.shown_command())
+        self.ctl("user", "set-groups", "press-7", "machines,night")  # while the dialog is open
         self.confirm("Save")
         before.wait_closed()
         after = self.await_connect("press-7", "second secret")
-        self.assertEqual(self.users(), {"press-7": "machines"})
+        self.assertEqual(self.users(), {"press-7": "machines,night"})
 
         browser.click("Remove", "press-7")
         browser.await_text("This would disconnect 1 client.", "dialog")

@@ -118,8 +118,8 @@ TEST_CASE("no method of the service does anything for somebody without a token",
         CHECK(call(server->port(), method, "another") == grpc::StatusCode::UNAUTHENTICATED);
     }
     CHECK(call(server->port(), "UserList", kToken) == grpc::StatusCode::OK);
-    for (const char* method :
-         {"NodeDrain", "NodeUndrain", "NodeDecommission", "NodeForget", "UserPut", "UserRemove"}) {
+    for (const char* method : {"NodeDrain", "NodeUndrain", "NodeDecommission", "NodeForget",
+                               "UserPut", "UserSetPassword", "UserRemove"}) {
         CAPTURE(method);
         CHECK(call(server->port(), method, kToken) == grpc::StatusCode::PERMISSION_DENIED);
     }

@@ -36,6 +36,8 @@ TEST_CASE("user form: what passes fits into what the cluster stores") {
 TEST_CASE("user form: a password replaces the hash, and none keeps it") {
     CHECK(user_entry("HASH:old", "", "new") == "HASH:new");
     CHECK(user_entry("HASH:old", "", "") == "HASH");
+    CHECK(with_hash("HASH:a,b", "NEW") == "NEW:a,b");
+    CHECK(with_hash("HASH", "NEW") == "NEW");
     const std::string made = user_entry("", "secret", "");
     CHECK(made.starts_with("$argon2id$"));
     CHECK(PasswordHash::parse(made)->matches("secret"));

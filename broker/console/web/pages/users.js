@@ -58,6 +58,9 @@ function editUser({ name, groups: before }) {
   const password = passwordField(false);
   const groups = nameInput({ value: splitGroups(before).join(", ") });
   const groupList = () => splitGroups(groups.value).join(",");
+  // The groups on the page may be outdated, so a new password alone does not send them.
+  const onlyPassword = () =>
+    password.input.value !== "" && groupList() === splitGroups(before).join(",");
   return {
     title: ["Edit the user ", shortLiteral(name)],
     confirm: "Save",
@@ -65,10 +68,15 @@ function editUser({ name, groups: before }) {
       field("New password", password.input,
         "Leave it empty to keep the password. A new one disconnects the user's clients."),
       password.toggle],
-    command: () => (password.input.value ? putCommand(name, groupList())
-      : quoratectl("user set-groups", [name, groupList()])),
+    command: () => {
+      if (onlyPassword()) return quoratectl("user set-password", [name]);
+      return password.input.value ? putCommand(name, groupList())
+        : quoratectl("user set-groups", [name, groupList()]);
+    },
     run: async () => {
-      await call("Admin/UserPut", { name, password: password.input.value, groups: groupList() });
+      const user = { name, password: password.input.value };
+      if (onlyPassword()) await call("Admin/UserSetPassword", user);
+      else await call("Admin/UserPut", { ...user, groups: groupList() });
       return `Saved the user ${name}.`;
     },
   };
