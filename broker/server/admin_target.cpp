@@ -47,6 +47,9 @@ AdminTarget admin_target(NodeContext& node, cluster::Cluster& cluster, Credentia
     if (node.config.auth.cluster_users) {
         target.change_user = [&](const UserOrder& order) { return credentials.change_user(order); };
         target.put_user = [&](const UserForm& form) { return credentials.put_user(form); };
+        target.set_password = [&](const PasswordChange& change) {
+            return credentials.set_password(change);
+        };
     }
     target.rules = [&] {
         const auto rules = cluster.rules();
