@@ -1,5 +1,5 @@
-# Prometheus of deploy/compose.yaml. rules.yaml and dashboards/ are those of the chart, written by
-# tests/helm/generate.py.
+# Prometheus of deploy/compose.yaml. rules.yaml and dashboards/ are made from those of the chart by
+# tests/helm/generate.py, and work with any job name.
 global: {scrape_interval: 5s}
 rule_files: [rules.yaml]
 scrape_configs:

@@ -6,8 +6,8 @@ that a running server takes up by itself. From the schema: the table of values i
 chart. Without --write it tells what is wrong (exit code 1). An option of the server that the chart
 does not know yet is not: it cannot be set, and nothing breaks.
 
-With helm installed ($HELM, or on PATH) it also renders the alerts and dashboards of the chart
-for deploy/compose.yaml.
+With helm installed ($HELM, or on PATH) it also writes the alerts and dashboards of the chart to
+deploy/monitoring, for a Prometheus outside Kubernetes.
 """
 
 import json
@@ -26,6 +26,18 @@ LIVE = os.path.join(CHART, "files", "live-options.txt")
 README = os.path.join(CHART, "README.md")
 MONITORING = os.path.join(ROOT, "deploy", "monitoring")
 TABLE = re.compile(r"(?<=<!-- values -->\n).*?(?=<!-- end of values -->)", re.DOTALL)
+
+# The words of files/rules.yaml outside the chart, in the order of their replacement.
+PLAIN_WORDS = (("NODE", "CLUSTER, pod, instance"), ("CLUSTER", "namespace, job, cluster"),
+               ("UP", "quorate:up"), ("{SELF}", ""), ("SELF,", ""),
+               ("BUDGET", 'namespace="quorate",poddisruptionbudget="quorate"'))
+# `up` of the targets that are Quorate nodes. A dead one exports nothing, so the rule remembers it
+# through its own result, which also bridges a week without Prometheus. A target that has never
+# answered counts while its cluster has more members than Prometheus knows.
+TARGETS = ("up and on (NODE) quorate_build_info"
+           " or up == 0 and on (NODE) last_over_time(UP[7d])"
+           " or up == 0 and on (CLUSTER) count by (CLUSTER) (UP)"
+           " < max by (CLUSTER) (sum by (NODE) (quorate_cluster_members))")
 
 # What the chart decides itself, or what has no meaning in a pod.
 OWNED = re.compile(r"node\.(name|zone|data_dir)$|listeners|"
@@ -152,17 +164,28 @@ def wrong(known, wanted, path="config"):
             yield f"{path}.{name}"
 
 
+def plain_rules():
+    """The chart's alerts for jobs of any name."""
+    text = read(os.path.join(CHART, "files", "rules.yaml"))
+    groups = [{"name": "quorate-targets", "rules": [{"record": "quorate:up", "expr": TARGETS}]},
+              *yaml.safe_load(text)]
+    for rule in (rule for group in groups for rule in group["rules"]):
+        for word, meaning in PLAIN_WORDS:
+            rule["expr"] = rule["expr"].replace(word, meaning)
+        for key, said in rule.get("annotations", {}).items():
+            rule["annotations"][key] = said.replace("NODE", "or $labels.pod $labels.instance")
+    return yaml.safe_dump({"groups": groups}, width=100, sort_keys=False)
+
+
 def monitoring():
-    """Files of deploy/monitoring: a release `quorate` in a namespace of the same name."""
-    values = {"admin": {"secretName": "none"},
-              "monitoring": {"rules": {"enabled": True}, "dashboards": {"enabled": True}}}
-    objects = chart.render(values, namespace="quorate")
-    rules = chart.one(objects, "PrometheusRule")["spec"]
-    made = {"rules.yaml": yaml.safe_dump(rules, width=100, sort_keys=False)}
-    for each in objects:
+    """Files of deploy/monitoring."""
+    values = {"admin": {"secretName": "none"}, "monitoring": {"dashboards": {"enabled": True}}}
+    made = {"rules.yaml": plain_rules()}
+    for each in chart.render(values):
         for name, text in (each.get("data") or {}).items():
             if name.endswith(".json"):
-                made[f"dashboards/{name}"] = json.dumps(json.loads(text), indent=1) + "\n"
+                dashboard = json.loads(re.sub(r"\bpod\b", "instance", text))
+                made[f"dashboards/{name}"] = json.dumps(dashboard, indent=1) + "\n"
     return {os.path.join(MONITORING, name): text for name, text in made.items()}
 
 

@@ -1,4 +1,4 @@
-"""A real Prometheus that scrapes pods, with the labels that its operator would give them."""
+"""A real Prometheus on loopback."""
 
 import json
 import os
@@ -8,31 +8,35 @@ import urllib.request
 
 from lib.wait import wait_until
 
-URL = "http://127.0.0.1:9090"  # the network is the test's own
+
+def write(folder, name, content):
+    with open(os.path.join(folder, name), "w", encoding="utf-8") as out:
+        json.dump(content, out)
+
+
+def for_pods(folder, namespace, pods, rules):
+    """It scrapes pods, with the labels that its operator would give them. `pods` maps names to
+    host:port; `rules` is the specification of a PrometheusRule."""
+    targets = [{"targets": [address], "labels": {"namespace": namespace, "pod": name}}
+               for name, address in pods.items()]
+    write(folder, "rules.json", rules)
+    config = {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+              "rule_files": ["rules.json"],
+              "scrape_configs": [{"job_name": "mqtt-quorate-nodes", "static_configs": targets}]}
+    return Prometheus(folder, config, 9090)  # the network is the test's own
 
 
 class Prometheus:
-    """`pods` maps names to host:port; `rules` is the specification of a PrometheusRule."""
+    """`folder` has the rule files that `config` names."""
 
-    def __init__(self, folder, namespace, pods, rules):
-        self.folder = os.path.join(folder, "prometheus")
-        os.makedirs(self.folder)
-        targets = [{"targets": [address], "labels": {"namespace": namespace, "pod": name}}
-                   for name, address in pods.items()]
-        self.write("rules", rules)
-        self.write("config", {
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-            "rule_files": ["rules.json"],
-            "scrape_configs": [{"job_name": "mqtt-quorate-nodes", "static_configs": targets}]})
-        with open(os.path.join(self.folder, "log"), "wb") as log:
+    def __init__(self, folder, config, port):
+        self.address = f"127.0.0.1:{port}"
+        write(folder, "config.json", config)
+        with open(os.path.join(folder, "log"), "wb") as log:
             self.process = subprocess.Popen(
                 ["prometheus", "--config.file=config.json", "--storage.tsdb.path=data",
-                 f"--web.listen-address={URL.removeprefix('http://')}"],
-                cwd=self.folder, stdout=log, stderr=subprocess.STDOUT)
-
-    def write(self, name, content):
-        with open(os.path.join(self.folder, name + ".json"), "w", encoding="utf-8") as out:
-            json.dump(content, out)
+                 f"--web.listen-address={self.address}"],
+                cwd=folder, stdout=log, stderr=subprocess.STDOUT)
 
     def stop(self):
         self.process.kill()
@@ -41,7 +45,7 @@ class Prometheus:
     def ask(self, path):
         """The data of an answer; None while there is none."""
         try:
-            with urllib.request.urlopen(URL + path, timeout=5) as answer:
+            with urllib.request.urlopen(f"http://{self.address}{path}", timeout=5) as answer:
                 return json.load(answer)["data"]
         except OSError:
             return None
@@ -50,6 +54,12 @@ class Prometheus:
         """The only sample of an instant query; None while there is none."""
         found = self.ask("/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
         return float(found["result"][0]["value"][1]) if found and found["result"] else None
+
+    def series(self, expression):
+        """The labels of each sample of an instant query."""
+        found = self.ask("/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
+        assert found is not None, f"Prometheus refused {expression}"
+        return [each["metric"] for each in found["result"]]
 
     def await_value(self, expression, value, timeout=60):
         wait_until(lambda: self.value(expression) == value,

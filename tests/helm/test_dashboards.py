@@ -75,7 +75,7 @@ class Dashboards(chart.ChartCase):
         labels = {}
         for name, inner in re.findall(r"^(\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', inner))
-        given = {"namespace", "job", "pod"}  # by Prometheus
+        given = {"namespace", "job", "cluster", "pod"}  # by Prometheus
         alerts = [rule["expr"] for group in self.rules for rule in group["rules"]]
         for text in self.expressions() + alerts:
             with self.subTest(expression=text):

@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import unittest
 
+import yaml
+
 import chart
 
 MINUTES = 100  # of each series, a sample a minute; longer windows take what there is
@@ -79,6 +81,7 @@ HEALTHY = {
     'quorate_storage_errors_total{op="sync"}': level(0),
     "quorate_corruption_detected_total": level(0),
     "quorate_disk_free_bytes": level(8e9), "quorate_disk_used_bytes": level(2e9),
+    "quorate_disk_state": level(0), "quorate_disk_headroom_bytes": level(7e9),
     "quorate_raft_appends_refused_total": level(0),
     "process_resident_memory_bytes": level(3e8), "quorate_memory_limit_bytes": level(8e8),
     "quorate_overload_level": level(0),
@@ -107,7 +110,7 @@ FAULTS = (
     ("QuorateQuorumAtRisk",
      {"quorate_raft_spare_voters": level(0),
       'quorate_peers{state="down"}': level(1)}, 15),
-    ("QuorateNoMajority", {"*up": "1x10 0x100"}, 13),
+    ("QuorateNoMajority", {"*up": "1x10 0x100", "*quorate_cluster_view_stale": "0x10 stale"}, 13),
     ("QuorateNodeNotReady", {"quorate_ready": "1x10 0x100"}, 17),
     ("QuorateDrainStuck", {"quorate_drain_remaining_leaders": level(3)}, 35),
     ("QuorateBudgetBlocks", {ALLOWED: level(0)}, 35),
@@ -131,9 +134,8 @@ FAULTS = (
     ("QuorateStorageErrors", {'quorate_storage_errors_total{op="sync"}': "0x10 1x100"}, 12),
     ("QuorateCorruption", {"quorate_corruption_detected_total": "0x10 1x100"}, 12),
     ("QuorateDiskFilling", {"quorate_disk_free_bytes": level(4e8)}, 15),
-    ("QuorateDiskFull", {"quorate_disk_free_bytes": level(1e8)}, 5),
-    ("QuorateDiskFullTomorrow",
-     {"quorate_disk_free_bytes": f"8e9-1e7x{MINUTES}", "quorate_disk_used_bytes": level(1e9)}, 75),
+    ("QuorateDiskFull", {"quorate_disk_state": level(1)}, 5),
+    ("QuorateDiskFullTomorrow", {"quorate_disk_headroom_bytes": f"7e9-1e7x{MINUTES}"}, 75),
     ("QuorateAppendsRefused", {"quorate_raft_appends_refused_total": "0x10 9x100"}, 12),
     ("QuorateMemoryHigh", {"process_resident_memory_bytes": level(6e8)}, 20),
     ("QuorateOverload", {"quorate_overload_level": level(1)}, 10),
@@ -205,6 +207,29 @@ def scenario(fault=None, minute=90):
                                   "expr": 'count by (alertname) (ALERTS{alertstate="firing"})'}]}
 
 
+def plain_rules():
+    with open(os.path.join(chart.ROOT, "deploy", "monitoring", "rules.yaml"),
+              encoding="utf-8") as text:
+        return yaml.safe_load(text)
+
+
+def exactly(firing, series, at, interval="1m"):
+    """A promtool test: these alerts fire, as (name, job, instance), and no others."""
+    return {"interval": interval,
+            "input_series": [{"series": key, "values": value} for key, value in series.items()],
+            "promql_expr_test": [{
+                "eval_time": at,
+                "expr": 'count by (alertname, job, instance) (ALERTS{alertstate="firing"})',
+                "exp_samples": [{"value": 1, "labels": f'{{alertname="{name}",job="{job}"'
+                                 + (f',instance="{instance}"}}' if instance else "}")}
+                                for name, job, instance in firing]}]}
+
+
+def target(job, instance, **series):
+    return {f'{name}{{job="{job}",instance="{instance}"}}': samples
+            for name, samples in series.items()}
+
+
 @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
 class Rules(chart.ChartCase):
     @classmethod
@@ -214,11 +239,11 @@ class Rules(chart.ChartCase):
         values = {"monitoring": {"rules": {"enabled": True}}, "admin": {"secretName": "a"}}
         cls.rules = chart.one(chart.render(values), "PrometheusRule")["spec"]
 
-    def promtool(self, tests):
+    def promtool(self, tests, rules=None, every="1m"):
         """(exit code, output) of `promtool test rules`."""
+        plan = {"rule_files": ["rules.json"], "evaluation_interval": every, "tests": tests}
         with tempfile.TemporaryDirectory() as folder:
-            for name, content in (("rules", self.rules),
-                                  ("tests", {"rule_files": ["rules.json"], "tests": tests})):
+            for name, content in (("rules", rules or self.rules), ("tests", plan)):
                 with open(os.path.join(folder, name + ".json"), "w", encoding="utf-8") as out:
                     json.dump(content, out)
             check = subprocess.run(["promtool", "check", "rules", "--lint=all", "--lint-fatal",
@@ -261,6 +286,48 @@ class Rules(chart.ChartCase):
                 ("QuorateConnectorQueueFilling", {of_connector("queued_messages"): level(9e5)})):
             with self.subTest(alert=name):
                 self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 5)])[1])
+
+    def test_neither_a_large_disk_nor_a_lost_scrape_is_an_emergency(self):
+        large = {"quorate_disk_free_bytes": level(1e11), "quorate_disk_used_bytes": level(2e12)}
+        code, out = self.promtool([scenario(large, 15)])
+        self.assertEqual(code, 0, out)
+        unscraped = {"up": "1x60 0x40", "quorate_cluster_view_stale": "0x60 stale",
+                     'quorate_raft_groups{role="leader"}': "22x60 stale"}
+        out = self.promtool([scenario(unscraped, 65)])[1]
+        self.assertEqual(re.findall(r'alertname="(\w+)"', out), ["QuorateNodeDown"])
+
+    def test_the_plain_rules_fire_on_the_same_faults_with_no_label_but_job_and_instance(self):
+        faults = [each for each in FAULTS if each[2] <= 15]
+        tests = [scenario(minute=15), *(scenario(fault, minute) for _, fault, minute in faults)]
+        plain = json.dumps(tests).replace(r'namespace=\"mqtt\",', "").replace("pod=", "instance=")
+        out = self.promtool(json.loads(plain.replace("quorate-nodes", "any")), plain_rules())[1]
+        told = re.split(r"\n\s*expr: ", out)[1:]
+        self.assertEqual(len(told), len(faults), out)
+        for (name, _, _), found in zip(faults, told):
+            self.assertIn(f'alertname="{name}"', found)
+
+    def test_a_node_that_has_been_dead_for_a_month_still_alerts_until_its_target_goes(self):
+        alive = {"quorate_build_info": "1 1", "quorate_cluster_view_stale": "0 0"}
+        series = {**target("edge", "dead", up="1 1 0x70", **alive),
+                  **target("edge", "retired", up="1 1 0x20", **alive)}
+        firing = [("QuorateNodeDown", "edge", "dead"), ("QuorateNoMajority", "edge", "")]
+        code, out = self.promtool([exactly(firing, series, "30d", "12h")], plain_rules(), "12h")
+        self.assertEqual(code, 0, out)
+
+    def test_other_programs_raise_none_even_in_the_same_job(self):
+        def node(members):
+            return {"up": level(1), "quorate_build_info": level(1),
+                    "quorate_cluster_view_stale": level(0),
+                    "quorate_cluster_members": level(members)}
+        series = {**target("all", "single", **node(1)),
+                  **target("all", "dead-exporter", up="1x5 0x95"),
+                  **target("all", "sick-exporter", up=level(1), process_open_fds=level(99),
+                           process_max_fds=level(100), process_start_time_seconds=rising(60)),
+                  **target("three", "n1", **node(3)), **target("three", "n2", **node(3)),
+                  **target("three", "never-scraped", up=level(0))}
+        firing = [("QuorateNodeDown", "three", "never-scraped")]
+        code, out = self.promtool([exactly(firing, series, "20m")], plain_rules())
+        self.assertEqual(code, 0, out)
 
     def test_each_has_a_section_in_the_runbook(self):
         with open(os.path.join(chart.ROOT, "docs", "runbook.md"), encoding="utf-8") as text:

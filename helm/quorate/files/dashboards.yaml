@@ -62,7 +62,7 @@
           alarm: 0.7
           query: 'process_resident_memory_bytes{SELF} / (quorate_memory_limit_bytes{SELF} > 0)'
         - title: Disk usage
-          about: "At 90 %, writes that add data are refused."
+          about: "By default, writes that add data are refused at 90 %, unless 10 GiB are still free."
           unit: "percentunit"
           alarm: 0.9
           query: 'quorate_disk_used_bytes{SELF} / (quorate_disk_free_bytes{SELF} + quorate_disk_used_bytes{SELF})'

@@ -1,50 +1,59 @@
-# Alerts, each with a section in docs/runbook.md. SELF stands for the labels of the release's
-# nodes, MAJORITY for more than half of them, BUDGET for the labels of their disruption budget;
-# they are filled in when the chart is rendered.
+# Alerts, each with a section in docs/runbook.md. templates/_monitoring.tpl fills in these words for
+# a release, and tests/helm/generate.py for a Prometheus with any job name:
+#
+#   SELF     the labels that select the nodes
+#   UP       the series `up` of the nodes, dead ones included. It also tells Quorate's process_*
+#            metrics from those of other programs
+#   CLUSTER  the labels that tell clusters apart
+#   NODE     the labels that tell nodes apart; in a text, the node's pod or else its address
+#   BUDGET   the labels of the disruption budget
 - name: quorate-availability
   rules:
     - alert: QuorateNodeDown
       expr: >-
-        up{SELF} == 0
+        UP == 0
       for: 2m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is down"
-        description: "Prometheus cannot scrape it. The cluster keeps serving while a majority of the nodes is up."
+        summary: "Node {{ NODE }} is down"
+        description: "Prometheus cannot scrape it. A cluster keeps serving while a majority of its nodes is up; a single node serves nobody."
     - alert: QuorateQuorumAtRisk
       expr: >-
-        count(quorate_raft_spare_voters{SELF} == 0 and on (pod) quorate_peers{SELF,state="down"} >
-        0)
+        count by (CLUSTER) (quorate_raft_spare_voters{SELF} == 0 and on (NODE)
+        quorate_peers{SELF,state="down"} > 0 unless on (NODE)
+        quorate_raft_groups_without_quorum{SELF} > 0)
       for: 10m
       labels: {severity: critical}
       annotations:
         summary: "One more node failure will stop some shards"
         description: "A node is down. Do not restart or drain another one until it is back."
+    # A node holds its lease only while a majority grants it. One that waits for a majority at its
+    # start does not export the metric at all.
     - alert: QuorateNoMajority
       expr: >-
-        count(up{SELF} == 1) < MAJORITY or absent(up{SELF} == 1) or
-        min(quorate_cluster_view_stale{SELF}) == 1
+        count by (CLUSTER) (UP) unless count by (CLUSTER) (quorate_cluster_view_stale{SELF} == 0) or
+        absent(UP)
       for: 1m
       labels: {severity: critical}
       annotations:
         summary: "A majority of the nodes is down or partitioned"
-        description: "QoS 1 and 2 publishes, durable sessions and retained messages are refused until a majority is back."
+        description: "Prometheus reaches no node that has a majority. Until one is back, no client can connect and no publish is acknowledged."
     - alert: QuorateNodeNotReady
       expr: >-
         quorate_ready{SELF} == 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is running but not ready"
-        description: "The Service sends it no clients. Run quoratectl cluster status on it for the reason."
+        summary: "Node {{ NODE }} is running but not ready"
+        description: "It should be sent no clients. The path /readyz of its metrics port gives the reason."
     - alert: QuorateDrainStuck
       expr: >-
         quorate_drain_remaining_leaders{SELF} + quorate_drain_remaining_sessions{SELF} > 0 or on
-        (pod) quorate_drain_state{SELF,state="leaving"} == 1
+        (NODE) quorate_drain_state{SELF,state="leaving"} == 1
       for: 30m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} has not finished draining after 30 minutes"
+        summary: "Node {{ NODE }} has not finished draining after 30 minutes"
         description: "It still has leaders, clients or replicas. Check that other nodes can take them."
     - alert: QuorateBudgetBlocks
       expr: >-
@@ -56,21 +65,21 @@
         description: "A pod is not ready, so kubectl drain cannot evict any Quorate pod."
     - alert: QuorateRestarts
       expr: >-
-        changes(process_start_time_seconds{SELF}[30m]) > 2
+        changes(process_start_time_seconds{SELF}[30m]) > 2 and on (NODE) UP
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} restarted {{ $value }} times in 30 minutes"
-        description: "Check the exit code and the log of the previous container."
+        summary: "Node {{ NODE }} restarted {{ $value }} times in 30 minutes"
+        description: "Check the exit code and the log of the previous run."
     - alert: QuorateRejoins
       expr: >-
         increase(quorate_node_rejoins_total{SELF}[30m]) > 2
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is being fenced repeatedly"
+        summary: "Node {{ NODE }} is being fenced repeatedly"
         description: "It disconnects its clients each time. Check for CPU throttling and packet loss."
     - alert: QuorateConfigurationsDiffer
       expr: >-
-        count(count_values("hash", quorate_config_hash{SELF})) > 1
+        count by (CLUSTER) (count_values by (CLUSTER) ("hash", quorate_config_hash{SELF})) > 1
       for: 30m
       labels: {severity: warning}
       annotations:
@@ -78,7 +87,7 @@
         description: "A rollout has stalled or a reload failed. Run quoratectl config diff."
     - alert: QuorateVersionsDiffer
       expr: >-
-        count(count by (version) (quorate_build_info{SELF})) > 1
+        count by (CLUSTER) (count by (CLUSTER, version) (quorate_build_info{SELF})) > 1
       for: 30m
       labels: {severity: warning}
       annotations:
@@ -88,9 +97,9 @@
   rules:
     - alert: QuorateShardsWithoutLeader
       expr: >-
-        min(quorate_raft_leaderless_groups{SELF}) > 0 or
-        sum(quorate_raft_groups{SELF,role="leader"}) < quantile_over_time(0.5,
-        sum(quorate_raft_groups{SELF,role="leader"})[1d:5m])
+        min by (CLUSTER) (quorate_raft_leaderless_groups{SELF}) > 0 or (sum by (CLUSTER)
+        (quorate_raft_groups{SELF,role="leader"}) < quantile_over_time(0.5, sum by (CLUSTER)
+        (quorate_raft_groups{SELF,role="leader"})[1d:5m]) unless on (CLUSTER) UP == 0)
       for: 1m
       labels: {severity: critical}
       annotations:
@@ -98,16 +107,16 @@
         description: "Requests for these shards wait or are refused. Nodes report leaderless groups, or there are fewer leaders than the median of the last day."
     - alert: QuorateReplicasMissing
       expr: >-
-        min(quorate_raft_under_replicated_groups{SELF}) > 0
+        min by (CLUSTER) (quorate_raft_under_replicated_groups{SELF}) > 0
       for: 30m
       labels: {severity: warning}
       annotations:
         summary: "{{ $value }} Raft groups are under-replicated"
-        description: "A member is unreachable or has no pod, or new replicas are not being built."
+        description: "A member is down or unreachable, or new replicas are not being built."
     - alert: QuorateLeadersFlap
       expr: >-
-        sum by (namespace, pod) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum
-        by (namespace, pod) (quorate_raft_groups{SELF})
+        sum by (NODE) (increase(quorate_raft_leader_changes_total{SELF}[30m])) > 5 * sum by (NODE)
+        (quorate_raft_groups{SELF})
       for: 5m
       labels: {severity: warning}
       annotations:
@@ -119,14 +128,14 @@
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "{{ $value }} replicas on {{ $labels.pod }} have stopped"
+        summary: "{{ $value }} replicas on {{ NODE }} have stopped"
         description: "They are damaged or differ from the other replicas. Their shards tolerate one failure fewer."
     - alert: QuorateStatesDiffer
       expr: >-
         increase(quorate_raft_state_checks_total{SELF,result="failed"}[1h]) > 0
       labels: {severity: critical}
       annotations:
-        summary: "Node {{ $labels.pod }} found replicas with different state"
+        summary: "Node {{ NODE }} found replicas with different state"
         description: "A replica that differs from the majority is stopped. If only two voters are available, both keep running."
     - alert: QuorateUnreplicated
       expr: >-
@@ -134,7 +143,7 @@
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "Node {{ $labels.pod }} may have acknowledged {{ $value }} entries that no majority holds"
+        summary: "Node {{ NODE }} may have acknowledged {{ $value }} entries that no majority holds"
         description: "The cause is a bug or a disk that lost synced data. Save the logs of all nodes."
     - alert: QuorateFollowersBehind
       expr: >-
@@ -142,16 +151,16 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "A replica is {{ $value | humanize }} entries behind its leader on {{ $labels.pod }}"
+        summary: "A replica is {{ $value | humanize }} entries behind its leader on {{ NODE }}"
         description: "Its shard tolerates one failure fewer until it catches up."
     - alert: QuorateSnapshotsFail
       expr: >-
-        increase(quorate_raft_snapshot_total{SELF,result="failed"}[30m]) > 3 unless on (pod)
+        increase(quorate_raft_snapshot_total{SELF,result="failed"}[30m]) > 3 unless on (NODE)
         increase(quorate_raft_snapshot_total{SELF,result="ok"}[30m]) > 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Snapshot transfers to {{ $labels.pod }} keep failing"
+        summary: "Snapshot transfers to {{ NODE }} keep failing"
         description: "Its replicas cannot catch up. Check its disk space and links."
     - alert: QuorateProposalsFail
       expr: >-
@@ -159,76 +168,75 @@
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $value | humanize }} Raft proposals a second fail on {{ $labels.pod }}"
+        summary: "{{ $value | humanize }} Raft proposals a second fail on {{ NODE }}"
         description: "The node may be partitioned or losing its leadership repeatedly."
     - alert: QuorateSlowCommit
       expr: >-
-        histogram_quantile(0.99, sum by (namespace, pod, le)
+        histogram_quantile(0.99, sum by (NODE, le)
         (rate(quorate_raft_commit_seconds_bucket{SELF}[5m]))) > 0.25
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The p99 commit latency on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        summary: "The p99 commit latency on {{ NODE }} is {{ $value | humanizeDuration }}"
         description: "Acknowledgements take at least as long. Check the fsync and round-trip times."
 - name: quorate-storage
   rules:
     - alert: QuorateSlowDisk
       expr: >-
-        histogram_quantile(0.99, sum by (namespace, pod, le)
+        histogram_quantile(0.99, sum by (NODE, le)
         (rate(quorate_raft_fsync_seconds_bucket{SELF}[5m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The p99 fsync time on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        summary: "The p99 fsync time on {{ NODE }} is {{ $value | humanizeDuration }}"
         description: "The slow disk delays commits and acknowledgements."
     - alert: QuorateStorageErrors
       expr: >-
-        sum by (namespace, pod, op) (increase(quorate_storage_errors_total{SELF}[15m])) > 0
+        sum by (NODE, op) (increase(quorate_storage_errors_total{SELF}[15m])) > 0
       labels: {severity: critical}
       annotations:
-        summary: "A storage operation failed on {{ $labels.pod }}: {{ $labels.op }}"
+        summary: "A storage operation failed on {{ NODE }}: {{ $labels.op }}"
         description: "The log has the file system error. The node exits after a failed write or sync."
     - alert: QuorateCorruption
       expr: >-
         increase(quorate_corruption_detected_total{SELF}[1h]) > 0
       labels: {severity: critical}
       annotations:
-        summary: "Node {{ $labels.pod }} read records with a wrong checksum"
+        summary: "Node {{ NODE }} read records with a wrong checksum"
         description: "The corrupted records are not served. Replace the volume."
     - alert: QuorateDiskFilling
       expr: >-
         quorate_disk_free_bytes{SELF} / (quorate_disk_free_bytes{SELF} +
-        quorate_disk_used_bytes{SELF}) < 0.2
+        quorate_disk_used_bytes{SELF}) < 0.2 and quorate_disk_free_bytes{SELF} < 20 * 2^30
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "Only {{ $value | humanizePercentage }} of the disk on {{ $labels.pod }} is free"
-        description: "Below 10 %, writes that add data are refused."
+        summary: "Only {{ $value | humanizePercentage }} of the disk on {{ NODE }} is free"
+        description: "When it is full, writes that add data are refused."
     - alert: QuorateDiskFull
       expr: >-
-        quorate_disk_free_bytes{SELF} / (quorate_disk_free_bytes{SELF} +
-        quorate_disk_used_bytes{SELF}) < 0.1
+        quorate_disk_state{SELF} >= 1
       for: 1m
       labels: {severity: critical}
       annotations:
-        summary: "The disk on {{ $labels.pod }} is more than 90 % full"
+        summary: "The disk on {{ NODE }} is full"
         description: "Publishes that must be stored, new durable sessions and retained messages are refused (0x97, Quota exceeded)."
     - alert: QuorateDiskFullTomorrow
       expr: >-
-        predict_linear(quorate_disk_free_bytes{SELF}[6h], 86400) < 0 and on (namespace, pod) time()
-        - process_start_time_seconds{SELF} > 21600
+        predict_linear(quorate_disk_headroom_bytes{SELF}[6h], 86400) < 0 and on (NODE) time() -
+        process_start_time_seconds{SELF} > 21600
       for: 1h
       labels: {severity: warning}
       annotations:
-        summary: "The disk on {{ $labels.pod }} will be full within 24 hours"
+        summary: "The disk on {{ NODE }} will be full within 24 hours"
         description: "The forecast is based on the last 6 hours. Look for growing queues."
     - alert: QuorateAppendsRefused
       expr: >-
-        increase(quorate_raft_appends_refused_total{SELF}[5m]) > 0
+        increase(quorate_raft_appends_refused_total{SELF}[5m]) > 0 or quorate_disk_state{SELF} == 2
       labels: {severity: critical}
       annotations:
-        summary: "Node {{ $labels.pod }} refuses Raft entries because its disk is full"
-        description: "Disk usage is above storage.disk_stop. Its shards tolerate one failure fewer."
+        summary: "Node {{ NODE }} has stopped writing because its disk is full"
+        description: "It refuses connections and Raft entries until space is freed. Its shards tolerate one failure fewer."
 - name: quorate-resources
   rules:
     - alert: QuorateMemoryHigh
@@ -237,7 +245,7 @@
       for: 15m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its memory limit"
+        summary: "Node {{ NODE }} uses {{ $value | humanizePercentage }} of its memory limit"
         description: "At 70 % the node pauses publishers."
     - alert: QuorateOverload
       expr: >-
@@ -245,82 +253,81 @@
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is short of memory and is pausing publishers"
+        summary: "Node {{ NODE }} is short of memory and is pausing publishers"
         description: "The overload level is {{ $value }}. Level 1 pauses publishers, 2 refuses connections, and 3 disconnects the clients with the largest buffers."
     - alert: QuorateRefusesConnects
       expr: >-
         quorate_overload_level{SELF} >= 2
       labels: {severity: critical}
       annotations:
-        summary: "Node {{ $labels.pod }} refuses new connections"
+        summary: "Node {{ NODE }} refuses new connections"
         description: "It uses more than 80 % of its memory limit."
     - alert: QuorateFileDescriptors
       expr: >-
-        process_open_fds{SELF} / process_max_fds{SELF} > 0.8
+        process_open_fds{SELF} / process_max_fds{SELF} > 0.8 and on (NODE) UP
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} uses {{ $value | humanizePercentage }} of its file descriptors"
+        summary: "Node {{ NODE }} uses {{ $value | humanizePercentage }} of its file descriptors"
         description: "It cannot accept connections once they run out."
     - alert: QuorateConnectionLimit
       expr: >-
-        sum by (namespace, pod) (quorate_sockets{SELF}) / on (namespace, pod)
-        quorate_connection_limit{SELF} > 0.85
+        sum by (NODE) (quorate_sockets{SELF}) / on (NODE) quorate_connection_limit{SELF} > 0.85
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} is at {{ $value | humanizePercentage }} of its connection limit"
+        summary: "Node {{ NODE }} is at {{ $value | humanizePercentage }} of its connection limit"
         description: "At the limit it closes new connections."
     - alert: QuorateLoopsLate
       expr: >-
-        histogram_quantile(0.99, sum by (namespace, pod, le)
+        histogram_quantile(0.99, sum by (NODE, le)
         (rate(quorate_event_loop_delay_seconds_bucket{SELF}[5m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The p99 event loop delay on {{ $labels.pod }} is {{ $value | humanizeDuration }}"
+        summary: "The p99 event loop delay on {{ NODE }} is {{ $value | humanizeDuration }}"
         description: "The node has too little CPU time, which delays all its clients."
 - name: quorate-links
   rules:
     - alert: QuorateLinksMissing
       expr: >-
-        sum by (namespace, pod) (quorate_link_streams_out{SELF,class="consensus"}) < on (namespace)
-        group_left () count by (namespace) (up{SELF} == 1) - 1
+        sum by (NODE) (quorate_link_streams_out{SELF,class="consensus"}) < on (CLUSTER) group_left
+        () count by (CLUSTER) (UP == 1) - 1 unless on (NODE) quorate_node_info{SELF,role="alone"}
       for: 2m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} cannot reach all other nodes"
+        summary: "Node {{ NODE }} cannot reach all other nodes"
         description: "Check DNS, network policies and the link certificates."
     - alert: QuorateLinksRefused
       expr: >-
-        sum by (namespace, pod, reason) (increase(quorate_link_refused_total{SELF}[3m])) > 0
+        sum by (NODE, reason) (increase(quorate_link_refused_total{SELF}[3m])) > 0
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} refuses link handshakes: {{ $labels.reason }}"
+        summary: "Node {{ NODE }} refuses link handshakes: {{ $labels.reason }}"
         description: "The peer has a wrong certificate, belongs to another cluster, or is not a node."
     - alert: QuorateClocksDiffer
       expr: >-
-        max by (namespace, pod) (abs(quorate_clock_skew_seconds{SELF})) > 0.5
+        max by (NODE) (abs(quorate_clock_skew_seconds{SELF})) > 0.5
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "The clock on {{ $labels.pod }} differs from another node's by {{ $value }} s"
+        summary: "The clock on {{ NODE }} differs from another node's by {{ $value }} s"
         description: "This affects the expiry of tokens, bans and certificates. Check NTP."
     - alert: QuorateLinksSlow
       expr: >-
-        histogram_quantile(0.99, sum by (namespace, pod, le)
+        histogram_quantile(0.99, sum by (NODE, le)
         (rate(quorate_link_rtt_seconds_bucket{SELF,class="consensus"}[5m]))) > 0.1
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The p99 round-trip time from {{ $labels.pod }} to its peers is {{ $value | humanizeDuration }}"
+        summary: "The p99 round-trip time from {{ NODE }} to its peers is {{ $value | humanizeDuration }}"
         description: "Slow links delay every commit."
 - name: quorate-messages
   rules:
     - alert: QuorateMessagesWaitLong
       expr: >-
-        max by (namespace) (quorate_oldest_queued_age_seconds{SELF}) > 86400
+        max by (CLUSTER) (quorate_oldest_queued_age_seconds{SELF}) > 86400
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -328,7 +335,7 @@
         description: "Its durable session is offline, or the client does not acknowledge."
     - alert: QuorateMessagesDropped
       expr: >-
-        sum by (namespace, reason)
+        sum by (CLUSTER, reason)
         (increase(quorate_publish_dropped_total{SELF,reason=~"queue_messages|queue_bytes|outbox_full"}[10m]))
         > 0
       labels: {severity: warning}
@@ -337,7 +344,7 @@
         description: "A queue reached its limit. Its session is offline, was evicted, or has a policy other than pace."
     - alert: QuoratePublishersPaced
       expr: >-
-        sum by (namespace) (rate(quorate_publish_paced_total{SELF}[5m])) > 0
+        sum by (CLUSTER) (rate(quorate_publish_paced_total{SELF}[5m])) > 0
       for: 15m
       labels: {severity: warning}
       annotations:
@@ -345,7 +352,7 @@
         description: "Acknowledgements are delayed. The subscriber is evicted if its queue keeps growing."
     - alert: QuorateSubscriberEvicted
       expr: >-
-        sum by (namespace) (increase(quorate_evictions_total{SELF}[10m])) > 0
+        sum by (CLUSTER) (increase(quorate_evictions_total{SELF}[10m])) > 0
       labels: {severity: warning}
       annotations:
         summary: "Subscribers were disconnected because their queues were full"
@@ -356,19 +363,19 @@
       for: 5m
       labels: {severity: warning}
       annotations:
-        summary: "Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ $labels.pod }}"
+        summary: "Queues use {{ $value | humanizePercentage }} of the {{ $labels.budget }} budget of {{ NODE }}"
         description: "Above the budget the largest queues are trimmed or their clients are evicted."
     - alert: QuorateQueueBudgetDrops
       expr: >-
-        sum by (namespace)
-        (increase(quorate_publish_dropped_total{SELF,reason="queue_budget"}[10m])) > 0
+        sum by (CLUSTER) (increase(quorate_publish_dropped_total{SELF,reason="queue_budget"}[10m]))
+        > 0
       labels: {severity: critical}
       annotations:
         summary: "{{ $value | humanize }} messages were dropped or refused because a queue budget was exceeded"
         description: "A node has no space for its queues, even if each is within its own limit."
     - alert: QuorateSessionsAbandoned
       expr: >-
-        max by (namespace) (quorate_oldest_offline_session_age_seconds{SELF}) > 30 * 86400
+        max by (CLUSTER) (quorate_oldest_offline_session_age_seconds{SELF}) > 30 * 86400
       for: 1h
       labels: {severity: warning}
       annotations:
@@ -376,7 +383,7 @@
         description: "Sessions do not expire by default, and their queues count against the budgets."
     - alert: QuoratePublishesUnanswered
       expr: >-
-        sum by (namespace, reason)
+        sum by (CLUSTER, reason)
         (increase(quorate_publish_dropped_total{SELF,reason=~"no_quorum|publish_timeout"}[5m])) > 0
       for: 2m
       labels: {severity: critical}
@@ -385,10 +392,10 @@
         description: "They are not acknowledged as successful, and the publishers must send them again."
     - alert: QuorateAcksSlowFast
       expr: >-
-        (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[5m])) / sum
-        by (namespace) (rate(quorate_publish_ack_seconds_count{SELF}[5m]))) > 0.144 and (1 - sum by
-        (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[1h])) / sum by
-        (namespace) (rate(quorate_publish_ack_seconds_count{SELF}[1h]))) > 0.144
+        (1 - sum by (CLUSTER) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[5m])) / sum
+        by (CLUSTER) (rate(quorate_publish_ack_seconds_count{SELF}[5m]))) > 0.144 and (1 - sum by
+        (CLUSTER) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[1h])) / sum by (CLUSTER)
+        (rate(quorate_publish_ack_seconds_count{SELF}[1h]))) > 0.144
       for: 2m
       labels: {severity: critical}
       annotations:
@@ -396,10 +403,10 @@
         description: "At this rate a monthly error budget of 1 % lasts two days or less."
     - alert: QuorateAcksSlow
       expr: >-
-        (1 - sum by (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[6h])) / sum
-        by (namespace) (rate(quorate_publish_ack_seconds_count{SELF}[6h]))) > 0.01 and (1 - sum by
-        (namespace) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[3d])) / sum by
-        (namespace) (rate(quorate_publish_ack_seconds_count{SELF}[3d]))) > 0.01
+        (1 - sum by (CLUSTER) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[6h])) / sum
+        by (CLUSTER) (rate(quorate_publish_ack_seconds_count{SELF}[6h]))) > 0.01 and (1 - sum by
+        (CLUSTER) (rate(quorate_publish_ack_seconds_bucket{SELF,le="0.25"}[3d])) / sum by (CLUSTER)
+        (rate(quorate_publish_ack_seconds_count{SELF}[3d]))) > 0.01
       for: 1h
       labels: {severity: warning}
       annotations:
@@ -409,7 +416,7 @@
   rules:
     - alert: QuorateLoginsFail
       expr: >-
-        sum by (namespace) (rate(quorate_auth_total{SELF,result="refused"}[5m])) > 5
+        sum by (CLUSTER) (rate(quorate_auth_total{SELF,result="refused"}[5m])) > 5
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -417,9 +424,9 @@
         description: "Devices use outdated credentials, or someone is guessing passwords."
     - alert: QuorateClientsReconnect
       expr: >-
-        sum by (namespace) (rate(quorate_connects_total{SELF,result="accepted"}[5m])) / sum by
-        (namespace) (quorate_connections{SELF}) > 0.1 and sum by (namespace)
-        (quorate_connections{SELF}) > 100
+        sum by (CLUSTER) (rate(quorate_connects_total{SELF,result="accepted"}[5m])) / sum by
+        (CLUSTER) (quorate_connections{SELF}) > 0.1 and sum by (CLUSTER) (quorate_connections{SELF})
+        > 100
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -427,7 +434,7 @@
         description: "Check quorate_disconnects_total by reason."
     - alert: QuorateTlsFails
       expr: >-
-        sum by (namespace, reason)
+        sum by (CLUSTER, reason)
         (rate(quorate_tls_handshake_failures_total{SELF,reason=~"protocol|certificate"}[10m])) > 1
       for: 10m
       labels: {severity: warning}
@@ -442,7 +449,7 @@
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "A certificate on {{ $labels.pod }} expires within 14 days"
+        summary: "A certificate on {{ NODE }} expires within 14 days"
         description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateCertificateEndsSoon
       expr: >-
@@ -450,28 +457,28 @@
       for: 10m
       labels: {severity: critical}
       annotations:
-        summary: "A certificate on {{ $labels.pod }} expires within 3 days"
+        summary: "A certificate on {{ NODE }} expires within 3 days"
         description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateReloadFailed
       expr: >-
         increase(quorate_config_reload_total{SELF,result="failed"}[1h]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} failed to reload its configuration or certificates"
+        summary: "Node {{ NODE }} failed to reload its configuration or certificates"
         description: "It keeps using the previous ones. The log gives the reason."
     - alert: QuorateErrorsLogged
       expr: >-
         increase(quorate_log_messages_total{SELF,level="error"}[10m]) > 0
       labels: {severity: warning}
       annotations:
-        summary: "Node {{ $labels.pod }} logged errors"
-        description: "Errors need an operator's attention. Read the pod's log."
+        summary: "Node {{ NODE }} logged errors"
+        description: "Errors need an operator's attention. Read the node's log."
 - name: quorate-connectors
   rules:
     - alert: QuorateConnectorNotRunning
       expr: >-
-        max by (namespace, connector) (quorate_connector_partitions{SELF}) > (sum by (namespace,
-        connector) (quorate_connector_state{SELF,state!="starting"}) or 0 * max by (namespace,
+        max by (CLUSTER, connector) (quorate_connector_partitions{SELF}) > (sum by (CLUSTER,
+        connector) (quorate_connector_state{SELF,state!="starting"}) or 0 * max by (CLUSTER,
         connector) (quorate_connector_partitions{SELF}))
       for: 2m
       labels: {severity: critical}
@@ -480,8 +487,8 @@
         description: "None of its nodes is serving, or its session cannot be opened. Run quoratectl connector show."
     - alert: QuorateConnectorRetrying
       expr: >-
-        max by (namespace, connector) (quorate_connector_state{SELF,state=~"connecting|retrying"})
-        == 1
+        max by (CLUSTER, connector) (quorate_connector_state{SELF,state=~"connecting|retrying"}) ==
+        1
       for: 10m
       labels: {severity: warning}
       annotations:
@@ -489,7 +496,7 @@
         description: "Its far side is down or refuses it. Messages are queued. quoratectl connector list shows the last error."
     - alert: QuorateConnectorBehind
       expr: >-
-        max by (namespace, connector) (quorate_connector_oldest_queued_seconds{SELF}) > 1800
+        max by (CLUSTER, connector) (quorate_connector_oldest_queued_seconds{SELF}) > 1800
       for: 5m
       labels: {severity: warning}
       annotations:
@@ -497,7 +504,7 @@
         description: "The connector is paused or failing, or its far side is slower than the publishers."
     - alert: QuorateConnectorQueueFilling
       expr: >-
-        max by (namespace, connector) (quorate_connector_queued_bytes{SELF} /
+        max by (CLUSTER, connector) (quorate_connector_queued_bytes{SELF} /
         quorate_connector_queue_limit_bytes{SELF} > 0.8 or quorate_connector_queued_messages{SELF} /
         quorate_connector_queue_limit_messages{SELF} > 0.8)
       for: 2m
@@ -507,30 +514,28 @@
         description: "At its limit it drops or refuses messages."
     - alert: QuorateConnectorQueueDrops
       expr: >-
-        sum by (namespace, connector) (increase(quorate_connector_queue_dropped_total{SELF}[10m]))
-        > 0
+        sum by (CLUSTER, connector) (increase(quorate_connector_queue_dropped_total{SELF}[10m])) > 0
       labels: {severity: critical}
       annotations:
         summary: "The full queue of connector {{ $labels.connector }} dropped or refused {{ $value | humanize }} messages"
         description: "They will not reach the far side."
     - alert: QuorateConnectorDrops
       expr: >-
-        sum by (namespace, connector) (increase(quorate_connector_dropped_total{SELF}[10m])) > 0
+        sum by (CLUSTER, connector) (increase(quorate_connector_dropped_total{SELF}[10m])) > 0
       labels: {severity: warning}
       annotations:
         summary: "Connector {{ $labels.connector }} could not pass on {{ $value | humanize }} messages"
         description: "They were QoS 0 during a pause or an outage, or the broker refused them."
     - alert: QuorateConnectorDeadLetters
       expr: >-
-        sum by (namespace, connector) (increase(quorate_connector_dead_letters_total{SELF}[10m]))
-        > 0
+        sum by (CLUSTER, connector) (increase(quorate_connector_dead_letters_total{SELF}[10m])) > 0
       labels: {severity: warning}
       annotations:
         summary: "Connector {{ $labels.connector }} sent {{ $value | humanize }} messages to its dead-letter topic"
         description: "The far side rejected them, or they did not fit a template. Only subscribers of that topic keep them."
     - alert: QuorateConnectorSessionLost
       expr: >-
-        sum by (namespace, connector)
+        sum by (CLUSTER, connector)
         (increase(quorate_connector_remote_sessions_lost_total{SELF}[1h])) > 0
       labels: {severity: warning}
       annotations:

@@ -1,8 +1,8 @@
-{{/* files/rules.yaml for this release: SELF is its nodes, MAJORITY how many of them are one. */}}
+{{/* files/rules.yaml for this release: that file explains the words that are replaced. */}}
 {{- define "quorate.rules" -}}
 {{- $self := printf "namespace=%q,job=%q" .Release.Namespace (include "quorate.nodes" .) -}}
 {{- $budget := printf "namespace=%q,poddisruptionbudget=%q" .Release.Namespace (include "quorate.name" .) -}}
-{{- $text := .Files.Get "files/rules.yaml" | replace "SELF" $self | replace "BUDGET" $budget | replace "MAJORITY" (add 1 (div (int .Values.replicas) 2) | toString) -}}
+{{- $text := .Files.Get "files/rules.yaml" | replace "{{ NODE }}" "{{ or $labels.pod $labels.instance }}" | replace "NODE" "CLUSTER, pod, instance" | replace "CLUSTER" "namespace, job, cluster" | replace "UP" "up{SELF}" | replace "SELF" $self | replace "BUDGET" $budget -}}
 {{- $groups := fromYamlArray $text -}}
 {{- range $group := $groups -}}
 {{- range $rule := $group.rules -}}
@@ -18,7 +18,7 @@
      queries by legend, kind}. SELF in a query is what the variables choose. */}}
 {{- define "quorate.dashboard" -}}
 {{- $source := dict "type" "prometheus" "uid" "${datasource}" -}}
-{{- $self := "namespace=~\"$namespace\",job=~\"$job\",pod=~\"$node\"" -}}
+{{- $self := "job=~\"$job\",namespace=~\"$namespace\",cluster=~\"$cluster\",pod=~\"$node\"" -}}
 {{- $panels := list -}}
 {{- $y := 0 -}}
 {{- range $row := .rows -}}
@@ -39,7 +39,8 @@
 {{- $y = add $y 8 -}}
 {{- end -}}
 {{- $variables := list (dict "name" "datasource" "type" "datasource" "query" "prometheus" "label" "Data source") -}}
-{{- range $variable := list (dict "name" "namespace" "label" "namespace" "of" "quorate_ready") (dict "name" "job" "label" "job" "of" "quorate_ready{namespace=~\"$namespace\"}") (dict "name" "node" "label" "pod" "of" "quorate_ready{namespace=~\"$namespace\",job=~\"$job\"}") -}}
+{{- /* The job comes first: it is the only label that every target has. A variable whose label is missing stays empty, which matches. */ -}}
+{{- range $variable := list (dict "name" "job" "label" "job" "of" "quorate_ready") (dict "name" "namespace" "label" "namespace" "of" "quorate_ready{job=~\"$job\"}") (dict "name" "cluster" "label" "cluster" "of" "quorate_ready{job=~\"$job\",namespace=~\"$namespace\"}") (dict "name" "node" "label" "pod" "of" "quorate_ready{job=~\"$job\",namespace=~\"$namespace\",cluster=~\"$cluster\"}") -}}
 {{- $query := printf "label_values(%s, %s)" $variable.of $variable.label -}}
 {{- $several := eq $variable.name "node" -}}
 {{- $variables = append $variables (dict "name" $variable.name "type" "query" "datasource" $source "query" (dict "query" $query "refId" $variable.name) "definition" $query "refresh" 2 "sort" 1 "multi" $several "includeAll" $several "current" (ternary (dict "text" "All" "value" "$__all") dict $several)) -}}

@@ -15,7 +15,7 @@ from lib.certs import make_authority, make_leaf
 from lib.client import Client
 from lib.transport import WebSocket, open_tls
 from lib.wait import wait_until
-from prometheus import Prometheus
+from prometheus import for_pods
 from release import HELM, NAME, SERVER_NAME, poll, run, settings
 from restarts import http_status, replace
 from testbed import Skipped, check_start
@@ -62,8 +62,8 @@ def prometheus(testbed):
                for port in each["ports"] if port["name"] == monitor["endpoints"][0]["port"]
                for endpoint in each["endpoints"]}
     with testbed.load(), tempfile.TemporaryDirectory() as folder:
-        server = Prometheus(folder, release.namespace, targets,
-                            chart.one(objects, "PrometheusRule")["spec"])
+        server = for_pods(folder, release.namespace, targets,
+                          chart.one(objects, "PrometheusRule")["spec"])
         try:
             server.await_value("sum(quorate_ready)", 3)
             server.await_value('sum(quorate_raft_groups{role="leader"})', 64 + 2)
