@@ -6,6 +6,7 @@
 #   deploy/install-deps.sh --tests          also what every other suite needs
 #
 # valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
+# For the tests, so is Prometheus, into build-tools/prometheus/: installed, it would run as a service.
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
 # containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS). On Debian 12, which has
@@ -40,8 +41,8 @@ test_requirements=(
     llvm:clang-@ llvm:libclang-rt-@-dev llvm:clang-tidy-@
     python3-flake8 python3-mypy cmd:shellcheck=shellcheck
 )
-# What a test is skipped without: Prometheus' promtool, a large browser, a bare root.
-quick_optional_requirements=(cmd:promtool=prometheus haproxy curl)
+# What a test is skipped without: a proxy, a large browser, a bare root.
+quick_optional_requirements=(haproxy curl)
 optional_requirements=(
     cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
     chromium-driver python3-selenium logrotate cmd:systemd-nspawn=systemd-container
@@ -124,6 +125,22 @@ unpack_valijson() (
         rm libvalijson-dev_*.deb
 )
 
+has_prometheus() (
+    PATH+=:$project/build-tools/prometheus/usr/bin
+    command -v prometheus >/dev/null && command -v promtool >/dev/null
+)
+
+# Debian 13 has promtool in a package of its own.
+unpack_prometheus() (
+    local archive packages=(prometheus)
+    grep -qs '^12\.' /etc/debian_version || packages+=(promtool)
+    mkdir -p "$project/build-tools" && cd "$project/build-tools" &&
+        rm -rf prometheus prometheus.new && mkdir prometheus.new && cd prometheus.new &&
+        apt-get download -q -o APT::Sandbox::User="$(id -un)" "${packages[@]}" || exit 1
+    for archive in *.deb; do dpkg-deb -x "$archive" . && rm "$archive" || exit 1; done
+    cd .. && mv prometheus.new prometheus
+)
+
 has_kubernetes_tools() {
     grep -qsxF "${kubernetes_from_conda[*]} ${kubernetes_unpacked[*]}" "$kubernetes_tools/installed"
 }
@@ -179,6 +196,7 @@ mapfile -t missing < <(missing_packages "${required[@]}")
 mapfile -t wanted < <(missing_packages ${optional[@]+"${optional[@]}"})
 # The package lists are usually good enough, and then this needs no root.
 has_valijson || unpack_valijson >/dev/null 2>&1 || missing+=(libvalijson-dev)
+[ -z "${1:-}" ] || has_prometheus || unpack_prometheus >/dev/null 2>&1 || tools+=(prometheus)
 if [ ${#missing[@]} -eq 0 ] && [ ${#wanted[@]} -eq 0 ] && [ ${#tools[@]} -eq 0 ]; then exit 0; fi
 if [ ${#as_root[@]} -ne 0 ] && ! command -v sudo >/dev/null; then
     say "missing: ${missing[*]} ${wanted[*]} ${tools[*]}; run this as root or install sudo"
@@ -202,6 +220,9 @@ if [ ${#wanted[@]} -gt 0 ] && ! apt_install "${wanted[@]}"; then
         apt_install "$package" || say "could not install $package; tests that need it are skipped"
     done
 fi
-if [ ${#tools[@]} -gt 0 ] && ! install_kubernetes_tools >&2; then
+if [[ ${tools[*]} == *prometheus* ]] && ! unpack_prometheus >&2; then
+    say "could not unpack Prometheus into $project/build-tools; tests that need it are skipped"
+fi
+if [[ ${tools[*]} == *kubernetes* ]] && ! install_kubernetes_tools >&2; then
     say "could not install Kubernetes into $kubernetes_tools; tests that need it are skipped"
 fi

@@ -29,4 +29,5 @@ for argument in "$@"; do
     esac
 done
 deploy/install-deps.sh "$packages"
+PATH+=:$PWD/build-tools/prometheus/usr/bin
 exec /usr/bin/python3 tests/runner/main.py "$@"
