@@ -47,7 +47,7 @@ grpc::Status status_of(MetaCode code, const NodeOrder& order) {
         case MetaCode::Holds:
             return {
                 FAILED_PRECONDITION,
-                node + " still holds replicas; run `quoratectl node remove` before forgetting it"};
+                node + " still holds replicas; it can be forgotten once it is replaced or removed"};
         case MetaCode::LastNode:
             return {FAILED_PRECONDITION,
                     node + " is the last node serving clients; add or undrain another one first"};

@@ -217,7 +217,7 @@ class Healthy(PagesCase):
         self.log_in("read")
         self.visit("runbook")
         self.assertEqual([row[0] for row in self.browser.rows()], list(sections))
-        self.browser.await_text("Outside Kubernetes, run the quoratectl commands directly")
+        self.browser.await_text("systemctl restart quorate")
         self.browser.await_text("Helm chart (docs/kubernetes.md)")
         self.assert_presentable("runbook-index")
 
@@ -251,7 +251,7 @@ class Healthy(PagesCase):
         self.visit("runbook", alert=HOSTILE)
         self.browser.await_text(f"The runbook has no section {HOSTILE_SHOWN}.")
         self.browser.click("QuorateRestarts")
-        self.browser.await_text("The container was killed", ".prose td")
+        self.browser.await_text("The process was killed", ".prose td")
         self.assert_presentable("runbook")
         self.browser.click("QuorateMemoryHigh")
         self.browser.await_text("QuorateMemoryHigh", "h2")

@@ -53,6 +53,7 @@ class ClusterJudge {
         judge_versions();
         add_reported_problems();
         auto& problems = *out_.mutable_problems();
+        if (without_quorum_ > 0) std::ranges::for_each(problems, advise_without_quorum);
         std::rotate(problems.begin(), problems.begin() + earlier, problems.end());
         std::stable_sort(problems.begin(), problems.end(), [](const auto& a, const auto& b) {
             return urgency_of(a) > urgency_of(b);
@@ -74,6 +75,13 @@ class ClusterJudge {
         describe_problem(kind, std::move(text),
                          replaced ? std::to_string(node->node.value()) : node->name, problem);
         problem.set_node(node->node.value());
+        const bool departs = replaced || node->state == cluster::NodeState::Leaving;
+        if ((kind == ProblemKind::NodeDown && departs) ||
+            (kind == ProblemKind::NodeDraining && replaced)) {
+            advise_on_departure(problem);
+        } else if (kind == ProblemKind::NodeDraining && node->state == cluster::NodeState::Active) {
+            advise_on_shutdown(problem);
+        }
     }
 
     [[nodiscard]] std::string groups_have(std::size_t count) const {

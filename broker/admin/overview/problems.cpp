@@ -22,14 +22,16 @@ struct ProblemRow {
 constexpr auto kProblemRows = std::to_array<ProblemRow>({
     {ProblemKind::NoQuorum, "no_quorum", kSeverityCritical, "QuorateNoMajority",
      "Start the missing nodes, in any order, and keep their data directories. If they are "
-     "running, repair the network between the nodes; the other side may still have a quorum."},
+     "running, repair the network between the nodes; the other side may still have a quorum. "
+     "If their disks are lost, follow docs/disaster-recovery.md."},
     {ProblemKind::GroupsLeaderless, "groups_leaderless", kSeverityCritical,
      "QuorateShardsWithoutLeader",
      "An election takes a few seconds. If it takes longer, `quoratectl raft groups` shows which "
      "nodes hold the replicas of these groups."},
     {ProblemKind::NodeDown, "node_down", kSeverityWarning, "QuorateNodeDown",
      "Start {0} again; its log says why it stopped. Do not restart another node meanwhile. If "
-     "it will not return, run `quoratectl node remove {0}`."},
+     "its data is lost, start a node with the same name and an empty data directory, which takes "
+     "its place."},
     {ProblemKind::NodeUnreachable, "node_unreachable", kSeverityWarning, "QuorateLinksMissing",
      "Check that {0} is running, and that DNS, firewalls and certificates let the other nodes "
      "connect to its cluster address."},
@@ -143,6 +145,35 @@ void describe_problem(ProblemKind kind, std::string text, std::string_view subje
     out.set_text(std::move(text));
     out.set_advice(fmt::format(fmt::runtime(row.advice), subject));
     out.set_runbook(row.runbook);
+}
+
+void advise_on_departure(v1::Problem& problem) {
+    problem.set_advice(
+        "Nothing needs to be done: the other nodes rebuild its replicas, and it then leaves the "
+        "cluster. `quoratectl raft groups` shows the progress.");
+}
+
+void advise_on_shutdown(v1::Problem& problem) {
+    problem.set_advice("Nothing needs to be done if the node is meant to stop or restart.");
+}
+
+void advise_without_quorum(v1::Problem& problem) {
+    // The beginnings of the commands that read or change replicated state.
+    constexpr std::array kNeedQuorum{"`quoratectl queue ", "`quoratectl session ",
+                                     "`quoratectl connector ", "`quoratectl node undrain "};
+    const auto advised = [&](const char* command) {
+        return problem.advice().find(command) != std::string::npos;
+    };
+    if (is_kind(problem, ProblemKind::NodeDown)) {
+        problem.set_advice(
+            "Start the node again with its data directory; its log says why it stopped. Without a "
+            "quorum, it can be neither replaced nor removed.");
+    } else if (is_kind(problem, ProblemKind::DiskFilling) ||
+               is_kind(problem, ProblemKind::DiskFull)) {
+        problem.set_advice("Add disk space. Without a quorum, queues cannot be purged.");
+    } else if (std::ranges::any_of(kNeedQuorum, advised)) {
+        problem.set_advice("Restore the quorum first.");
+    }
 }
 
 bool is_kind(const v1::Problem& problem, ProblemKind kind) {

@@ -55,6 +55,11 @@ inline constexpr const char* kSeverityCritical = "critical";
 // `text` is one sentence. `subject` is the node, connector or duration in the advice's commands.
 void describe_problem(ProblemKind kind, std::string text, std::string_view subject,
                       v1::Problem& out);
+// These replace advice that would be refused or useless: for a dead node that is being replaced or
+// removed, for a node that drains because it was told to stop, and while a group has no quorum.
+void advise_on_departure(v1::Problem& problem);
+void advise_on_shutdown(v1::Problem& problem);
+void advise_without_quorum(v1::Problem& problem);
 [[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
 
 // "1 message", "2 messages"

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <atomic>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "broker/admin/admin_server.h"
 #include "broker/admin/overview/cluster_overview.h"
 #include "broker/admin/overview/node_problems.h"
+#include "broker/admin/overview/problems.h"
 #include "broker/admin/overview/recent_answers.h"
 #include "tests/unit/catch.h"
 
@@ -161,6 +163,34 @@ TEST_CASE("a lost quorum is critical and comes first", "[overview]") {
           "n2 is down and n3 is unreachable; n1 has no quorum and cannot store messages.");
     CHECK(codes_of(reply) == Codes{"no_quorum", "node_down", "node_unreachable"});
     CHECK(reply.failures_tolerated() == 0);
+}
+
+TEST_CASE("the advice names no command that the situation rules out", "[overview]") {
+    const auto advises = [](const Scene& scene, const char* words) {
+        const v1::OverviewReply reply = scene.reply();
+        return std::ranges::any_of(reply.problems(), [&](const v1::Problem& problem) {
+            return problem.advice().find(words) != std::string::npos;
+        });
+    };
+    Scene scene(3);
+    scene.stop(3);
+    CHECK_FALSE(advises(scene, "node remove"));
+    CHECK(advises(scene, "empty data directory"));
+
+    Scene replaced = scene;
+    replaced.node(3).state = cluster::NodeState::Leaving;
+    CHECK(advises(replaced, "node undrain n3"));
+    replaced.node(3).replaced_by = NodeId(4);
+    CHECK_FALSE(advises(replaced, "node undrain"));
+    CHECK_FALSE(advises(replaced, "Start "));
+
+    scene.node(1).state = cluster::NodeState::Draining;
+    describe_problem(ProblemKind::QueueBudgetHigh, "Full.", "n1", *scene.parts[0].add_problems());
+    CHECK(advises(scene, "quoratectl queue list"));
+    scene.stop(2);
+    for (const char* words : {"empty data directory", "node undrain", "quoratectl queue"})
+        CHECK_FALSE(advises(scene, words));
+    CHECK(advises(scene, "docs/disaster-recovery.md"));
 }
 
 TEST_CASE("a shard without a leader makes the figures partial", "[overview]") {

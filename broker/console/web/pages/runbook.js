@@ -52,11 +52,7 @@ function content(markdown, alert) {
   const prose = (/** @type {string} */ text) =>
     h("div", { class: "stack prose" }, blocks(text, linker(sections)));
   const section = find(sections, alert);
-  const about = card({ title: "How to use this runbook" },
-    h("div", { class: "prose" }, notice("info",
-      "Outside Kubernetes, run the quoratectl commands directly. POD is then the node's name, " +
-      "options have no “config.” in front, and your service manager takes the place of kubectl.")),
-    prose(introduction));
+  const about = card({ title: "How to use this runbook" }, prose(introduction));
   if (section) return [card({ title: section.heading }, prose(section.text)), about];
   return [alert && notice("warning", "The runbook has no section ", literal(alert), "."),
     about, index(sections)];
