@@ -31,8 +31,10 @@
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
 #include "storage/data_directory.h"
+#include "storage/files/allocating_files.h"
 #include "storage/files/compaction_reserve.h"
 #include "storage/files/durable_file.h"
+#include "storage/files/reserve_file.h"
 #include "storage/files/wal_prefill.h"
 #include "storage/keys.h"
 #include "storage/memtable/append_hints.h"
@@ -159,8 +161,14 @@ class Listener final : public rocksdb::EventListener {
 };
 
 rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::Cache>& cache,
-                              std::size_t memtable_bytes) {
+                              std::size_t memtable_bytes, const DiskPlan& plan) {
     rocksdb::Options options;
+    // On a large volume these are RocksDB's defaults. On a small one they keep a compaction, which
+    // needs room for its output, to a small part of it.
+    options.target_file_size_base = plan.table_file;
+    options.max_bytes_for_level_base = 4 * plan.unit;
+    options.max_compaction_bytes = std::min(25 * plan.table_file, plan.flush_log_max);
+    options.max_manifest_file_size = plan.unit / 2;
     options.write_buffer_size = memtable_bytes;
     // Small blocks, so that an idle node stays small.
     options.arena_block_size = std::min(memtable_bytes / 8, std::size_t{256} << 10);
@@ -171,7 +179,7 @@ rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::
     options.max_open_files = 512;
     options.max_write_buffer_number = 3;
     options.keep_log_file_num = 2;
-    options.max_log_file_size = std::size_t{1} << 20;
+    options.max_log_file_size = plan.margin / 16;
     options.info_log_level = rocksdb::WARN_LEVEL;
     options.stats_dump_period_sec = 0;
     options.stats_persist_period_sec = 0;
@@ -186,6 +194,36 @@ rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::
     table.format_version = 5;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
     return options;
+}
+
+// Level 0 is compacted whole, so on a small volume writes must wait before it outgrows the room.
+void limit_level_zero(rocksdb::Options& options, const DiskPlan& plan) {
+    const uint64_t files = plan.held_log_max / std::max<uint64_t>(options.write_buffer_size, 1);
+    if (files >= static_cast<uint64_t>(options.level0_stop_writes_trigger)) return;
+    options.level0_stop_writes_trigger = std::max(static_cast<int>(files), 8);
+    options.level0_slowdown_writes_trigger =
+        std::min(options.level0_slowdown_writes_trigger, options.level0_stop_writes_trigger - 1);
+}
+
+uint64_t property_of(rocksdb::DB& db, const std::string& name) {
+    uint64_t value = 0;
+    db.GetIntProperty(name, &value);
+    return value;
+}
+
+// The last level is rewritten only where a level above it overlaps. Empty bounds: none.
+Status compact_range(rocksdb::DB& db, const std::string& from, const std::string& to,
+                     std::atomic<bool>& cancel) {
+    rocksdb::CompactRangeOptions options;
+    options.exclusive_manual_compaction = false;
+    options.allow_write_stall = true;
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kSkip;
+    options.canceled = &cancel;
+    const rocksdb::Slice begin(from);
+    const rocksdb::Slice end(to);
+    const rocksdb::Status status =
+        db.CompactRange(options, from.empty() ? nullptr : &begin, to.empty() ? nullptr : &end);
+    return status.ok() ? Status() : rocks_error("compacting", status);
 }
 
 rocksdb::CompressionType deep_compression() {
@@ -211,14 +249,16 @@ class RocksEngine::Impl {
         if (Status made = make_directory(options_.data_dir); !made) return made;
         if (Status locked = lock(); !locked) return locked;
         if (Status known = check_format(); !known) return known;
+        plan_space();
         // RocksDB syncs what it writes in its directories, not that they exist.
         for (const char* name : {"/log", "/state"}) {
             if (Status made = make_directory(options_.data_dir + name); !made) return made;
         }
         if (Status synced = sync_directory(options_.data_dir); !synced) return synced;
-        files_ = options_.file_system ? options_.file_system : rocksdb::FileSystem::Default();
+        files_ = options_.file_system ? options_.file_system
+                                      : allocating_files(*reserve_file_, plan_, wait_for_space_);
         if (!options_.log_sync_interval) files_ = with_wal_prefill(files_);
-        reserve_.emplace(files_, options_.state_memtable_bytes + options_.log_memtable_bytes);
+        reserve_.emplace(files_, kept_from_compactions_);
         env_ = rocksdb::NewCompositeEnv(reserve_->file_system());
         // The thread pools belong to the process. Each database runs one flush and one compaction
         // at a time, so with two threads in each pool neither waits for the other database.
@@ -280,7 +320,44 @@ class RocksEngine::Impl {
 
     Status remove_unnamed_generations();
 
+    [[nodiscard]] const DiskPlan& plan() const { return plan_; }
+    [[nodiscard]] rocksdb::DB& log_db() const { return *databases_.front(); }
+    [[nodiscard]] rocksdb::DB& state_db() const { return *databases_.back(); }
+
+    DiskUse measure_disk() {
+        // In this order: what is flushed meanwhile counts twice, and not never.
+        uint64_t unflushed = state_->buffer_bytes();
+        for (rocksdb::DB* db : databases_)
+            unflushed += property_of(*db, rocksdb::DB::Properties::kCurSizeAllMemTables);
+        kept_from_compactions_ = unflushed + 2 * plan_.margin;
+        const uint64_t held = reserve_file_->held();
+        DiskUse use = disk_use(options_.data_dir);
+        use.bytes_reserved = std::min(held, reserve_file_->held());
+        use.bytes_unflushed = unflushed;
+        return use;
+    }
+    [[nodiscard]] uint64_t reserve_bytes() const { return reserve_file_->held(); }
+    void keep_reserve() {
+        // The files of a test are not on the volume.
+        keeps_reserve_ = !options_.file_system;
+        refill_reserve();
+    }
+    void refill_reserve() {
+        if (keeps_reserve_) reserve_file_->refill();
+    }
+    void set_wait_for_space(bool wait) { wait_for_space_ = wait; }
+
   private:
+    void plan_space() {
+        plan_ = plan_disk(disk_use(options_.data_dir).bytes_total, options_.log_memtable_bytes,
+                          options_.state_memtable_bytes);
+        kept_from_compactions_ = plan_.log_buffer + plan_.state_buffer + plan_.margin;
+        reserve_file_.emplace(options_.data_dir, plan_);
+        // For the small files that a start writes beside the stores.
+        const uint64_t slack = plan_.margin / 16;
+        if (reserve_file_->free_bytes() < slack) reserve_file_->release(slack);
+    }
+
     static constexpr const char* kRestoring = "RESTORING";
     static constexpr const char* kSecret = "SECRET";
 
@@ -337,7 +414,7 @@ class RocksEngine::Impl {
             !repaired) {
             return repaired;
         }
-        rocksdb::Options options = base_options(env_.get(), cache_, options_.log_memtable_bytes);
+        rocksdb::Options options = base_options(env_.get(), cache_, plan_.log_buffer, plan_);
         options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
         options.track_and_verify_wals_in_manifest = true;
         options.recycle_log_file_num = 0;
@@ -364,8 +441,9 @@ class RocksEngine::Impl {
 
     Status open_state() {
         // Three memtables and the write-back buffer share the memory of three write buffers.
-        const std::size_t share = options_.state_memtable_bytes / 4 * 3;
-        rocksdb::Options options = base_options(env_.get(), cache_, share);
+        const std::size_t share = plan_.state_buffer / 4 * 3;
+        rocksdb::Options options = base_options(env_.get(), cache_, share, plan_);
+        limit_level_zero(options, plan_);
         options.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                                          deep_compression()};
         auto listener = std::make_shared<Listener>(counts_, options_);
@@ -388,6 +466,11 @@ class RocksEngine::Impl {
     StorageCounts counts_;
     std::optional<UniqueFd> lock_;
     std::string cluster_id_;
+    DiskPlan plan_;
+    std::optional<ReserveFile> reserve_file_;
+    std::atomic<bool> keeps_reserve_{false};
+    std::atomic<bool> wait_for_space_{false};
+    std::atomic<uint64_t> kept_from_compactions_{0};
     std::shared_ptr<rocksdb::FileSystem> files_;
     std::optional<CompactionReserve> reserve_;
     std::unique_ptr<rocksdb::Env> env_;
@@ -438,6 +521,43 @@ const StorageCounts& RocksEngine::counts() const {
 }
 StorageUsage RocksEngine::usage() const {
     return impl_->usage();
+}
+const DiskPlan& RocksEngine::plan() const {
+    return impl_->plan();
+}
+DiskUse RocksEngine::measure_disk() {
+    return impl_->measure_disk();
+}
+StoreSizes RocksEngine::sizes() const {
+    const auto bytes_of = [](rocksdb::DB& db) {
+        return property_of(db, rocksdb::DB::Properties::kLiveSstFilesSize) +
+               property_of(db, rocksdb::DB::Properties::kCurSizeAllMemTables);
+    };
+    return {bytes_of(impl_->log_db()), bytes_of(impl_->state_db()), impl_->state().churn_bytes()};
+}
+uint64_t RocksEngine::reserve_bytes() const {
+    return impl_->reserve_bytes();
+}
+void RocksEngine::keep_reserve() {
+    impl_->keep_reserve();
+}
+void RocksEngine::refill_reserve() {
+    impl_->refill_reserve();
+}
+void RocksEngine::set_wait_for_space(bool wait) {
+    impl_->set_wait_for_space(wait);
+}
+Status RocksEngine::compact_log(std::atomic<bool>& cancel) {
+    return compact_range(impl_->log_db(), "", "", cancel);
+}
+Status RocksEngine::compact_state(const std::vector<GroupId>& groups, std::atomic<bool>& cancel) {
+    if (groups.empty()) return compact_range(impl_->state_db(), "", "", cancel);
+    for (const GroupId group : groups) {
+        const std::string prefix = group_prefix(group);
+        Status done = compact_range(impl_->state_db(), prefix, prefix_end(prefix), cancel);
+        if (!done) return done;
+    }
+    return {};
 }
 LogStore& RocksEngine::log() {
     return impl_->log();

@@ -4,6 +4,7 @@
 //     <data_dir>/FORMAT    version of the layout, cluster id
 //     <data_dir>/DURABLE   how far each Raft log is known to be on disk
 //     <data_dir>/SECRET    stands in front of each write of log/: see wal_tail.h
+//     <data_dir>/RESERVE   preallocated space: see files/reserve_file.h
 //     <data_dir>/RESTORING while a backup is read into it
 //     <data_dir>/log/      RocksDB: Raft logs of all groups, write-ahead log synced
 //     <data_dir>/state/    RocksDB: state machines of all groups, no write-ahead log
@@ -17,8 +18,10 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "proto/base/result.h"
+#include "storage/disk_watch.h"
 #include "storage/log_store.h"
 #include "storage/state_store.h"
 
@@ -35,6 +38,7 @@ struct StorageOptions {
     bool log_sync_interval = false;
     // For a restore, which alone may open what an interrupted one has left.
     bool restoring = false;
+    // Upper bounds: a small volume gets less, see disk_plan.h.
     std::size_t state_memtable_bytes = std::size_t{64} << 20;
     std::size_t log_memtable_bytes = std::size_t{64} << 20;
     std::size_t block_cache_bytes = std::size_t{32} << 20;  // shared by both instances
@@ -53,6 +57,13 @@ struct StorageUsage {
     uint64_t write_buffer_bytes = 0;
     uint64_t cache_bytes = 0;
     uint64_t wal_files = 0;
+};
+
+// Bytes in table files and memtables.
+struct StoreSizes {
+    uint64_t log = 0;
+    uint64_t state = 0;
+    uint64_t state_churn = 0;  // see RocksStateStore::churn_bytes
 };
 
 enum class StorageOp : uint8_t { Open, Read, Write, Sync, Flush, Compact };
@@ -100,6 +111,26 @@ class RocksEngine {
     [[nodiscard]] const StorageCounts& counts() const;
     // Reads a directory. *Thread*: any.
     [[nodiscard]] StorageUsage usage() const;
+
+    // For the volume as it was when the engine was opened. *Thread*: any, as for the next six.
+    [[nodiscard]] const DiskPlan& plan() const;
+    // Of the volume, with the reserve and the buffers. Compactions leave room for what it found.
+    [[nodiscard]] DiskUse measure_disk();
+    [[nodiscard]] StoreSizes sizes() const;
+    [[nodiscard]] uint64_t reserve_bytes() const;
+    // From now on the directory has a reserve. Nothing but this call creates or enlarges it.
+    void keep_reserve();
+    // Takes back what the reserve has given. Does nothing before `keep_reserve`.
+    void refill_reserve();
+    // Whether a write that finds no space waits for it, or fails. At first it fails.
+    void set_wait_for_space(bool wait);
+
+    // Both compact in steps that need little free space, and return when removed data has left the
+    // disk, or soon after `cancel` turns true. No groups: all. *Thread*: one that may block.
+    // *Errors*: Io, also when a step found no room.
+    [[nodiscard]] Status compact_log(std::atomic<bool>& cancel);
+    [[nodiscard]] Status compact_state(const std::vector<GroupId>& groups,
+                                       std::atomic<bool>& cancel);
 
     // Empty until set once. Setting another id than the stored one is refused (InvalidArgument).
     [[nodiscard]] const std::string& cluster_id() const;

@@ -109,6 +109,7 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
     std::size_t bytes = 0;
     for (const StateChange& change : changes)
         bytes += change.key.size() + change.value.size() + kFrameBytes + 16;
+    churn_.fetch_add(bytes, std::memory_order_relaxed);
     rocksdb::WriteBatch out(bytes);
     uint64_t ranges = 0;
     for (const StateChange& change : changes) {
@@ -175,6 +176,11 @@ std::unique_ptr<StateCursor> RocksStateStore::cursor(std::string_view from,
 
 Status RocksStateStore::drop(const std::string& prefix) {
     if (Status removed = StateStore::drop(prefix); !removed) return removed;
+    const std::string end = prefix_end(prefix);
+    const rocksdb::Range range(prefix, end);
+    uint64_t bytes = 0;
+    if (prefix < end) db_->GetApproximateSizes(&range, 1, &bytes).PermitUncheckedError();
+    churn_.fetch_add(bytes, std::memory_order_relaxed);
     const std::lock_guard lock(dropped_mutex_);
     dropped_.push_back(prefix);
     return {};

@@ -44,6 +44,8 @@ class RocksStateStore final : public StateStore {
     [[nodiscard]] uint64_t approximate_bytes() const override;
     // See RocksEngine::compact_soon.
     [[nodiscard]] Status compact_soon();
+    // Written or dropped since it was opened: no more than that has become garbage unnoticed.
+    [[nodiscard]] uint64_t churn_bytes() const { return churn_.load(std::memory_order_relaxed); }
     [[nodiscard]] std::size_t buffer_bytes() const { return buffer_.bytes(); }
 
   private:
@@ -56,6 +58,7 @@ class RocksStateStore final : public StateStore {
     StorageCounts& counts_;
     mutable WriteBackBuffer buffer_;
     std::atomic<uint64_t> range_deletions_{0};  // since the last flush that was asked for
+    std::atomic<uint64_t> churn_{0};
     std::mutex reclaim_mutex_;  // one flush at a time gives space back, and others wait for that
     std::mutex dropped_mutex_;
     std::vector<std::string> dropped_;  // prefixes, since the last flush

@@ -25,7 +25,7 @@ using rocksdb::IOStatus;
 class CompactionOutput final : public rocksdb::FSWritableFileOwnerWrapper {
   public:
     CompactionOutput(std::unique_ptr<rocksdb::FSWritableFile> file, rocksdb::FileSystem& files,
-                     std::string path, uint64_t reserve_bytes)
+                     std::string path, const std::atomic<uint64_t>& reserve_bytes)
         : FSWritableFileOwnerWrapper(std::move(file)),
           files_(files),
           path_(std::move(path)),
@@ -52,7 +52,7 @@ class CompactionOutput final : public rocksdb::FSWritableFileOwnerWrapper {
   private:
     rocksdb::FileSystem& files_;
     const std::string path_;
-    const uint64_t reserve_bytes_;
+    const std::atomic<uint64_t>& reserve_bytes_;
 };
 
 using OptionValues = std::unordered_map<std::string, std::string>;
@@ -74,7 +74,8 @@ OptionValues no_write_stalls() {
 
 class CompactionReserve::Files final : public rocksdb::FileSystemWrapper {
   public:
-    Files(const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes)
+    Files(const std::shared_ptr<rocksdb::FileSystem>& files,
+          const std::atomic<uint64_t>& reserve_bytes)
         : FileSystemWrapper(files), reserve_bytes_(reserve_bytes) {}
 
     void expect_compaction_output(const std::string& path) {
@@ -101,7 +102,7 @@ class CompactionReserve::Files final : public rocksdb::FileSystemWrapper {
         return expected_.erase(path) > 0;
     }
 
-    const uint64_t reserve_bytes_;
+    const std::atomic<uint64_t>& reserve_bytes_;
     std::mutex mutex_;
     std::set<std::string> expected_;  // announced and not yet opened; guarded by mutex_
 };
@@ -179,7 +180,7 @@ class CompactionReserve::Events final : public rocksdb::EventListener {
 };
 
 CompactionReserve::CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files,
-                                     uint64_t reserve_bytes)
+                                     const std::atomic<uint64_t>& reserve_bytes)
     : files_(std::make_shared<Files>(files, reserve_bytes)),
       switch_(std::make_shared<StallSwitch>()) {}
 

@@ -14,6 +14,7 @@
 // Thread: any. Owner: the engine. Errors: NoSpace, to RocksDB.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 
@@ -27,9 +28,10 @@ namespace quorate::storage {
 
 class CompactionReserve {
   public:
-    CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files, uint64_t reserve_bytes);
+    CompactionReserve(const std::shared_ptr<rocksdb::FileSystem>& files,
+                      const std::atomic<uint64_t>& reserve_bytes);
 
-    // `files`, except that compactions leave `reserve_bytes` free.
+    // `files`, except that compactions leave `reserve_bytes` free, which outlives it.
     [[nodiscard]] std::shared_ptr<rocksdb::FileSystem> file_system() const;
     // Each database on that file system needs a listener of its own, made from its options.
     [[nodiscard]] std::shared_ptr<rocksdb::EventListener> make_listener(
