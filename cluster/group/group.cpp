@@ -39,7 +39,7 @@ Status Group::propose(std::string_view command, Growth growth) {
     if (over && in_flight_commands_ > 0) {
         return refuse(ErrorCode::LimitExceeded, "too many Raft proposals are pending");
     }
-    const storage::DiskState disk = this->disk();
+    const storage::DiskState disk = this->disk(command.size());
     if (disk == storage::DiskState::Stop ||
         (disk == storage::DiskState::Full && growth == Growth::Grows)) {
         leave_full_disk();
@@ -51,6 +51,7 @@ Status Group::propose(std::string_view command, Growth growth) {
     pending_.add(command);
     deferred_until_.reset();
     in_flight_bytes_ += command.size();
+    unapplied_.add(command.size());
     ++in_flight_commands_;
     if (counters_ != nullptr) ++counters_->proposals_pending;
     touch();
@@ -95,8 +96,21 @@ void Group::step(const raft::Message& message) {
     const auto* reply = std::get_if<raft::AppendEntriesReply>(&message.body);
     if (reply != nullptr && schedules_appends())
         context_.appends->answered(options_.id, message.from, *reply, context_.clock.now());
+    const LogIndex last = last_index();
     raft_->step(message);
+    claim_appended(message, last);
     touch();
+}
+
+void Group::claim_appended(const raft::Message& message, LogIndex last_before) {
+    if (context_.disk == nullptr) return;
+    if (const auto* chunk = std::get_if<raft::InstallSnapshot>(&message.body))
+        return context_.disk->wrote(chunk->data.size());
+    const auto* append = std::get_if<raft::AppendEntries>(&message.body);
+    if (append == nullptr || last_index() <= last_before) return;
+    for (const raft::Entry& entry : append->entries) {
+        if (entry.id.index > last_before) unapplied_.add(entry.data.size());
+    }
 }
 
 void Group::campaign() {
@@ -151,6 +165,7 @@ void Group::fail(GroupHealth health, const std::string& why) {
     health_.store(health, std::memory_order_release);
     show_following();
     committed_.clear();
+    unapplied_.clear();
     drop_proposals();
     drop_reads();
     sources_.clear();
@@ -314,6 +329,7 @@ void Group::apply_committed(storage::StateBatch& batch) {
             break;
         }
         applied_ = entry.id;
+        unapplied_.remove(entry.data.size());
         note_written(entry, batch, mark);
     }
     committed_.clear();
@@ -332,6 +348,8 @@ void Group::after_apply() {
     }
     note_oldest();
     if (health() != GroupHealth::Sound) return;
+    // Entries that were dropped or truncated are never applied.
+    if (in_flight_bytes_ == 0 && applied_.index >= last_index()) unapplied_.clear();
     raft_->applied(applied_.index);
     answer_reads();
     machine_.applied(applied_.index);

@@ -164,6 +164,13 @@ class Group {
         return context_.disk == nullptr ? storage::DiskState::Ample
                                         : context_.disk->state(context_.clock.now());
     }
+    // The same, as if an entry of so many bytes had been accepted.
+    [[nodiscard]] storage::DiskState disk(std::size_t bytes) const {
+        return context_.disk == nullptr ? storage::DiskState::Ample
+                                        : context_.disk->state(context_.clock.now(), bytes);
+    }
+    // The machine's. From any thread.
+    [[nodiscard]] uint64_t stored_bytes() const { return machine_.stored_bytes(); }
     // How long the disk lets writes of the log wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay() const {
         return context_.pace == nullptr ? std::chrono::nanoseconds(0)
@@ -351,6 +358,8 @@ class Group {
     void drop_proposals();
     void note_oldest();
     void measure();
+    [[nodiscard]] bool holds_too_much_log(LogIndex synced) const;
+    void claim_appended(const raft::Message& message, LogIndex last_before);
     void count_log_bytes(const std::vector<raft::Entry>& entries);
     [[nodiscard]] Status apply_entry(const raft::Entry& entry, storage::StateBatch& batch);
     // group_check.cpp
@@ -432,6 +441,7 @@ class Group {
     uint32_t disk_patience_ = 0;                   // ticks until leadership is offered again
     uint32_t grace_ticks_ = 0;
     bool disk_full_ = false;
+    storage::DiskClaim unapplied_{context_.disk};
     uint32_t priority_;
 
     bool leading_ = false;

@@ -51,6 +51,7 @@ class GroupHost::Impl {
     std::vector<GroupReport> reports();
     storage::RocksEngine& engine() { return *engine_; }
     storage::DiskState disk_state() { return disk_->state(clock_.now()); }
+    storage::DiskWatch& disk_watch() { return *disk_; }
     void set_disk_marks(storage::DiskMarks marks) { disk_->set_marks(marks); }
 
   private:
@@ -61,6 +62,7 @@ class GroupHost::Impl {
     };
 
     void failed(const Error& error);
+    void make_watch();
     void make_workers();
     void make_house();
     Status read_disk();
@@ -93,9 +95,7 @@ Status GroupHost::Impl::open() {
     engine_ = std::move(*engine);
     if (Status read = read_disk(); !read) return read;
 
-    storage::DiskWatch::Probe probe = options_.disk_probe;
-    if (!probe) probe = [path = options_.storage.data_dir] { return storage::disk_use(path); };
-    disk_ = std::make_unique<storage::DiskWatch>(std::move(probe), options_.disk_marks);
+    make_watch();
 
     if (options_.metrics != nullptr) {
         writer_metrics_ = &options_.metrics->make_shard();
@@ -127,6 +127,19 @@ Status GroupHost::Impl::read_disk() {
     return {};
 }
 
+void GroupHost::Impl::make_watch() {
+    storage::DiskWatch::Observer observer;
+    observer.changed = [this](storage::DiskState before, const storage::DiskReading& now) {
+        if (options_.log != nullptr) log_disk_change(*options_.log, before, now);
+    };
+    observer.busy = [this] { house_->nudge(); };
+    storage::DiskWatch::Probe probe = options_.disk_probe;
+    const storage::DiskPlan plan = probe ? storage::DiskPlan() : engine_->plan();
+    if (!probe) probe = [this] { return engine_->measure_disk(); };
+    disk_ = std::make_unique<storage::DiskWatch>(std::move(probe), options_.disk_marks, plan,
+                                                 std::move(observer));
+}
+
 void GroupHost::Impl::make_workers() {
     GroupContext context{engine_->log(), engine_->state(), clock_, disk_.get(), options_.messages};
     context.logger = options_.log;
@@ -147,7 +160,9 @@ void GroupHost::Impl::make_workers() {
 
 void GroupHost::Impl::make_house() {
     Housekeeper::Options house;
-    house.flush_log_bytes = options_.flush_log_bytes;
+    house.flush_log_bytes = std::min(options_.flush_log_bytes, engine_->plan().flush_log_max);
+    // The figures of another probe say nothing of the stores.
+    if (!options_.disk_probe) house.disk = disk_.get();
     house.flush_age = options_.flush_age;
     // A mark syncs the log and replaces a file, which would undo what rare syncs save.
     constexpr int kSyncsPerMark = 10;
@@ -189,6 +204,7 @@ Status GroupHost::Impl::start() {
         return failure;
     }
     report_loaded();
+    engine_->set_wait_for_space(true);
     house_->start();
     return {};
 }
@@ -283,6 +299,7 @@ std::vector<GroupReport> GroupHost::Impl::reports() {
 
 void GroupHost::Impl::stop() {
     if (!running_) return;
+    engine_->set_wait_for_space(false);
     house_->stop();
     for (const auto& worker : workers_) {
         worker->stop();
@@ -350,6 +367,9 @@ storage::RocksEngine& GroupHost::engine() {
 }
 storage::DiskState GroupHost::disk_state() {
     return impl_->disk_state();
+}
+storage::DiskWatch& GroupHost::disk_watch() {
+    return impl_->disk_watch();
 }
 void GroupHost::set_disk_marks(storage::DiskMarks marks) {
     impl_->set_disk_marks(marks);

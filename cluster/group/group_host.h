@@ -37,7 +37,7 @@ struct GroupHostOptions {
     Metrics* metrics = nullptr;    // null: none
     const Log* log = nullptr;      // null: silent
     MessageSink* messages = nullptr;
-    storage::DiskWatch::Probe disk_probe;  // empty: the volume of the data directory
+    storage::DiskWatch::Probe disk_probe;  // empty: the data directory's; else no byte limits
     storage::DiskMarks disk_marks;
     // The disk failed in a way that nothing may follow. From any thread. Default: fatal.
     std::function<void(const Error&)> on_failure;
@@ -59,7 +59,7 @@ struct DiskGroup {
     bool sound = true;  // as far as that record tells; more is known when the group was opened
 };
 
-// *Thread*: one at a time for every method, but any for `disk_state`, `set_disk_marks`, `create`,
+// *Thread*: one at a time for every method, but any for the three of the disk, `create`,
 // `remove`, `worker` and `worker_of`; groups live on their workers.
 // *Owner*: the program. Destroy after whoever posts to its workers; state machines outlive it.
 // *Errors*: of `open` as RocksEngine::open.
@@ -109,6 +109,7 @@ class GroupHost {
 
     [[nodiscard]] storage::RocksEngine& engine();
     [[nodiscard]] storage::DiskState disk_state();
+    [[nodiscard]] storage::DiskWatch& disk_watch();
     void set_disk_marks(storage::DiskMarks marks);
     // Flushes the state now, for tests and backup. When it returns the state is on stable storage
     // and the cuts of the logs are on their way. Requires: started.

@@ -140,7 +140,10 @@ bool Group::refuse_append(const raft::Message& message) {
     const bool chunk = std::holds_alternative<raft::InstallSnapshot>(message.body);
     const bool grows = chunk || (append != nullptr && !append->entries.empty());
     const bool too_soon = chunk && snapshot_patience_ > 0;
-    if (!too_soon && (!grows || disk() != storage::DiskState::Stop)) return false;
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; append != nullptr && i < append->entries.size(); ++i)
+        bytes += append->entries[i].data.size();
+    if (!too_soon && (!grows || disk(bytes) != storage::DiskState::Stop)) return false;
     if (counters_ != nullptr) ++counters_->appends_refused;
     return true;
 }

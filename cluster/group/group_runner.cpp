@@ -262,6 +262,7 @@ void GroupRunner::apply() {
         options_.on_failure(written.error());
         return;
     }
+    if (context_.disk != nullptr) context_.disk->wrote(state_batch_.bytes());
     figures_.apply = context_.clock.now() - started;
     for (Group* group : turn_) {
         group->after_apply();

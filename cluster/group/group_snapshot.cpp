@@ -127,6 +127,7 @@ void Group::restore(Generation generation) {
         return;
     }
     state_written_.store(applied_.index.value(), std::memory_order_release);
+    unapplied_.clear();
     log_spans_.clear();
     log_bytes_.store(0, std::memory_order_relaxed);
     count_end(context_.metrics, ResultLabel::Ok);
@@ -159,6 +160,13 @@ void Group::watch_incoming() {
     raft_->abandon_snapshot();
     drop_incoming();
     flush_state([] {});  // which gives the space back
+    // A large state would leave no room for the next snapshot either. A rebuild removes it first.
+    // A majority has all that this replica holds, or the leader would not have cut its log.
+    const uint64_t volume = no_room ? context_.disk->plan().volume : 0;
+    if (volume != 0 && health() == GroupHealth::Sound && stored_bytes() >= volume / 8) {
+        fail(GroupHealth::Amnesic,
+             "the disk has no room for a snapshot beside the outdated state, which is discarded");
+    }
 }
 
 // What has arrived of a snapshot is of no use any more.
@@ -178,7 +186,7 @@ void Group::void_generation(Generation generation) {
 }
 
 void Group::count_log_bytes(const std::vector<raft::Entry>& entries) {
-    constexpr uint64_t kSpanBytes = uint64_t{1} << 20;
+    constexpr uint64_t kSpanBytes = uint64_t{64} << 10;
     uint64_t bytes = 0;
     for (const raft::Entry& entry : entries) {
         bytes += entry.data.size();
@@ -192,13 +200,24 @@ void Group::count_log_bytes(const std::vector<raft::Entry>& entries) {
     log_bytes_.fetch_add(bytes, std::memory_order_relaxed);
 }
 
+// Whether followers hold back more than this group's share of the disk.
+bool Group::holds_too_much_log(LogIndex synced) const {
+    if (log_bytes() > options_.log_bytes_max) return true;
+    if (context_.disk == nullptr || log_bytes() <= context_.disk->held_log_max()) return false;
+    const LogIndex needed = raft_->cut_limit(false);
+    uint64_t held = 0;
+    for (const LogSpan& span : log_spans_) {
+        if (span.last > needed && span.last <= synced) held += span.bytes;
+    }
+    return held > context_.disk->held_log_max();
+}
+
 void Group::cut(LogIndex synced, storage::LogBatch& batch) {
     if (health() != GroupHealth::Sound) return;
     // The state has just become another one; what was flushed says nothing of it. The same goes for
     // what was read of the state of an earlier name, which is no further than that had come.
     if (!replaced_.empty() || !to_be_void_.empty() || synced <= old_reached_) return;
-    const bool too_long = log_bytes() > options_.log_bytes_max;
-    const LogIndex limit = std::min(synced, raft_->cut_limit(too_long));
+    const LogIndex limit = std::min(synced, raft_->cut_limit(holds_too_much_log(synced)));
     if (limit <= raft_->log().base().index) return;
     // What is flushed may end below the first configuration that a newcomer was given.
     const std::optional<raft::Configuration> configuration = raft_->configuration_at(limit);

@@ -48,6 +48,8 @@ void Housekeeper::start() {
     }
     compacted_ = clock_.now();
     marked_ = compacted_;
+    if (options_.disk != nullptr)
+        space_.emplace(engine_, *options_.disk, options_.flush_log_bytes, options_.log);
     thread_ = std::thread([this] { run(); });
 }
 
@@ -69,6 +71,12 @@ void Housekeeper::stop() {
     }
     wake_.notify_one();
     thread_.join();
+    if (space_) space_->stop();
+}
+
+void Housekeeper::nudge() {
+    const std::lock_guard lock(mutex_);
+    if (!std::exchange(nudged_, true)) wake_.notify_one();
 }
 
 void Housekeeper::ask(Worker& worker, std::function<void()> done) {
@@ -161,13 +169,19 @@ void Housekeeper::report_unsound() {
 void Housekeeper::run() {
     ::pthread_setname_np(::pthread_self(), "housekeeping");
     std::unique_lock lock(mutex_);
-    const auto called = [this] { return stopping_ || !asked_.empty(); };
-    for (;;) {
-        const bool timed_out = !wake_.wait_for(lock, kRound, called);
+    const auto called = [this] { return stopping_ || nudged_ || !asked_.empty(); };
+    for (auto round = std::chrono::steady_clock::now() + kRound;;) {
+        wake_.wait_until(lock, round, called);
         if (stopping_) return;
         Asked asked = std::exchange(asked_, {});
+        const bool nudged = std::exchange(nudged_, false);
         lock.unlock();
-        if (timed_out) look();
+        if (std::chrono::steady_clock::now() >= round) {
+            look();
+            round = std::chrono::steady_clock::now() + kRound;
+        } else if (nudged) {
+            tend_space(clock_.now(), false);
+        }
         if (!asked.empty()) serve(std::move(asked));
         lock.lock();
     }
@@ -196,8 +210,23 @@ void Housekeeper::write_mark() {
     }
 }
 
-// Queues that were read and sessions that ended leave their space to compactions, and a node that
-// takes nothing new any more writes too little to have any: it would stay full.
+void Housekeeper::tend_space(std::chrono::nanoseconds now, bool periodic) {
+    if (!space_) return;
+    std::vector<GroupSpace> groups;
+    {
+        const std::lock_guard lock(groups_mutex_);
+        for (const Kept& kept : groups_)
+            groups.push_back(
+                {kept.group->id(), kept.group->log_bytes(), kept.group->stored_bytes()});
+    }
+    const Status tended = space_->tend(now, periodic, std::move(groups), [this] {
+        dirty_since_ = {};
+        return flush();
+    });
+    if (!tended) options_.failed(tended.error());
+}
+
+// For garbage that the ReclaimPolicy cannot see, such as ended sessions without messages.
 void Housekeeper::give_space_back(std::chrono::nanoseconds now) {
     if (now - compacted_ < kCompactEvery) return;
     if (!options_.disk_short || !options_.disk_short()) return;
@@ -225,10 +254,11 @@ void Housekeeper::look() {
         dirty_since_ = now;
     }
     const bool old = dirty_since_.count() != 0 && now - dirty_since_ >= options_.flush_age;
-    if (bytes >= options_.flush_log_bytes || old) {
+    if (old || (!space_ && bytes >= options_.flush_log_bytes)) {
         dirty_since_ = {};
         if (const Status done = flush(); !done) options_.failed(done.error());
     }
+    tend_space(now, true);
     if (options_.mark_every <= kRound || now - marked_ >= options_.mark_every) {
         marked_ = now;
         write_mark();

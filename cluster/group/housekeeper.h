@@ -1,6 +1,6 @@
 // The thread that keeps house for a node's groups: flushes the state store when there is much log
 // or old, tells the groups how far their logs may be cut, flushes when a group asks, writes the
-// durable mark, has the state compacted while the disk is nearly full, and reports what the disk
+// durable mark, has disk space reclaimed (space_keeper.h), and reports what the disk
 // got wrong.
 //
 // *Thread*: `start` and `stop` from the owner's; all else from any. The work is done on a thread of
@@ -14,12 +14,14 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "cluster/group/group.h"
+#include "cluster/group/space_keeper.h"
 #include "cluster/group/worker.h"
 #include "proto/base/environment.h"
 #include "proto/base/log.h"
@@ -42,6 +44,7 @@ class Housekeeper {
         const Log* log = nullptr;                // null: silent
         // Growth is refused, and a compaction has room yet; empty: never.
         std::function<bool()> disk_short;
+        storage::DiskWatch* disk = nullptr;  // null: no space is reclaimed; outlives it
         std::function<void(const Error&)> failed;
     };
     // Engine and clock outlive it.
@@ -61,6 +64,8 @@ class Housekeeper {
     void forget(const Group& group);
     // Posts `done` to the worker after a flush that begins after this call. Also before `start`.
     void ask(Worker& worker, std::function<void()> done);
+    // Much was written: it looks at the disk soon, and not only once a second.
+    void nudge();
     // Flushes now. Requires: started.
     [[nodiscard]] Status flush();
 
@@ -77,6 +82,7 @@ class Housekeeper {
     void run();
     void serve(Asked asked);
     void look();
+    void tend_space(std::chrono::nanoseconds now, bool periodic);
     void write_mark();
     void give_space_back(std::chrono::nanoseconds now);
     [[nodiscard]] uint64_t log_bytes();
@@ -98,10 +104,13 @@ class Housekeeper {
     std::chrono::nanoseconds compacted_{};  // or started
     std::chrono::nanoseconds marked_{};     // or started
 
+    std::optional<SpaceKeeper> space_;
+
     std::mutex flush_mutex_;  // one flush at a time
     std::mutex mutex_;
     std::condition_variable wake_;
     bool stopping_ = false;
+    bool nudged_ = false;
     Asked asked_;  // two a group at most: for itself, and to be removed
     std::thread thread_;
 };

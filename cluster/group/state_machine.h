@@ -2,6 +2,7 @@
 // commands (shards, wildcards, meta).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 #include "cluster/group/command_batch.h"
@@ -58,6 +59,20 @@ class StateMachine {
     // The replica was removed from this node: the store that `load` gave and the group are about to
     // go. Another may be loaded later.
     virtual void unloaded() {}
+
+    // Bytes of the messages in its state. When they fall, their disk space is reclaimed.
+    // *Thread*: any.
+    [[nodiscard]] uint64_t stored_bytes() const {
+        return std::atomic_ref(stored_bytes_).load(std::memory_order_relaxed);
+    }
+
+  protected:
+    void set_stored_bytes(uint64_t bytes) {
+        std::atomic_ref(stored_bytes_).store(bytes, std::memory_order_relaxed);
+    }
+
+  private:
+    alignas(8) mutable uint64_t stored_bytes_ = 0;  // no std::atomic: machines may be copied
 };
 
 }  // namespace quorate::cluster

@@ -371,6 +371,7 @@ QueueUsage ShardState::usage() const {
     // Sessions that share a body each count all of it.
     used.connected_disk = std::min(used.disk, impl.connected_bytes_);
     used.connected_index = impl.connected_messages_ * QueueUsage::kIndexBytes;
+    used.retained = impl.retained_.bytes();
     used.cache = impl.tail_.bytes() + impl.bodies_.cache_bytes();
     return used;
 }

@@ -124,7 +124,8 @@ struct QueueUsage {
     uint64_t index = 0;
     uint64_t connected_disk = 0;  // the part of connected sessions
     uint64_t connected_index = 0;
-    uint64_t cache = 0;  // messages that are kept in memory as well
+    uint64_t cache = 0;     // messages that are kept in memory as well
+    uint64_t retained = 0;  // bytes of retained messages, which are in no budget
     bool operator==(const QueueUsage&) const = default;
 };
 

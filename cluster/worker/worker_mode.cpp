@@ -38,6 +38,11 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     return !(full || user_full) || runner->has_retained(message.topic);
 }
 
+bool WorkerMode::disk_full(ShardId shard) {
+    const ShardRunner* runner = runners_.leading_shard(shard);
+    return runner != nullptr && runner->disk_full();
+}
+
 // Parcels within a node do not get lost, so its own loops have nothing to filter.
 void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                          const OutboxSource* /*source*/) {

@@ -66,6 +66,7 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
         return services_.match(topic, out, whole);
     }
     bool may_retain(const mqtt::MessageView& message, bool accepted) final;
+    bool disk_full(ShardId shard) final;
     void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) final;
     void retain(ShardId shard, uint64_t token, const Retain& body) final;
     void to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,

@@ -15,6 +15,8 @@ struct WorkerCounts {
     uint32_t groups = 0;
     uint64_t cut_off = 0;
     uint64_t not_retained = 0;
+    uint64_t not_retained_disk = 0;
+    uint64_t not_retained_qos0 = 0;
     uint64_t disk_refusals = 0;
     bool healthy = false;
 };

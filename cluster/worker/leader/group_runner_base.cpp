@@ -36,7 +36,8 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
     if (proposed.ok()) return true;
     const bool too_large = proposed.error().code == ErrorCode::InvalidArgument;
     // Otherwise it waits: for what is in flight, or until somebody frees the last of the disk.
-    if (!too_large && group_->disk() != storage::DiskState::Full) return false;
+    const bool no_room = group_->disk(command.size()) != storage::DiskState::Ample;
+    if (!too_large && (!no_room || disk_stopped())) return false;
     // Asked late: the hot path does not look at what it proposes.
     const auto decoded = decode_command(command);
     if (too_large) {

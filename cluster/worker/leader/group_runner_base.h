@@ -74,6 +74,11 @@ class GroupRunnerBase : public StateMachine {
         return group_ != nullptr && group_->disk() != storage::DiskState::Ample;
     }
 
+    // True while it refuses every write.
+    [[nodiscard]] bool disk_stopped() const {
+        return group_ != nullptr && group_->disk() == storage::DiskState::Stop;
+    }
+
     // Leads, and serves.
     [[nodiscard]] bool leading() const { return led_ && started_; }
     [[nodiscard]] bool serving() const { return leading() && group_ != nullptr; }

@@ -87,6 +87,11 @@ Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
     const auto applied = std::make_shared<std::promise<Result<uint64_t>>>();
     auto answer = applied->get_future();
     const Status asked = on_leader([&]() -> Status {
+        if (shard_.disk_stopped()) {
+            return Error{ErrorCode::LimitExceeded,
+                         "the disk of the shard's leader is full and accepts no writes; remove "
+                         "other files from its volume or enlarge it"};
+        }
         // Orders go one at a time, so what the counter gains is this one's.
         const uint64_t before = shard_.state().counters().purged;
         const auto done = [applied, before, &shard = shard_](std::optional<AnswerCode> code) {

@@ -177,19 +177,24 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         probe_destinations(token, message);
         return false;
     }
-    if (item.job == Job::Write && !message.retain) {
-        held_[std::string(message.topic)].payload = 0;
-        operation.awaited = 1;
-        arrived(token, 0, mqtt::ReasonCode::Success);
-        return true;
-    }
-    if (!message.retain || mqtt::is_unstored(message)) {
+    if (!message.retain) return start_unstored(token, message);
+    if (mqtt::is_unstored(message)) {
         distribute(token, message);
         return false;
     }
     const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
     const bool lasts = item.source && !item.from_outbox && host_.refusals_last(operation.shard);
-    if (!room && !lasts) ++not_retained_;  // else with the shard's answer
+    operation.disk_full = !room && !item.from_outbox && host_.disk_full(operation.shard);
+    if (operation.disk_full) {
+        ++not_retained_disk_;
+        // Nobody can be told of the refusal, and connected subscribers need no disk.
+        if (message.qos == mqtt::QoS::AtMostOnce) {
+            ++not_retained_qos0_;
+            if (!lasts) return start_unstored(token, message);
+        }
+    } else if (!room && !lasts) {
+        ++not_retained_;  // else with the shard's answer
+    }
     if (!room && !lasts && !item.from_outbox) {
         operation.awaited = 1;
         arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
@@ -215,6 +220,18 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
         command.message = nothing.text();
     }
     host_.retain(operation.shard, token, command);
+    return true;
+}
+
+bool Owner::start_unstored(uint64_t token, const mqtt::MessageView& message) {
+    Operation& operation = *find(token);
+    if (operation.job != Job::Write) {
+        distribute(token, message);
+        return false;
+    }
+    held_[std::string(message.topic)].payload = 0;
+    operation.awaited = 1;
+    arrived(token, 0, mqtt::ReasonCode::Success);
     return true;
 }
 
@@ -322,7 +339,8 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         if (operation->abandoned) return close(token);  // what it held was dropped with it
         if (const auto* result = std::get_if<RetainResult>(&answer.result)) {
             operation->code = result->code;
-            if (!operation->from_outbox && result->code == mqtt::ReasonCode::QuotaExceeded)
+            if (!operation->from_outbox && !operation->disk_full &&
+                result->code == mqtt::ReasonCode::QuotaExceeded)
                 ++not_retained_;
         } else if (answer.code != AnswerCode::Applied && answer.code != AnswerCode::Duplicate) {
             operation->code = mqtt::ReasonCode::QuotaExceeded;
@@ -333,6 +351,8 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         }
         const SharedBytes kept = std::move(operation->message);
         const mqtt::MessageView message = unflatten(kept);
+        if (operation->disk_full && message.qos == mqtt::QoS::AtMostOnce)
+            operation->code = mqtt::ReasonCode::Success;  // as in start()
         // What was written before has been sent on: of QoS 0 it goes to nobody again.
         const bool again =
             answer.code == AnswerCode::Duplicate && message.qos == mqtt::QoS::AtMostOnce;

@@ -48,6 +48,8 @@ class OwnerHost {
     [[nodiscard]] virtual bool match(std::string_view topic, Destinations& out, bool whole) = 0;
     // False when the limit of retained messages is reached and the topic has none.
     [[nodiscard]] virtual bool may_retain(const mqtt::MessageView& message, bool accepted) = 0;
+    // Whether that is why may_retain() says no.
+    [[nodiscard]] virtual bool disk_full(ShardId /*shard*/) { return false; }
     // Loops bring publishes again, and all copies of the shard can remember a refusal.
     [[nodiscard]] virtual bool refusals_last(ShardId /*shard*/) { return false; }
     // Whether the shard voids the retained writes of that incarnation's loops.
@@ -168,6 +170,9 @@ class Owner {
     [[nodiscard]] uint64_t cut_off() const { return cut_off_; }
     // Messages that were to be retained and found no room.
     [[nodiscard]] uint64_t not_retained() const { return not_retained_; }
+    // The same for lack of disk space, and those of them at QoS 0, whose publishers are not told.
+    [[nodiscard]] uint64_t not_retained_disk() const { return not_retained_disk_; }
+    [[nodiscard]] uint64_t not_retained_qos0() const { return not_retained_qos0_; }
 
     // Messages with a stamp are told to the debug log, and their match is timed. Both outlive it.
     void watch(const Log& log, MetricsShard& metrics) {
@@ -191,6 +196,7 @@ class Owner {
         mqtt::ReasonCode code = mqtt::ReasonCode::Success;
         uint16_t hold_ms = 0;  // the longest that a destination asked for
         bool retaining = false;
+        bool disk_full = false;  // which is why it is not retained
         bool skip_loops = false;
         SharedBytes message;                 // flat, while retaining
         std::optional<OutboxSource> source;  // by which destinations know repeats
@@ -222,6 +228,8 @@ class Owner {
     void accept(Waiting&& item, const mqtt::MessageView& message);
     // True when it holds its topic from now on.
     bool start(const Waiting& item, const mqtt::MessageView& message);
+    // As start(), for a message that is not stored.
+    bool start_unstored(uint64_t token, const mqtt::MessageView& message);
     void distribute(uint64_t token, const mqtt::MessageView& message);
     void probe_destinations(uint64_t token, const mqtt::MessageView& message);
     // As OwnerHost::match, into destinations_.
@@ -249,6 +257,8 @@ class Owner {
     uint64_t turn_ = 0;
     uint64_t cut_off_ = 0;
     uint64_t not_retained_ = 0;
+    uint64_t not_retained_disk_ = 0;
+    uint64_t not_retained_qos0_ = 0;
     Destinations destinations_;
     const Log* log_ = nullptr;  // null: nobody watches
     MetricsShard* metrics_ = nullptr;

@@ -1,0 +1,137 @@
+#include "cluster/group/reclaim_policy.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::cluster {
+namespace {
+
+// So many units before the disk is full, space is reclaimed to keep it from getting there.
+constexpr uint64_t kNearUnits = 16;
+// A group is compacted when it has lost this part of its messages.
+constexpr uint64_t kShrunkParts = 16;
+constexpr std::chrono::seconds kShrinkEvery{3};
+// For so long after that, the log is compacted as soon as its cuts have been written.
+constexpr std::chrono::seconds kEagerFor{5};
+constexpr std::chrono::seconds kRetryFirst{1};
+constexpr std::chrono::seconds kRetryMax{300};
+
+uint64_t sum_of(const std::vector<GroupSpace>& groups, uint64_t GroupSpace::*field) {
+    uint64_t sum = 0;
+    for (const GroupSpace& group : groups)
+        sum += group.*field;
+    return sum;
+}
+
+// The largest bound on each log with which all of them fit into `total`.
+uint64_t fair_log_bound(std::vector<GroupSpace> groups, uint64_t total) {
+    std::ranges::sort(groups, {}, &GroupSpace::log_bytes);
+    uint64_t left = groups.size();
+    for (const GroupSpace& group : groups) {
+        if (group.log_bytes > total / left) return total / left;
+        total -= group.log_bytes;
+        --left;
+    }
+    return UINT64_MAX;
+}
+
+}  // namespace
+
+ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
+    Pressure pressure = Pressure::None;
+    if (reading.headroom < kNearUnits * plan_.unit) pressure = Pressure::Near;
+    if (reading.headroom == 0) pressure = Pressure::Full;
+    ReclaimWork work;
+    plan_state(reading, pressure, work);
+    plan_log(reading, pressure, work);
+    return work;
+}
+
+// While a queue is still being read, its compaction waits, unless the space is needed now.
+std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, bool full) {
+    std::vector<GroupId> shrunk;
+    uint64_t freed = 0;
+    for (const GroupSpace& group : reading.groups) {
+        Level& level = levels_[group.id];
+        level.peak = std::max(level.peak, group.stored_bytes);
+        if (!reading.periodic) continue;
+        const uint64_t before = std::exchange(level.last, group.stored_bytes);
+        const uint64_t lost = level.peak - group.stored_bytes;
+        const bool falling = group.stored_bytes + plan_.margin / 16 < before;
+        if (lost == 0 || (!full && (falling || lost < level.peak / kShrunkParts))) continue;
+        shrunk.push_back(group.id);
+        freed += lost;
+    }
+    if (freed < plan_.margin / (full ? 16 : 4)) shrunk.clear();
+    return shrunk;
+}
+
+// Trimmed queues and replaced values leave garbage although nothing shrinks.
+bool ReclaimPolicy::state_has_garbage(const SpaceReading& reading, Pressure pressure) const {
+    if (pressure == Pressure::None) return false;
+    const uint64_t worthwhile = pressure == Pressure::Full
+                                    ? std::max(plan_.margin / 2, reading.state_file_bytes / 32)
+                                    : std::max(2 * plan_.unit, reading.state_file_bytes / 8);
+    if (compacted_all_ && reading.state_churn_bytes - churn_seen_ < worthwhile) return false;
+    return reading.state_file_bytes >=
+           sum_of(reading.groups, &GroupSpace::stored_bytes) + worthwhile;
+}
+
+void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work) {
+    std::vector<GroupId> shrunk = shrunk_groups(reading, pressure == Pressure::Full);
+    if (reading.compacting_state) return;
+    if (reading.now < next_shrink_) shrunk.clear();
+    const bool failed = retry_delay_.count() != 0;
+    if (failed && shrunk.empty() && reading.now < retry_at_) return;
+    const bool all = state_has_garbage(reading, pressure) || (failed && last_groups_.empty());
+    if (!all && !failed && shrunk.empty()) return;
+    if (!shrunk.empty()) {
+        next_shrink_ = reading.now + kShrinkEvery;
+        eager_until_ = reading.now + kEagerFor;
+    }
+    if (failed) {
+        for (const GroupId id : last_groups_) {
+            if (std::ranges::count(shrunk, id) == 0) shrunk.push_back(id);
+        }
+    }
+    for (const GroupSpace& group : reading.groups) {
+        if (all || std::ranges::count(shrunk, group.id) != 0)
+            levels_[group.id].peak = group.stored_bytes;
+    }
+    if (all) {
+        churn_seen_ = reading.state_churn_bytes;
+        compacted_all_ = true;
+        shrunk.clear();
+    }
+    work.flush = true;
+    work.compact_state = true;
+    work.groups = shrunk;
+    last_groups_ = std::move(shrunk);
+}
+
+void ReclaimPolicy::plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work) {
+    const bool full = pressure == Pressure::Full;
+    const uint64_t bytes = sum_of(reading.groups, &GroupSpace::log_bytes);
+    const uint64_t worthwhile = full ? plan_.margin / 4 : 2 * plan_.unit;
+    const uint64_t flush_at =
+        pressure == Pressure::None ? flush_log_bytes_ : std::min(flush_log_bytes_, worthwhile);
+    // What a follower holds back is no reason to flush more than once a second.
+    log_low_ = std::min(log_low_, bytes);
+    if (bytes - log_low_ >= flush_at || (reading.periodic && bytes >= flush_at)) work.flush = true;
+    if (work.flush) log_low_ = bytes;
+    work.held_log_max = fair_log_bound(reading.groups, plan_.held_log_max / (full ? 2 : 1));
+
+    const bool eager = reading.periodic && reading.now < eager_until_;
+    if (reading.compacting_log || (pressure == Pressure::None && !eager)) return;
+    work.compact_log =
+        reading.log_file_bytes >= 2 * bytes + (eager ? plan_.margin / 4 : worthwhile);
+}
+
+void ReclaimPolicy::state_compacted(std::chrono::nanoseconds now, bool ok) {
+    using std::chrono::nanoseconds;
+    retry_delay_ =
+        ok ? nanoseconds(0) : std::clamp<nanoseconds>(2 * retry_delay_, kRetryFirst, kRetryMax);
+    retry_at_ = now + retry_delay_;
+}
+
+}  // namespace quorate::cluster

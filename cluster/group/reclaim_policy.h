@@ -1,0 +1,81 @@
+// Decides when to flush and compact so that removed data gives its disk space back.
+//
+// RocksDB compacts when data is written, not when it is removed, and a full node writes nothing.
+// So space is reclaimed after a queue has shrunk, and more eagerly the nearer the disk is to full.
+// Each compaction has to be worth its cost: what it may free is a fixed part of what it rewrites.
+//
+// *Thread*: the housekeeper's; no I/O and no clock. *Owner*: the SpaceKeeper. *Errors*: none.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "proto/base/ids.h"
+#include "storage/disk_plan.h"
+
+namespace quorate::cluster {
+
+struct GroupSpace {
+    GroupId id;
+    uint64_t log_bytes = 0;
+    uint64_t stored_bytes = 0;  // see StateMachine::stored_bytes
+};
+
+struct SpaceReading {
+    std::chrono::nanoseconds now{};
+    bool periodic = false;  // taken once a second; otherwise because much was written
+    uint64_t headroom = 0;  // bytes until the disk is full
+    uint64_t log_file_bytes = 0;
+    uint64_t state_file_bytes = 0;
+    uint64_t state_churn_bytes = 0;  // written or dropped since the start
+    bool compacting_log = false;
+    bool compacting_state = false;
+    std::vector<GroupSpace> groups;
+};
+
+struct ReclaimWork {
+    bool flush = false;  // the state, which lets the logs be cut; before the rest
+    bool compact_log = false;
+    bool compact_state = false;
+    std::vector<GroupId> groups;         // of compact_state; empty: all
+    uint64_t held_log_max = UINT64_MAX;  // of each group
+};
+
+class ReclaimPolicy {
+  public:
+    ReclaimPolicy(const storage::DiskPlan& plan, uint64_t flush_log_bytes)
+        : plan_(plan), flush_log_bytes_(flush_log_bytes) {}
+
+    [[nodiscard]] ReclaimWork decide(const SpaceReading& reading);
+    // The last compaction of the state has ended. One that failed is repeated, ever more rarely.
+    void state_compacted(std::chrono::nanoseconds now, bool ok);
+
+  private:
+    enum class Pressure : uint8_t { None, Near, Full };
+    struct Level {
+        uint64_t peak = 0;  // since the group was last compacted
+        uint64_t last = 0;  // at the last periodic reading
+    };
+
+    [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading, bool full);
+    [[nodiscard]] bool state_has_garbage(const SpaceReading& reading, Pressure pressure) const;
+    void plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
+    void plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
+
+    const storage::DiskPlan plan_;
+    const uint64_t flush_log_bytes_;
+    std::map<GroupId, Level> levels_;
+    uint64_t log_low_ = 0;  // least bytes of all logs since the last flush
+    // At the last compaction of the whole state. What an earlier process left is unknown.
+    uint64_t churn_seen_ = 0;
+    bool compacted_all_ = false;
+    std::chrono::nanoseconds next_shrink_{};  // no shrunk group is compacted before
+    std::chrono::nanoseconds eager_until_{};
+    std::vector<GroupId> last_groups_;
+    std::chrono::nanoseconds retry_delay_{};  // 0: the last compaction did not fail
+    std::chrono::nanoseconds retry_at_{};
+};
+
+}  // namespace quorate::cluster

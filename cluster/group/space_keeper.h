@@ -1,0 +1,54 @@
+// Keeps the volume from filling with what is no longer needed: carries out the ReclaimPolicy and
+// refills the reserve. Also logs when the disk's state changes.
+//
+// *Thread*: the housekeeper's. Each store is compacted on a thread that lives as long as that
+// takes. *Owner*: the Housekeeper; engine, watch and log outlive it. *Errors*: a compaction without
+// room is logged and repeated; RocksDB reports other failures to the engine.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <future>
+#include <vector>
+
+#include "cluster/group/reclaim_policy.h"
+#include "proto/base/log.h"
+#include "proto/base/result.h"
+#include "storage/disk_watch.h"
+#include "storage/rocks_engine.h"
+
+namespace quorate::cluster {
+
+// One line for each threshold between `before` and the reading.
+void log_disk_change(const Log& log, storage::DiskState before, const storage::DiskReading& now);
+
+class SpaceKeeper {
+  public:
+    // `log` may be null.
+    SpaceKeeper(storage::RocksEngine& engine, storage::DiskWatch& watch, uint64_t flush_log_bytes,
+                const Log* log)
+        : engine_(engine), watch_(watch), log_(log), policy_(engine.plan(), flush_log_bytes) {}
+    ~SpaceKeeper() { stop(); }
+    SpaceKeeper(const SpaceKeeper&) = delete;
+    SpaceKeeper& operator=(const SpaceKeeper&) = delete;
+
+    // `flush` flushes the state and has the logs cut; its error is the result.
+    [[nodiscard]] Status tend(std::chrono::nanoseconds now, bool periodic,
+                              std::vector<GroupSpace> groups, const std::function<Status()>& flush);
+    // Cancels the compactions and waits for them.
+    void stop();
+
+  private:
+    void collect(std::chrono::nanoseconds now);
+
+    storage::RocksEngine& engine_;
+    storage::DiskWatch& watch_;
+    const Log* const log_;
+    ReclaimPolicy policy_;
+    std::atomic<bool> cancelled_{false};
+    std::future<Status> log_compaction_;  // both: valid until collected
+    std::future<Status> state_compaction_;
+};
+
+}  // namespace quorate::cluster

@@ -1,0 +1,86 @@
+#include "cluster/group/reclaim_policy.h"
+
+#include "tests/unit/catch.h"
+
+namespace quorate::cluster::reclaim_test {
+namespace {
+
+constexpr uint64_t kMib = uint64_t{1} << 20U;
+
+// Two groups on a volume of 1 GiB, read once a second.
+struct Scene {
+    const storage::DiskPlan plan = storage::plan_disk(1024 * kMib, 64 * kMib, 64 * kMib);
+    ReclaimPolicy policy{plan, plan.flush_log_max};
+    SpaceReading reading{.periodic = true,
+                         .headroom = 500 * kMib,
+                         .groups = {{GroupId(16), 0, 0}, {GroupId(17), 0, 0}}};
+
+    ReclaimWork next() {
+        reading.now += std::chrono::seconds(1);
+        return policy.decide(reading);
+    }
+    ReclaimWork stores(uint64_t mebibytes) {
+        reading.groups[0].stored_bytes = mebibytes * kMib;
+        return next();
+    }
+};
+
+}  // namespace
+
+TEST_CASE("a queue that has stopped shrinking is compacted once, and then the log") {
+    Scene scene;
+    CHECK_FALSE(scene.stores(200).compact_state);
+    CHECK_FALSE(scene.stores(195).compact_state);
+    CHECK_FALSE(scene.stores(195).compact_state);  // not worth rewriting the rest
+    CHECK_FALSE(scene.stores(100).compact_state);
+    CHECK_FALSE(scene.stores(0).compact_state);
+    const ReclaimWork work = scene.next();
+    CHECK((work.flush && work.compact_state));
+    CHECK(work.groups == std::vector{GroupId(16)});
+    scene.reading.log_file_bytes = 40 * kMib;
+    CHECK(scene.next().compact_log);
+    for (int second = 0; second < 10; ++second)
+        CHECK_FALSE(scene.next().compact_state);
+    CHECK_FALSE(scene.next().compact_log);
+}
+
+TEST_CASE("a full disk is compacted for garbage, but not again and again for live data") {
+    Scene scene;
+    scene.reading.headroom = 0;
+    scene.reading.state_file_bytes = 700 * kMib;
+    CHECK_FALSE(scene.stores(695).compact_state);
+    scene.reading.state_file_bytes = 780 * kMib;
+    const ReclaimWork work = scene.next();
+    CHECK((work.compact_state && work.groups.empty()));
+    scene.policy.state_compacted(scene.reading.now, true);
+    CHECK_FALSE(scene.next().compact_state);
+    scene.reading.state_churn_bytes += 30 * kMib;
+    CHECK(scene.next().compact_state);
+}
+
+TEST_CASE("a compaction without room is repeated ever more rarely, and at once after a purge") {
+    Scene scene;
+    scene.reading.headroom = 0;
+    CHECK_FALSE(scene.stores(400).compact_state);
+    int attempts = 0;
+    for (int second = 0; second < 100; ++second) {
+        if (!scene.stores(200).compact_state) continue;
+        ++attempts;
+        scene.policy.state_compacted(scene.reading.now, false);
+    }
+    CHECK(attempts == 7);
+    CHECK(scene.stores(0).compact_state);
+}
+
+TEST_CASE("the logs that followers hold back share an eighth of the volume") {
+    Scene scene;
+    scene.reading.groups[0].log_bytes = 100 * kMib;
+    scene.reading.groups[1].log_bytes = 8 * kMib;
+    CHECK(scene.next().held_log_max == UINT64_MAX);
+    scene.reading.groups[0].log_bytes = 200 * kMib;
+    CHECK(scene.next().held_log_max == 120 * kMib);
+    scene.reading.periodic = false;
+    CHECK_FALSE(scene.next().flush);  // nothing was added since the last one
+}
+
+}  // namespace quorate::cluster::reclaim_test
