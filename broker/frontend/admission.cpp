@@ -217,7 +217,7 @@ void Admission::note_session_refused(Client& client) {
     if (!sessions_full(client.principal().username)) {
         return log_limit_on(
             loop_, client,
-            {"session_storage_full", "connection refused: no space to store a new session"},
+            {"session_storage_full", "connection refused: no disk space to store a new session"},
             "storage.disk_high_water");
     }
     log_limit_on(loop_, client, {"session_limit_reached", "connection refused: too many sessions"},

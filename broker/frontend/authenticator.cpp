@@ -8,6 +8,7 @@
 #include "broker/frontend/access_desk.h"
 #include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
+#include "broker/frontend/limit_events.h"
 #include "broker/hook/auth_hook.h"
 #include "proto/base/assert.h"
 #include "proto/base/hash.h"
@@ -121,6 +122,12 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     // What it has shown was judged by what held when its socket was accepted.
     if (transport != nullptr && was_withdrawn(*transport))
         return refused(mqtt::ReasonCode::NotAuthorized, "the certificate or PSK was revoked");
+    if (client.policy().has_session && loop_.status.disk_stopped()) {
+        loop_.metrics.add<Metric::Throttled>(LimitLabel::Disk);
+        AuthOutcome outcome = refused(mqtt::ReasonCode::ServerUnavailable, kDiskIsFull);
+        outcome.reason_string = kDiskIsFull;
+        return outcome;
+    }
     if (loop_.overloaded(2)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);
         return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "limits.memory_high_water");

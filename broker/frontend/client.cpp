@@ -225,6 +225,10 @@ void Client::on_filter_refused(std::string_view filter) {
     log_filter_refused(front_end_.context(), *this, filter);
 }
 
+const char* Client::quota_cause() {
+    return front_end_.context().status.disk_full() ? kDiskIsFull : nullptr;
+}
+
 bool Client::may_receive(std::string_view topic) {
     return front_end_.access().may_receive(*this, topic);
 }

@@ -206,6 +206,7 @@ class Client : public ChannelHost {
     void on_direct(const DirectMessage& message) override;
     bool may_receive(std::string_view topic) override;
     void on_filter_refused(std::string_view filter) override;
+    const char* quota_cause() override;
 
     SessionState session;
     ConnectionOrder order;

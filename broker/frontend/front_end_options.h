@@ -53,6 +53,9 @@ struct NodeStatus {
     DeathTimes death_times;
     // Asks for SysDesk::on_values(). Thread: any. Null: none come. Set before the loops run.
     std::function<void()> want_sys_values;
+    // This node's disk refuses growth; every write. Thread: any. Set before the loops run.
+    std::function<bool()> disk_full = [] { return false; };
+    std::function<bool()> disk_stopped = [] { return false; };
     const std::atomic<int64_t>* sessions = nullptr;  // of the whole broker; before the loops run
     const cluster::UserTally* users = nullptr;       // null: not counted; before the loops run
 };

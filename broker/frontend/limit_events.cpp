@@ -236,7 +236,20 @@ void log_throttled(LoopContext& loop, Client& client, LimitLabel limit, bool end
     }
 }
 
+void log_storage_refusal(LoopContext& loop, Client& client, bool retained) {
+    if (loop.status.disk_full()) {
+        log_limit_on(loop, client, {"publish_storage_full", "publish refused: the disk is full"},
+                     "storage.disk_high_water");
+    } else if (!retained) {  // the topic's owner logs that: retained_not_stored
+        log_limit_on(
+            loop, client,
+            {"publish_storage_full", "publish refused: a disk or a subscriber's queue is full"},
+            "storage.disk_high_water or mqtt.queue_full");
+    }
+}
+
 void log_unanswered(LoopContext& loop, Client& client) {
+    if (loop.status.disk_stopped()) return log_storage_refusal(loop, client, false);
     log_limit_on(loop, client, {"publish_no_quorum", "publish refused: no quorum answered in time"},
                  "mqtt.publish_timeout");
 }

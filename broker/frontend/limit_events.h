@@ -17,6 +17,9 @@ namespace quorate::broker {
 class Client;
 class LoopContext;
 
+// For the client, and as the cause of a connection's end.
+inline constexpr const char* kDiskIsFull = "the server's disk is full";
+
 void log_limit_on(LoopContext& loop, Client& client, LogMessage message, std::string_view option);
 
 // Logs why the connection ends.
@@ -27,6 +30,8 @@ void log_end(LoopContext& loop, Client& client, const CloseCause& cause);
 void log_throttled(LoopContext& loop, Client& client, LimitLabel limit, bool ends);
 // A PUBLISH is refused because no quorum answered.
 void log_unanswered(LoopContext& loop, Client& client);
+// A PUBLISH is refused with 0x97 by a shard, whose answer does not say why.
+void log_storage_refusal(LoopContext& loop, Client& client, bool retained);
 // A filter of a SUBSCRIBE is refused for its form.
 void log_filter_refused(LoopContext& loop, Client& client, std::string_view filter);
 

@@ -5,6 +5,7 @@
 
 #include "broker/frontend/cluster_publisher.h"
 #include "broker/frontend/front_end.h"
+#include "broker/frontend/limit_events.h"
 #include "broker/frontend/local_publisher.h"
 
 namespace quorate::broker {
@@ -48,6 +49,8 @@ class StandaloneMode final : public NodeMode {
     void tick() override {}
     // An answer comes as soon as the disk lets it, so only CONNECT has a timeout.
     void sweep() override {
+        if (loop_.status.disk_stopped())
+            return front_end_.sessions().refuse_late_attaches(LoopTime(0), kDiskIsFull);
         front_end_.sessions().refuse_late_attaches(
             loop_.options.attach_timeout,
             "the session was not stored in time; the disk is too slow or stalled");

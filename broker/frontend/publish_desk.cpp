@@ -132,14 +132,9 @@ void PublishDesk::arrived(cluster::Ticket ticket, uint32_t receivers, mqtt::Reas
     waiting->receivers += receivers;
     if (code != mqtt::ReasonCode::Success) waiting->code = code;
     if (--waiting->awaited > 0) return;
-    // The shard that refused may be on another node, and its answer does not say why.
-    if (waiting->code == mqtt::ReasonCode::QuotaExceeded && !waiting->marks.retained) [[unlikely]] {
-        if (const Client* client = loop_.find(waiting->client)) {
-            loop_.log_limit({{"publish_storage_full",
-                              "publish refused: a disk or a subscriber's queue is full"},
-                             client->client_id(),
-                             "storage.disk_high_water or mqtt.queue_full"});
-        }
+    if (waiting->code == mqtt::ReasonCode::QuotaExceeded) [[unlikely]] {
+        if (Client* client = loop_.find(waiting->client))
+            log_storage_refusal(loop_, *client, waiting->marks.retained);
     }
     if (waiting->own_token != 0) [[unlikely]]
         own_answers_.push_back({std::exchange(waiting->own_token, 0), waiting->code});

@@ -227,6 +227,8 @@ void SessionDesk::attached(Client& client, const cluster::Answer& answer) {
     }
     if (client.session.attached && result->will_unfinished) front_end_.order().await_will(client);
     if (mqtt::is_failure(outcome.reason)) outcome.text = attach_refusal(outcome.reason);
+    if (answer.code == cluster::AnswerCode::LimitExceeded && loop_.status.disk_full())
+        outcome.reason_string = outcome.text = kDiskIsFull;
     if (InternalClient* internal = client.internal_transport(); internal && client.session.attached)
         internal->on_attached(client.session.shard, *result);
     if (client.session.attached) front_end_.gateways().on_attached(client, *result);
@@ -408,6 +410,8 @@ void SessionDesk::on_put(Client& client, const Putting& putting, LoopTime since,
         log_limit_on(loop_, client,
                      {"publish_outbox_full", "publish refused: the shard's QoS 2 outbox is full"},
                      "mqtt.max_outbox_messages");
+    } else if (result == nullptr && answer.code == cluster::AnswerCode::LimitExceeded) {
+        log_storage_refusal(loop_, client, false);
     }
     loop_.note_ack(mqtt::QoS::ExactlyOnce, since);
     front_end_.tracer().end_span(client, putting.channel_ticket, code);

@@ -569,6 +569,13 @@ void SubscriptionDesk::answer(uint64_t id) {
     Client* client = loop_.find(request.client);
     if (client != nullptr) {
         if (request.subscribe) {
+            if (client->session.durable && loop_.status.disk_full() &&
+                std::ranges::count(request.codes, mqtt::ReasonCode::QuotaExceeded) > 0) {
+                log_limit_on(
+                    loop_, *client,
+                    {"subscription_storage_full", "subscription refused: the disk is full"},
+                    "storage.disk_high_water");
+            }
             client->channel().on_subscribed(request.packet_id, request.codes);
             replay_retained(*client, request);
         } else if (client->channel().version() != mqtt::ProtocolVersion::V5 &&

@@ -375,6 +375,7 @@ class Channel {
     bool tell_keep_alive_ : 1 = false;
     bool tell_expiry_ : 1 = false;
     bool want_response_information_ : 1 = false;
+    bool want_problem_information_ : 1 = false;
     bool reauthenticating_ : 1 = false;
     bool subscribing_ : 1 = false;  // Operations::waiting is not empty
     bool left_ : 1 = false;         // LettingGo: its client had left before, see unread_farewell(),

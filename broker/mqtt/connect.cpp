@@ -120,6 +120,7 @@ void Channel::keep_terms(const mqtt::Connect& connect) {
     may_overrun_ = connect.will && connect.will->retain && connect.will->payload == "0";
     client_alias_max_ = std::min(connect.topic_alias_maximum, limits.topic_alias_maximum_out);
     want_response_information_ = connect.request_response_information;
+    want_problem_information_ = connect.request_problem_information;
 }
 
 void Channel::keep_handshake(const mqtt::Frame& frame, const mqtt::Connect& connect) {
@@ -138,8 +139,8 @@ void Channel::judge(const AuthOutcome& outcome, const mqtt::Connect* connect) {
         case AuthOutcome::Kind::Accepted:
             break;
         case AuthOutcome::Kind::Refused:
-            refuse_connect({CloseKind::ConnectRefused, outcome.reason, outcome.text}, {},
-                           outcome.server_reference);
+            refuse_connect({CloseKind::ConnectRefused, outcome.reason, outcome.text},
+                           outcome.reason_string, outcome.server_reference);
             return;
         case AuthOutcome::Kind::Continue:
             send_auth(ReasonCode::ContinueAuthentication, outcome.data);

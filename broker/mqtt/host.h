@@ -97,6 +97,7 @@ struct AuthOutcome {
     // Where else a client that was Refused may go, of version 5; empty: nobody knows.
     std::string server_reference{};
     const char* text = "authentication failed";  // why it was Refused; static, never sent
+    std::string_view reason_string{};            // of a refusal, for v5 clients; static
 };
 
 struct WillRequest {
@@ -270,6 +271,8 @@ class ChannelHost {
     virtual void on_direct(const DirectMessage& /*message*/) {}
     // Whether a message that was taken before access rules changed may still be sent.
     [[nodiscard]] virtual bool may_receive(std::string_view /*topic*/) { return true; }
+    // Why a PUBLISH is refused with 0x97 now, as a static text; null if the host cannot say.
+    [[nodiscard]] virtual const char* quota_cause() { return nullptr; }
     // A filter of a SUBSCRIBE breaks a limit and is not passed on.
     virtual void on_filter_refused(std::string_view /*filter*/) {}
 };

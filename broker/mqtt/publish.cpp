@@ -186,13 +186,23 @@ void Channel::answer_publish(QoS qos, PacketId id, ReasonCode reason) {
         if (received_) received_->erase(id);
         answers_qos2_.refuse_repeats(id, reason);
     }
+    const char* const cause = reason == ReasonCode::QuotaExceeded ? host_.quota_cause() : nullptr;
     if (failure && version_ != ProtocolVersion::V5) {  // [MQTT-3.3.5-2] of 3.1.1
         fail(reason == ReasonCode::NotAuthorized ? CloseKind::NotAuthorized
                                                  : CloseKind::PublishRefused,
-             reason, "a PUBLISH was refused, which MQTT 3 cannot report");
+             reason,
+             cause != nullptr ? cause : "a PUBLISH was refused, which MQTT 3 cannot report");
         return;
     }
-    send_ack(qos == QoS::AtLeastOnce ? PacketType::Puback : PacketType::Pubrec, id, reason);
+    const PacketType type = qos == QoS::AtLeastOnce ? PacketType::Puback : PacketType::Pubrec;
+    if (cause != nullptr && want_problem_information_) [[unlikely]] {  // [MQTT-3.1.2-29]
+        std::string properties;
+        mqtt::PropertyWriter(properties).text(mqtt::PropertyId::ReasonString, cause);
+        std::string packet;
+        const mqtt::Ack ack{type, id, reason, mqtt::PropertyView(properties)};
+        if (mqtt::append_ack(packet, version_, ack, client_packet_max_)) return send(type, packet);
+    }
+    send_ack(type, id, reason);
 }
 
 Channel::Step Channel::on_pubrel(const mqtt::Ack& ack) {

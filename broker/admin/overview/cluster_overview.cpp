@@ -216,10 +216,18 @@ class ClusterJudge {
             add(ProblemKind::NodeDraining, node.name + " is drained and takes no clients.", &node);
         } else if (shown.not_ready().starts_with("draining")) {
             add(ProblemKind::NodeDraining, node.name + " is sending its clients away.", &node);
-        } else if (shown.answered() && !ready && !meta_without_quorum_) {
+        } else if (shown.answered() && !ready && !meta_without_quorum_ &&
+                   !reports_full_disk(node)) {
             add(ProblemKind::NodeNotReady,
                 fmt::format("{} is not ready: {}.", node.name, shown.not_ready()), &node);
         }
+    }
+
+    // That problem says why the node is not ready, and what to do.
+    [[nodiscard]] bool reports_full_disk(const cluster::NodeSummary& node) const {
+        return std::ranges::any_of(reported_, [&node](const v1::Problem& problem) {
+            return is_kind(problem, ProblemKind::DiskFull) && problem.node() == node.node.value();
+        });
     }
 
     void judge_versions() {

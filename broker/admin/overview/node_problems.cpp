@@ -16,6 +16,7 @@ namespace {
 constexpr double kFillingPercent = 80;
 constexpr uint64_t kFollowerLagMax = 100'000;
 constexpr std::chrono::days kCertificateCritical{3};
+constexpr uint64_t kFillingFreeBytes = uint64_t{20} << 30U;  // with more, no disk is filling
 constexpr uint64_t kManyFailedLogins = 50;
 
 double percent_used(uint64_t used, uint64_t limit) {
@@ -38,7 +39,8 @@ class NodeJudge {
             add(ProblemKind::DiskFull,
                 fmt::format("The disk of {} is {:.0f}% full, so new data is refused.", node_.name,
                             disk));
-        } else if (disk > kFillingPercent) {
+        } else if (disk > kFillingPercent &&
+                   node_.disk_bytes - node_.disk_used_bytes < kFillingFreeBytes) {
             add(ProblemKind::DiskFilling,
                 fmt::format("The disk of {} is {:.0f}% full.", node_.name, disk));
         }

@@ -126,9 +126,14 @@ CheckResult worst_of(const v1::NodeShowReply& reply, Bounds bounds, const Reques
         if (each.disk_bytes() == 0) continue;
         const double percent = 100 * static_cast<double>(each.disk_used_bytes()) /
                                static_cast<double>(each.disk_bytes());
-        if (out.value && percent <= *out.value) continue;
-        out = {judged(percent, bounds),
-               fmt::format("the disk of {} is {:.1f} % full", each.name(), percent), percent};
+        // Only bounds that the user gives apply to a volume with this much free space.
+        constexpr uint64_t kAmpleBytes = uint64_t{20} << 30U;
+        const bool ample = !request.warn && !request.critical &&
+                           each.disk_bytes() - each.disk_used_bytes() >= kAmpleBytes;
+        const CheckStatus status = ample ? CheckStatus::Ok : judged(percent, bounds);
+        if (out.value && std::pair(status, percent) <= std::pair(out.status, *out.value)) continue;
+        out = {status, fmt::format("the disk of {} is {:.1f} % full", each.name(), percent),
+               percent};
     }
     // The marks of a node may lie below the default bounds.
     for (const v1::NodeDetail& each : reply.nodes()) {

@@ -283,6 +283,11 @@ TEST_CASE("a node reports each of its own problems from its threshold on", "[ove
     CHECK(codes_of(part).empty());
     CHECK(problem_after([](auto& node) { node.disk_used_bytes = 81; }) ==
           "disk_filling: The disk of n2 is 81% full.");
+    NodeCondition roomy = sound_node();
+    roomy.disk_bytes = uint64_t{1000} << 30U;
+    roomy.disk_used_bytes = uint64_t{900} << 30U;
+    add_node_problems(roomy, part);
+    CHECK(codes_of(part).empty());
     CHECK(problem_after([](auto& node) { node.disk_full = true; }).starts_with("disk_full"));
     CHECK(problem_after([](auto& node) { node.overload_level = 1; }).starts_with("memory_over"));
     CHECK(problem_after([](auto& node) { node.overload_level = 3; }).starts_with("memory_ref"));
