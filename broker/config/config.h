@@ -270,6 +270,9 @@ struct StorageConfig {
     Milliseconds flush_interval{60'000};
     uint32_t disk_high_water = 90;
     uint32_t disk_stop = 97;
+    // The configuration names them, perhaps with their default values.
+    bool disk_high_water_given = false;
+    bool disk_stop_given = false;
 };
 
 enum class QueueFullOption : uint8_t { DropOldest, DropNewest, Reject, Pace };

@@ -195,20 +195,22 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "the last interval."),
     OPTION(storage.write_buffer, kMib, 4096 * kMib, Restart,
            "Size of one RocksDB write buffer. The log store and the state store each use up to "
-           "three."),
+           "three. The node uses at most 1/64 of the size of its volume."),
     OPTION(storage.block_cache, kMib, kTib, Restart,
            "Size of the cache for blocks read from disk."),
     OPTION(storage.flush_log_bytes, kMib, kTib, Restart,
            "Log size above which the state is flushed so that the log can be truncated. This "
-           "bounds the restart time."),
+           "bounds the restart time. The node uses at most 1/16 of the size of its volume."),
     OPTION(storage.flush_interval, kSecond, 24 * kHour, Restart,
            "Maximum time between flushes of the state while it is changing."),
     OPTION(storage.disk_high_water, 1, 100, Live,
            "File system usage, in percent, above which writes that add data are refused with 0x97 "
-           "(Quota exceeded)."),
+           "(Quota exceeded). Unless this option is set, it does not apply while 10 GiB are "
+           "free."),
     OPTION(storage.disk_stop, 1, 100, Live,
            "File system usage, in percent, above which writes that free space or repair data are "
-           "also refused."),
+           "also refused. Unless this option is set, that happens only when the node's "
+           "preallocated reserve is used up."),
 
     OPTION(mqtt.max_packet_size, 128, 268'435'460, Restart,
            "Maximum size of a packet from a client, announced to MQTT 5 clients. Larger packets "
@@ -560,7 +562,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "to a second file with `-clients` in its name, to which the size limits apply separately."),
     OPTION(audit.max_file_size, kKib, kTib, Restart,
            "Size at which the audit log is rotated. The old file gets its last line number as a "
-           "suffix."),
+           "suffix. In the data directory, the default is lowered so that all audit files take at "
+           "most 1/16 of the volume."),
     OPTION(audit.max_files, 0, 999'999, Restart, "Number of rotated audit files to keep. 0: all."),
     OPTION(audit.client_rate, 0, kCountMax, Restart,
            "Maximum rate of audit lines for client events: failed authentications, bans and ACL "

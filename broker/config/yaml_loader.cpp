@@ -185,6 +185,8 @@ class Reader {
     void assign(const OptionRow& row, const YAML::Node& node) {
         const OptionRef ref = row.at(config_);
         if (row.path == "mqtt.max_inflight") config_.max_inflight_given = true;
+        if (row.path == "storage.disk_high_water") config_.storage.disk_high_water_given = true;
+        if (row.path == "storage.disk_stop") config_.storage.disk_stop_given = true;
         std::string& place = places_[std::string(row.path)];
         // Once with dots and once in its section.
         if (!assigned_.insert(row.path).second) {

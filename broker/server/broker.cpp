@@ -81,6 +81,10 @@ std::optional<Broker::Failure> Broker::open(const std::function<bool()>& interru
     if (auto failure = open_cluster(interrupted)) return failure;
     node_.status.sessions = &cluster_->sessions();
     node_.status.users = cluster_->tally();
+    node_.status.disk_full = [this] { return cluster_->disk_state() != storage::DiskState::Ample; };
+    node_.status.disk_stopped = [this] {
+        return cluster_->disk_state() == storage::DiskState::Stop;
+    };
     if (auto failure = failure_of(2, open_security(carried))) return failure;
     if (auto failure = failure_of(2, open_spans())) return failure;
     open_connectors();

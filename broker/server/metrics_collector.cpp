@@ -93,6 +93,9 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     shard.set<Metric::OldestQueued>(counts.shards.oldest_queued_s * std::nano::den);
     shard.set<Metric::OldestOffline>(counts.shards.oldest_offline_s * std::nano::den);
     shard.set<Metric::PacingQueues>(counts.shards.pacing_queues);
+    shard.set<Metric::DiskLevel>(static_cast<uint64_t>(cluster_->disk_state()));
+    shard.set<Metric::DiskHeadroom>(counts.disk_headroom);
+    shard.set<Metric::DiskReserve>(counts.disk_reserve);
     shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Disk, counts.queue_disk_used);
     shard.set<Metric::QueueBudgetLimit>(BudgetLabel::Disk, counts.queue_disk_limit);
     shard.set<Metric::QueueBudgetUsed>(BudgetLabel::Index, counts.queue_index_used);
@@ -126,6 +129,8 @@ void MetricsCollector::refresh_metrics(MetricsShard& shard) {
     drop(DropReason::LeaderChange, counts.leader_change_dropped - last.leader_change_dropped);
     drop(DropReason::Refused, counts.publishes_cut_off - last.publishes_cut_off);
     shard.add<Metric::Throttled>(LimitLabel::Retained, counts.not_retained - last.not_retained);
+    shard.add<Metric::PublishDropped>(DropReason::DiskFull,
+                                      counts.not_retained_qos0 - last.not_retained_qos0);
     shard.add<Metric::Throttled>(LimitLabel::Disk, counts.disk_refusals - last.disk_refusals);
     shard.add<Metric::LinkFull>(TrafficClass::Publishes, counts.link_dropped - last.link_dropped);
     shard.add<Metric::TlsHandshakeFailures>(TlsFailure::Protocol, link::take_failed_handshakes());

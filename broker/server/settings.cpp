@@ -267,7 +267,12 @@ uint32_t password_workers(const Config& config) {
 }
 
 storage::DiskMarks disk_marks(const Config& config) {
-    return {config.storage.disk_high_water, config.storage.disk_stop};
+    const StorageConfig& from = config.storage;
+    const StorageConfig defaults;
+    // quoratectl config set changes only the value.
+    return {from.disk_high_water, from.disk_stop,
+            from.disk_high_water_given || from.disk_high_water != defaults.disk_high_water,
+            from.disk_stop_given || from.disk_stop != defaults.disk_stop};
 }
 
 cluster::ClusterOptions cluster_options(const Config& config, uint16_t loops) {
@@ -372,6 +377,15 @@ AuditOptions audit_options(const Config& config) {
     options.files.file = from.file.empty() ? config.node.data_dir + "/audit.log" : from.file;
     options.files.bytes_max = from.max_file_size.value;
     options.files.older_max = from.max_files;
+    // By default both audit logs together take at most a 16th of the data directory's volume.
+    if (from.file.empty() && from.max_files != 0 &&
+        from.max_file_size == AuditConfig().max_file_size) {
+        constexpr uint64_t kFileBytesMin = 64U << 10U;
+        const uint64_t volume = storage::volume_of(config.node.data_dir).bytes;
+        const uint64_t share = volume / 16 / (2 * (uint64_t{from.max_files} + 1));
+        if (volume != 0)
+            options.files.bytes_max = std::clamp(share, kFileBytesMin, from.max_file_size.value);
+    }
     options.client_files = options.files;
     std::filesystem::path beside(options.files.file);
     beside.replace_filename(beside.stem().string() + "-clients" + beside.extension().string());

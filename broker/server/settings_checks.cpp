@@ -179,6 +179,16 @@ void check_memory(const Config& config, std::vector<ConfigProblem>& problems) {
          "storage.write_buffer"});
 }
 
+void check_volume(const Config& config, std::vector<ConfigProblem>& problems) {
+    const storage::Volume volume = storage::volume_of(config.node.data_dir);
+    if (!volume.too_small) return;
+    problems.push_back({"node.data_dir",
+                        fmt::format("the disk volume has only {} MiB; use one of at least {} MiB, "
+                                    "or the node may run out of disk space",
+                                    volume.bytes / kMib, storage::kVolumeBytesMin / kMib),
+                        "", true});
+}
+
 }  // namespace
 
 std::vector<MemoryBound> memory_bounds(const Config& config) {
@@ -231,6 +241,7 @@ std::vector<ConfigProblem> check_surroundings(const Config& config) {
     check_client_tls(tracing.cert, tracing.key, tracing.ca, "tracing", problems);
     check_packet_size(config, problems);
     check_memory(config, problems);
+    check_volume(config, problems);
     return problems;
 }
 

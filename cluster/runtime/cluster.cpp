@@ -21,6 +21,7 @@
 #include "cluster/routes/directory.h"
 #include "cluster/runtime/cluster_nodes.h"
 #include "cluster/runtime/node_look.h"
+#include "cluster/runtime/refusal_log.h"
 #include "cluster/runtime/standalone_node.h"
 #include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/leader/count_sums.h"
@@ -47,6 +48,7 @@ class Cluster::Impl {
     [[nodiscard]] StateMachine* machine(GroupId group);
     void group_here(GroupId id, Group* group);
     [[nodiscard]] std::string not_ready() const;
+    [[nodiscard]] std::string not_serving() const;
     void hook_turns();
     void on_each_worker(const std::function<void(WorkerId)>& work);
     void hold_shards(WorkerId worker, bool held);
@@ -80,6 +82,7 @@ class Cluster::Impl {
     uint64_t unread_drops_logged = 0;  // both: the first worker's
     std::chrono::nanoseconds unread_drops_quiet_until{0};
     mutable std::mutex mutex;
+    RefusalLog refusals;                // guarded by mutex
     std::vector<WorkerCounts> reports;  // by worker; guarded by mutex
 };
 
@@ -190,6 +193,7 @@ void Cluster::Impl::hook_turns() {
 }
 
 Status Cluster::Impl::start() {
+    host->disk_watch().set_starting(true);
     if (Status status = host->start(); !status.ok()) return status;
     running = true;
     const auto allotted = nodes->join(*exchange, *directory);
@@ -206,6 +210,9 @@ Status Cluster::Impl::start() {
         hold_shards(w, false);
         report(w);
     });
+    host->engine().keep_reserve();
+    host->disk_watch().set_starting(false);
+    host->disk_watch().check();
     return {};
 }
 
@@ -246,6 +253,8 @@ void Cluster::Impl::report(WorkerId worker) {
     made.healthy = true;
     made.cut_off = routers[worker.value()]->owner().cut_off();
     made.not_retained = routers[worker.value()]->owner().not_retained();
+    made.not_retained_disk = routers[worker.value()]->owner().not_retained_disk();
+    made.not_retained_qos0 = routers[worker.value()]->owner().not_retained_qos0();
     made.disk_refusals = routers[worker.value()]->disk_refusals();
     made.cut_off += routers[worker.value()]->strategy().refused();
     const auto count_group = [&](GroupRunnerBase& runner) {
@@ -268,6 +277,7 @@ void Cluster::Impl::report(WorkerId worker) {
     }
     {
         const std::lock_guard lock(mutex);
+        refusals.note(log, SystemClock().now(), reports[worker.value()], made);
         reports[worker.value()] = made;
     }
     Worker& thread = host->worker(worker);
@@ -313,7 +323,8 @@ Status Cluster::start() {
 bool Cluster::wait_until_serving(std::chrono::milliseconds limit) {
     const SystemClock clock;
     const auto deadline = clock.now() + limit;
-    while (!not_ready().empty() || !impl_->nodes->all_shards_led(impl_->options.layout)) {
+    // A full disk does not fail a start: the node reports it, and waits for space.
+    while (!impl_->not_serving().empty() || !impl_->nodes->all_shards_led(impl_->options.layout)) {
         if (clock.now() > deadline) return false;
         std::this_thread::sleep_for(std::chrono::milliseconds(2));
     }
@@ -490,8 +501,11 @@ ClusterCounts Cluster::counts() const {
         counts.groups_leading += report.leading;
         counts.publishes_cut_off += report.cut_off;
         counts.not_retained += report.not_retained;
+        counts.not_retained_qos0 += report.not_retained_qos0;
         counts.disk_refusals += report.disk_refusals;
     }
+    counts.disk_headroom = impl_->host->disk_watch().headroom();
+    counts.disk_reserve = impl_->host->engine().reserve_bytes();
     counts.queue_disk_used = impl_->budgets->used(QueueBudget::Disk);
     counts.queue_disk_limit = impl_->budgets->limits().disk;
     counts.queue_index_used = impl_->budgets->used(QueueBudget::Index);
@@ -528,6 +542,10 @@ const std::atomic<int64_t>& Cluster::sessions() const {
 std::string Cluster::Impl::not_ready() const {
     // Before that clients come to empty their queues, which is what frees the disk.
     if (host->disk_state() == storage::DiskState::Stop) return "the disk is full";
+    return not_serving();
+}
+
+std::string Cluster::Impl::not_serving() const {
     {
         const std::lock_guard lock(mutex);
         for (const WorkerCounts& report : reports) {
@@ -551,6 +569,10 @@ const std::string& Cluster::disk_name() const {
 
 bool Cluster::disk_full() const {
     return impl_->host->disk_state() != storage::DiskState::Ample;
+}
+
+storage::DiskState Cluster::disk_state() const {
+    return impl_->host->disk_watch().last_state();
 }
 
 void Cluster::set_disk_marks(storage::DiskMarks marks) {

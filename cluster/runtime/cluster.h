@@ -111,6 +111,9 @@ struct ClusterCounts {
     uint64_t leader_change_dropped = 0;
     uint64_t publishes_cut_off = 0;  // at owners, see Owner::cut_off; or CopyDesk::refused
     uint64_t not_retained = 0;       // at owners, see Owner::not_retained
+    uint64_t not_retained_qos0 = 0;  // see Owner::not_retained_qos0
+    uint64_t disk_headroom = 0;      // see DiskWatch::headroom
+    uint64_t disk_reserve = 0;       // bytes in the reserve file
     uint64_t disk_refusals = 0;      // see WorkerServices::disk_refusals
     uint64_t link_dropped = 0;       // items for other nodes, see PostOffice::dropped
     uint64_t link_strange = 0;       // items of theirs that are nobody's
@@ -235,6 +238,8 @@ class Cluster {
     [[nodiscard]] const std::string& disk_name() const;
     // Whether the disk refuses growth, and from which use on it does. Thread: any.
     [[nodiscard]] bool disk_full() const;
+    // As of the last check. Thread: any; it never waits.
+    [[nodiscard]] storage::DiskState disk_state() const;
     void set_disk_marks(storage::DiskMarks marks);
     [[nodiscard]] Cadence& cadence();
     // As GroupHost::flush_now.

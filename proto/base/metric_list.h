@@ -87,7 +87,8 @@
     VALUE(Denied, "denied") VALUE(OutboxFull, "outbox_full") VALUE(Timeout, "publish_timeout") \
     VALUE(NoQuorum, "no_quorum") VALUE(Purged, "purged") VALUE(SessionEnded, "session_ended") \
     VALUE(Refused, "refused") VALUE(ThreadBusy, "thread_busy") \
-    VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change")
+    VALUE(QueueBudget, "queue_budget") VALUE(LeaderChange, "leader_change") \
+    VALUE(DiskFull, "disk_full")
 #define QUORATE_LABEL_QUEUE_BUDGET(VALUE) \
     VALUE(Disk, "disk") VALUE(Index, "index") VALUE(Memory, "memory")
 #define QUORATE_LABEL_DIRECTION(VALUE) VALUE(In, "in") VALUE(Out, "out")
@@ -259,6 +260,12 @@
            "Free space on the file system of the data directory.") \
     METRIC(DiskUsed, GaugeSet, Bytes, "quorate_disk_used_bytes", NoLabel, \
            "Used space on the file system of the data directory.") \
+    METRIC(DiskLevel, GaugeSet, None, "quorate_disk_state", NoLabel, \
+           "0: normal, 1: new durable data is refused, 2: all writes and connects are refused.") \
+    METRIC(DiskHeadroom, GaugeSet, Bytes, "quorate_disk_headroom_bytes", NoLabel, \
+           "Space that is left until new durable data is refused.") \
+    METRIC(DiskReserve, GaugeSet, Bytes, "quorate_disk_reserve_bytes", NoLabel, \
+           "Preallocated space that the node can use when the file system is full.") \
     METRIC(OverloadLevel, GaugeSet, None, "quorate_overload_level", NoLabel, \
            "0: normal, 1: publishers are paused, 2: connects are refused, 3: the clients with " \
            "the largest buffers are disconnected.") \
