@@ -1,0 +1,89 @@
+"""Three nodes with default options, each on a real volume that fills."""
+
+import json
+import unittest
+
+from lib.case import quorate_only
+from lib.nodes import MOVE_DEADLINE, Nodes
+from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of, payload
+from lib.wait import wait_until
+
+
+@quorate_only
+class SmallVolumes(VolumeCase):
+    def setUp(self):
+        self.disks = [self.volume() for _ in range(3)]
+        self.nodes = Nodes(3, {"storage.write_buffer": "64MiB"})
+        self.addCleanup(self.nodes.stop)
+        for node, disk in zip(self.nodes, self.disks):
+            node.options = {**node.options, "node.data_dir": disk.data_dir}
+        self.nodes.start()
+        self.empty = max(disk.used() for disk in self.disks)
+
+    def await_queued(self, node, condition):
+        """Until the replicas on that node hold so many queued bytes."""
+        def used():
+            return node.metric("quorate_queue_budget_used_bytes", budget="disk")
+        wait_until(lambda: condition(used()),
+                   lambda: f"not {used()} bytes:\n{node.output()[-3000:]}", 3 * MOVE_DEADLINE)
+
+    def purge_and_await_space(self, node):
+        wait_until(lambda: node.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        wait_until(lambda: all(disk.used() < self.empty + SIZE // 16 for disk in self.disks),
+                   lambda: f"space is back: {[disk.used() for disk in self.disks]}")
+
+    def test_a_follower_that_was_away_catches_up_without_room_for_two_states(self):
+        first, away = self.nodes[0], self.nodes[2]
+        count = SIZE // PAYLOAD_BYTES
+        self.offline_session(first)
+        self.accept(self.client(first, "writer"), count * 6 // 10)
+        self.await_queued(away, lambda used: used > SIZE // 3)
+        away.kill()
+        self.nodes.await_ready(self.nodes.others(away))
+        accepted = self.accept(self.client(first, "writer"), count * 6 // 10, first=10**6)
+        away.launch()
+        self.nodes.await_ready()
+
+        def caught_up():
+            code, out, _ = first.ctl("-o", "json", "raft", "groups")
+            return (code == 0 and all(len(each["voters"]) == 3
+                                      for each in json.loads(out)["groups"])
+                    and away.metric("quorate_raft_snapshots_total", result="ok") > 0
+                    and away.metric("quorate_queue_budget_used_bytes", budget="disk") ==
+                    first.metric("quorate_queue_budget_used_bytes", budget="disk")
+                    and away.metric("quorate_raft_replicas_stopped") == 0)
+        wait_until(caught_up, lambda: "it catches up:\n" + away.output()[-4000:], 120)
+        for node in self.nodes:
+            self.assert_sound(node)
+            node.kill()
+        self.nodes.start()
+        reader = self.client(away, "archive", durable=True)
+        kept = [number_of(each) for each in reader.until(payload(accepted[-1]))]
+        self.assertEqual(kept[-200:], accepted[-201:-1])
+        reader.disconnect()
+        self.purge_and_await_space(first)
+
+    def test_all_volumes_are_filled_by_another_program(self):
+        first = self.nodes[0]
+        self.offline_session(first)
+        self.accept(self.client(first, "writer"), SIZE // 3 // PAYLOAD_BYTES)
+        for node, disk in zip(self.nodes, self.disks):
+            node.kill()
+            disk.fill()
+        self.nodes.start()
+        reader, writer = self.client(self.nodes[1], "reader"), self.client(first, "writer")
+        reader.subscribe("state")
+        writer.publish("state", b"live", retain=True)
+        self.assertEqual(reader.message().payload, b"live")
+        wait_until(lambda: any("event=retained_not_stored" in node.output() for node in self.nodes),
+                   "it is logged")
+        self.assertEqual(self.flood(writer, range(10)), [])
+        wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        for node in self.nodes:
+            self.await_event(node, "disk_recovered")
+            self.assert_sound(node)
+        self.accept(writer, 10)
+
+
+if __name__ == "__main__":
+    unittest.main()
