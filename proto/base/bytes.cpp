@@ -35,6 +35,10 @@ ByteView SharedBytes::view() const {
     return {block_->data(), block_->size};
 }
 
+bool SharedBytes::sole_holder() const {
+    return block_ != nullptr && block_->holders.load(std::memory_order_acquire) == 1;
+}
+
 void SharedBytes::hold() noexcept {
     if (block_ != nullptr) block_->holders.fetch_add(1, std::memory_order_relaxed);
 }

@@ -42,6 +42,8 @@ class SharedBytes {
     [[nodiscard]] std::string_view text() const { return as_text(view()); }
     [[nodiscard]] std::size_t size() const { return view().size(); }
     [[nodiscard]] bool empty() const { return size() == 0; }
+    // No other object holds these bytes.
+    [[nodiscard]] bool sole_holder() const;
 
   private:
     struct Block;
