@@ -104,6 +104,14 @@ std::size_t Connection::pending_output() const {
     return output_.size() + (transport_ ? transport_->pending() : 0);
 }
 
+std::size_t Connection::shared_output() const {
+    return output_.shared_size() + (transport_ ? transport_->pending_shared() : 0);
+}
+
+bool Connection::copies_scarce() const {
+    return set_.copies_scarce();
+}
+
 void Connection::probe_when_idle(std::chrono::seconds idle) {
     if (kind_ == TransportKind::Unix) return;
     constexpr int kProbes = 5;

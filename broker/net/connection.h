@@ -82,7 +82,7 @@ class ConnectionHandler {
 // written.
 //
 // Output is gathered and written once a turn. An idle plain connection owns no buffer: about 450
-// bytes with its libuv handle.
+// bytes with its libuv handle. Connections with shared output take turns, see ConnectionSet.
 //
 // Thread: that which holds the turn of the loop that accepted the socket. Owner: ConnectionSet of
 // that loop; a reference is valid until on_closed() returns. Errors: by EndCause. Spec: MQTT 5 §4.2
@@ -126,6 +126,12 @@ class Connection final : public PollHandle::Target {
     }
     // Bytes committed and not yet taken by the socket. The caller keeps it bounded.
     [[nodiscard]] std::size_t pending_output() const;
+    // The part of it that append_shared() added.
+    [[nodiscard]] std::size_t shared_output() const;
+    // The copied output of the loop's connections is above its budget. Until that ends,
+    // on_writable() also waits for this connection's to fall to kCopiedShare.
+    [[nodiscard]] bool copies_scarce() const;
+    static constexpr std::size_t kCopiedShare = std::size_t{16} << 10U;
     // Asks for one on_writable().
     void notify_when_writable();
 
@@ -217,8 +223,14 @@ class Connection final : public PollHandle::Target {
     // Writes what there is; called once a turn for a dirty connection.
     void flush();
     void flush_borrowed();
-    void flush_through_stack();
-    void write_wire(OutputBuffer& wire);
+    // Writes about `limit` bytes at most and returns how many; the rest waits for the socket.
+    std::size_t take_turn(std::size_t limit);
+    void after_write();
+    // Both return the bytes written.
+    std::size_t flush_through_stack(std::size_t limit = SIZE_MAX);
+    std::size_t write_wire(OutputBuffer& wire, std::size_t limit = SIZE_MAX);
+    void await_socket();
+    void limit_unsent();
     void tell_writable();
     void finish_flushing();
     void stop();
@@ -244,6 +256,8 @@ class Connection final : public PollHandle::Target {
     uint32_t gather_index_ = 0;  // in its list of those that gather input
     PeerAddress peer_;
     uint16_t listener_;
+    uint16_t unchecked_bytes_ = 0;  // written since limit_unsent()
+    uint8_t unsent_bits_ = 0;       // bit width of the socket's limit on unsent bytes; 0: none
     TransportKind kind_;
     bool too_fast_;
     State state_ = State::Open;
@@ -260,6 +274,7 @@ class Connection final : public PollHandle::Target {
     bool reset_ : 1 = false;          // abort(): close with RST
     bool gathers_ : 1 = false;        // has a place in the list of those that gather input
     bool heard_ : 1 = false;          // while gathering: something was read since the last tick
+    bool in_line_ : 1 = false;        // waits for its turn to write shared output
     PollHandle poll_;
 };
 

@@ -1,6 +1,7 @@
 #include "broker/net/connection_set.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "broker/net/stages/transport_stack.h"
@@ -16,6 +17,13 @@ constexpr int kFlushRounds = 4;
 // Gathered input is read in a few microseconds a turn, and within so many turns.
 constexpr std::size_t kSliceMin = 4;
 constexpr std::size_t kSlicesMax = 64;
+// Of shared output in one flush: some milliseconds, which every other client of the loop waits.
+constexpr std::size_t kLineBytes = std::size_t{2} << 20U;
+// So many connections may have the kernel's full send buffer, which is 4 MiB by default.
+constexpr std::size_t kFewWriters = 16;
+// More divide this among them. The kernel holds up to two slices of each.
+constexpr std::size_t kWriteSlicesBytes = std::size_t{48} << 20U;
+constexpr std::size_t kWriteSliceMin = std::size_t{16} << 10U;
 
 }  // namespace
 
@@ -46,7 +54,9 @@ Connection& ConnectionSet::add(Connection::Origin origin, ConnectionHandler& han
 }
 
 bool ConnectionSet::flush() {
-    for (int round = 0; round < kFlushRounds && !dirty_.empty(); ++round) {
+    std::size_t served = 0;
+    for (int round = 0; round < kFlushRounds; ++round) {
+        if (dirty_.empty() && line_.empty()) return true;
         flushing_.swap(dirty_);
         for (Connection* connection : flushing_) {
             connection->dirty_ = false;
@@ -57,8 +67,34 @@ bool ConnectionSet::flush() {
             if (connection->tells_end()) tell_end(*connection);
         }
         flushing_.clear();
+        if (!line_.empty() && served < kLineBytes) served += serve_line(kLineBytes - served);
     }
-    return dirty_.empty();
+    return dirty_.empty() && line_.empty();
+}
+
+void ConnectionSet::join_line(Connection& connection) {
+    if (connection.in_line_) return;
+    connection.in_line_ = true;
+    line_.push_back(&connection);
+}
+
+std::size_t ConnectionSet::serve_line(std::size_t budget) {
+    const std::size_t limit = slice();
+    std::size_t sent = 0;
+    while (!line_.empty() && sent < budget) {
+        Connection& connection = *line_.front();
+        line_.pop_front();
+        connection.in_line_ = false;
+        sent += connection.take_turn(limit);
+    }
+    return sent;
+}
+
+std::size_t ConnectionSet::slice() const {
+    const std::size_t writers =
+        std::min(connections_.size(), flushing_.size() + line_.size() + watched_.size());
+    if (writers <= kFewWriters) return SIZE_MAX;
+    return std::max(kWriteSliceMin, std::bit_floor(kWriteSlicesBytes / writers));
 }
 
 bool ConnectionSet::flush_borrowed() {
@@ -173,6 +209,7 @@ void ConnectionSet::remove(Connection& connection) {
     unwatch(connection);
     end_gathering(connection);
     end_handshake(connection);
+    if (connection.in_line_) std::erase(line_, &connection);
     // It is there when it ended while it was flushed, and then it is the last one.
     if (connection.dirty_ && dirty_.back() == &connection) {
         dirty_.pop_back();

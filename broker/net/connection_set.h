@@ -1,11 +1,15 @@
 // The connections of one loop, and what they share: buffers, the list of those that have output,
 // the list of those with a deadline.
+//
+// Shared payloads cost no memory per connection, so gigabytes of them may wait. Their connections
+// stand in a line and write a slice each, after all other output and a few megabytes per turn.
 #pragma once
 
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <vector>
 
@@ -63,6 +67,10 @@ class ConnectionSet {
     // Bytes that sockets refused and that wait for them.
     [[nodiscard]] std::size_t waiting_output() const;
 
+    // The budget for chunks of copied output; see Connection::copies_scarce().
+    void set_copied_bytes_max(std::size_t bytes) { copied_bytes_max_ = bytes; }
+    [[nodiscard]] bool copies_scarce() const { return pool_.bytes_in_use() > copied_bytes_max_; }
+
     // The rest is called by EventLoop and Connection only.
 
     // Writes all dirty connections, then ends those that are closed. True when nothing is left to
@@ -87,6 +95,11 @@ class ConnectionSet {
     friend class Connection;
 
     void mark_dirty(Connection& connection) { dirty_.push_back(&connection); }
+    void join_line(Connection& connection);
+    // Returns the bytes written, which pass `budget` by one slice at most.
+    std::size_t serve_line(std::size_t budget);
+    // What one connection may write at a time, by how many have output; SIZE_MAX while few do.
+    [[nodiscard]] std::size_t slice() const;
     void watch(Connection& connection);
     void unwatch(Connection& connection);
     void start_gathering(Connection& connection);
@@ -103,6 +116,8 @@ class ConnectionSet {
     std::vector<std::unique_ptr<Connection>> connections_;
     std::vector<Connection*> dirty_;
     std::vector<Connection*> flushing_;  // dirty_ of the round under way
+    std::deque<Connection*> line_;
+    std::size_t copied_bytes_max_ = SIZE_MAX;
     std::vector<Connection*> watched_;
     std::vector<Connection*> gathering_;
     std::size_t due_ = 0;    // the first ones of gathering_, to be read soon

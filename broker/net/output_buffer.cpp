@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <memory>
+#include <utility>
 
 namespace quorate::broker {
 
@@ -76,10 +77,11 @@ void ChunkPool::trim(std::size_t bytes) {
 
 std::byte* OutputBuffer::prepare_in_new_chunk(std::size_t size) {
     // A full chunk is followed by one of the next size: few large ones instead of many. Behind
-    // bytes that somebody else holds, a small one does.
+    // shared bytes usually comes only the header of the next ones.
     std::size_t size_class = 0;
     if (tail_ != nullptr && tail_->size_class < ChunkPool::kClasses)
         size_class = std::min(tail_->size_class + 1, ChunkPool::kClasses - 1);
+    if (tail_ != nullptr && tail_->capacity == 0) size_class = ChunkPool::kOversized;
     OutputChunk* chunk = pool_->take(size, size_class);
     link(chunk);
     return chunk->storage();
@@ -99,6 +101,7 @@ void OutputBuffer::append(ByteView bytes) {
 void OutputBuffer::append_shared(SharedBytes bytes) {
     if (bytes.empty()) return;
     size_ += bytes.size();
+    shared_size_ += bytes.size();
     link(pool_->take_shared(std::move(bytes)));
 }
 
@@ -108,6 +111,7 @@ void OutputBuffer::splice(OutputBuffer& other) {
     (tail_ == nullptr ? head_ : tail_->next) = other.head_;
     tail_ = other.tail_;
     size_ += other.size_;
+    shared_size_ += std::exchange(other.shared_size_, 0);
     other.head_ = nullptr;
     other.tail_ = nullptr;
     other.size_ = 0;
@@ -133,8 +137,19 @@ ByteView OutputBuffer::front() const {
     return {};
 }
 
+std::size_t OutputBuffer::shared_in_first(std::size_t size) const {
+    std::size_t shared = 0;
+    for (const OutputChunk* chunk = head_; size > 0; chunk = chunk->next) {
+        const std::size_t here = std::min(size, chunk->end - chunk->begin);
+        if (chunk->capacity == 0) shared += here;
+        size -= here;
+    }
+    return shared;
+}
+
 void OutputBuffer::consume(std::size_t size) {
     ASSERT(size <= size_, "more taken than there is");
+    if (shared_size_ != 0) shared_size_ -= shared_in_first(size);
     size_ -= size;
     while (head_ != nullptr) {
         std::size_t here = head_->end - head_->begin;
@@ -158,6 +173,7 @@ void OutputBuffer::clear() {
     }
     tail_ = nullptr;
     size_ = 0;
+    shared_size_ = 0;
 }
 
 }  // namespace quorate::broker

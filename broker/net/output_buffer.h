@@ -44,7 +44,7 @@ class ChunkPool {
     ChunkPool(const ChunkPool&) = delete;
     ChunkPool& operator=(const ChunkPool&) = delete;
 
-    // A chunk with room for `size` bytes, at least of class `size_class`. Requires: < kClasses.
+    // A chunk with room for `size` bytes, at least of class `size_class`; kOversized: for no more.
     [[nodiscard]] OutputChunk* take(std::size_t size, std::size_t size_class);
     // An empty chunk that refers to `bytes`.
     [[nodiscard]] OutputChunk* take_shared(SharedBytes bytes);
@@ -96,6 +96,8 @@ class OutputBuffer {
 
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] bool empty() const { return size_ == 0; }
+    // The part of size() that append_shared() added.
+    [[nodiscard]] std::size_t shared_size() const { return shared_size_; }
 
     // The first pieces, at most into.size(): for sendmsg(). Returns how many were filled.
     [[nodiscard]] std::size_t pieces(std::span<iovec> into) const;
@@ -108,11 +110,13 @@ class OutputBuffer {
   private:
     [[nodiscard]] std::byte* prepare_in_new_chunk(std::size_t size);
     void link(OutputChunk* chunk);
+    [[nodiscard]] std::size_t shared_in_first(std::size_t size) const;
 
     ChunkPool* pool_;
     OutputChunk* head_ = nullptr;
     OutputChunk* tail_ = nullptr;
     std::size_t size_ = 0;
+    std::size_t shared_size_ = 0;
 };
 
 }  // namespace quorate::broker

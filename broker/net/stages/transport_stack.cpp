@@ -132,7 +132,8 @@ std::size_t TransportStack::read_websocket(std::span<std::byte> into) {
         if (!fetch_lower()) break;
         websocket_->feed(std::exchange(tls_ ? decrypted_ : wire_, {}));
     }
-    if (tls_) encrypt(framed_, kEncryptedAheadMax);
+    // For pongs. Shared payloads wait for write(), or each read would copy more of them.
+    if (tls_ && framed_.shared_size() == 0) encrypt(framed_, kEncryptedAheadMax);
     if (filled > 0 || state_ != State::Open) return filled;
     switch (websocket_->state()) {
         case WebSocketStream::State::Open:
@@ -147,7 +148,7 @@ std::size_t TransportStack::read_websocket(std::span<std::byte> into) {
     return 0;
 }
 
-bool TransportStack::write(OutputBuffer& plain) {
+bool TransportStack::write(OutputBuffer& plain, std::size_t ahead_max) {
     ASSERT(state_ == State::Open, "the transport cannot carry output");
     if (websocket_) websocket_->write(plain, below_websocket());
     if (!tls_) {
@@ -155,7 +156,7 @@ bool TransportStack::write(OutputBuffer& plain) {
         return true;
     }
     OutputBuffer& source = websocket_ ? framed_ : plain;
-    encrypt(source, kEncryptedAheadMax);
+    encrypt(source, std::min(ahead_max, kEncryptedAheadMax));
     if (tls_->state() == TlsStream::State::Failed) {
         source.clear();
         fail(Layer::Tls, tls_->error());

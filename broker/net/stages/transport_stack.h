@@ -54,7 +54,8 @@ class TransportStack {
     [[nodiscard]] std::size_t read(std::span<std::byte> into);
     // Wraps what is in `plain`, as much as keeps output() of a bounded size; call again when that
     // is written. True when nothing is left unwrapped. Requires: state() Open.
-    [[nodiscard]] bool write(OutputBuffer& plain);
+    // TLS encrypts at most about `ahead_max` bytes ahead of the socket.
+    [[nodiscard]] bool write(OutputBuffer& plain, std::size_t ahead_max = SIZE_MAX);
     // Appends the polite end of the stream: WebSocket close 1000, TLS close_notify. Once.
     void close();
 
@@ -62,6 +63,10 @@ class TransportStack {
     [[nodiscard]] OutputBuffer& output() { return output_; }
     // Bytes taken by write() or made by the layers, and not yet taken from output().
     [[nodiscard]] std::size_t pending() const { return framed_.size() + output_.size(); }
+    // The part of it that is referred to and not copied.
+    [[nodiscard]] std::size_t pending_shared() const {
+        return framed_.shared_size() + output_.shared_size();
+    }
 
     [[nodiscard]] State state() const { return state_; }
     // Requires: Failed.
