@@ -32,8 +32,9 @@ enum class Feature : uint32_t {
     StoredGroups = 9,       // every shared group can commit; members' windows; room for wills
     RetainedFirst = 9,      // durable sessions hold live messages behind retained ones
     MessageClock = 9,       // messages also expire while their shard is down
-    AdaptiveWindow = 9,  // a connection tells its session's shard a window that changes, on links
-    Zones = 10,          // a command of `meta`, a node's record, and placement by zone and load
+    AdaptiveWindow = 9,   // a connection tells its session's shard a window that changes, on links
+    Zones = 10,           // a command of `meta`, a node's record, and placement by zone and load
+    SharedPayloads = 10,  // a large payload crosses a link once for many sessions
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
