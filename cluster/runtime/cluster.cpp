@@ -133,6 +133,7 @@ void Cluster::Impl::make_threads() {
         limits.disk = storage::disk_use(options.host.storage.data_dir).bytes_total / 2;
     if (limits.disk == 0) limits.disk = UINT64_MAX;  // the file system does not say
     budgets = std::make_unique<QueueBudgets>(limits, workers);
+    static const SystemClock kClock;
     for (uint16_t w = 0; w < workers; ++w) {
         routers.push_back(std::make_unique<WorkerRouter>(WorkerRouter::Context{
             *exchange, *directory, options.layout, WorkerId(w), &retained, retained_in,
@@ -140,7 +141,7 @@ void Cluster::Impl::make_threads() {
             options.retained_user_max != 0 ? options.retained_user_max : UINT64_MAX, &sessions,
             nodes->others(), options.may_publish_will ? &options.may_publish_will : nullptr, &log,
             options.host.metrics, options.node.feature_level, budgets.get(),
-            options.rewrite_will ? &options.rewrite_will : nullptr}));
+            options.rewrite_will ? &options.rewrite_will : nullptr, &kClock}));
         enforcers.push_back(
             std::make_unique<BudgetEnforcer>(*routers.back(), *budgets, log.as("shard")));
     }
