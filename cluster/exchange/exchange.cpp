@@ -67,6 +67,7 @@ Outbound::Outbound(Exchange& exchange, PortId self, const OtherNodes* others)
       workers_(exchange.workers()) {
     if (others == nullptr) return;
     remote_.emplace(others->office, self);
+    remote_->share_payloads(others->peers, others->clock, exchange.fan_out().link_window_bytes);
     remote_->witnesses().emplace(others->self, others->leaders.own_terms(), others->peers);
 }
 
@@ -195,6 +196,63 @@ bool Outbound::admit(const ConnectionRef& connection, uint64_t bytes) {
     return !here(connection.incarnation) || admit(connection.loop, bytes);
 }
 
+// Every worker sends a loop its own copy of a broadcast, and all of them have to fit.
+bool Outbound::admit_shared(PortId port, const SharedBytes& payload, uint64_t added) {
+    uint64_t& admitted = admitted_[port.value()];
+    const uint64_t copies = exchange_.is_loop(port) ? exchange_.workers() : 1;
+    if (exchange_.unread(port) + admitted + added >
+        exchange_.unread_bytes_max() + copies * payload.size()) {
+        exchange_.count_drop();
+        return false;
+    }
+    admitted += added;
+    return true;
+}
+
+void Outbound::pass_live(GroupId group, Ticket ticket, const mqtt::MessageView& message) {
+    const bool remote = elsewhere(group).has_value();
+    if (!is_large(message.payload) || (remote && !others_->peers.all_have(Feature::SharedPayloads)))
+        [[likely]] {
+        if (remote || admit(exchange_.worker_of(group), message.payload.size()))
+            leader(group).live.add(ticket, 0, message);
+        return;
+    }
+    WorkerParcel& parcel = leader(group);
+    // The message has usually just gone to another shard, and comparing costs less than hashing.
+    const bool again =
+        !parcel.live_payloads.empty() && parcel.live_payloads.back().text() == message.payload;
+    const SharedBytes payload =
+        again ? parcel.live_payloads.back() : payloads_.share(message.payload);
+    const uint64_t added = mqtt::encoded_message_size(message) - (again ? payload.size() : 0);
+    if (remote || admit_shared(exchange_.port_of(exchange_.worker_of(group)), payload, added))
+        parcel.add_live(ticket, message, payload);
+}
+
+void Outbound::pass_live(DeliveryView& delivery) {
+    const ConnectionRef& connection = delivery.connection;
+    if (delivery.payload != nullptr && !may_share(connection)) delivery.payload = nullptr;
+    if (delivery.payload == nullptr) [[likely]] {
+        if (admit(connection, delivery.message.payload.size()))
+            at(connection).deliveries.add(delivery);
+        return;
+    }
+    DeliveryBatch& batch = at(connection).deliveries;
+    const SharedBytes& payload = *delivery.payload;
+    const uint64_t added =
+        mqtt::encoded_message_size(delivery.message) - (batch.holds(payload) ? payload.size() : 0);
+    if (!here(connection.incarnation) ||
+        admit_shared(exchange_.port_of(connection.loop), payload, added)) {
+        batch.add(delivery);
+    }
+}
+
+bool Outbound::congested(const ConnectionRef& connection) const {
+    if (!here(connection.incarnation))
+        return others_->office.congested(node_of(connection.incarnation));
+    return exchange_.unread(exchange_.port_of(connection.loop)) >
+           2 * exchange_.fan_out().turn_bytes;
+}
+
 void Outbound::pass_to_loops(uint64_t loops, const Series& series) {
     for (; loops != 0; loops &= loops - 1) {
         const LoopId id(static_cast<uint16_t>(std::countr_zero(loops)));
@@ -226,6 +284,7 @@ void Outbound::flush() {
     dirty_workers_.clear();
     if (lock.owns_lock()) lock.unlock();
     if (remote_) others_->office.pump();
+    payloads_.tidy();
 }
 
 }  // namespace quorate::cluster

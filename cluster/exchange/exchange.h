@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/exchange/fan_out_limits.h"
 #include "cluster/exchange/leaders.h"
 #include "cluster/exchange/peers.h"
 #include "cluster/exchange/remote_outbound.h"
@@ -46,6 +47,9 @@ class Exchange {
     void set_loop(LoopId loop, Tell tell);
     // Before traffic begins.
     void set_workers(PostToWorker post) { post_to_worker_ = std::move(post); }
+    // Before any Outbound is made.
+    void set_fan_out(const FanOutLimits& limits) { fan_out_ = limits; }
+    [[nodiscard]] const FanOutLimits& fan_out() const { return fan_out_; }
 
     [[nodiscard]] uint16_t loops() const { return loops_; }
     [[nodiscard]] uint16_t workers() const { return workers_; }
@@ -103,6 +107,7 @@ class Exchange {
     uint16_t workers_;
     PostToWorker post_to_worker_;
     uint64_t unread_bytes_max_;
+    FanOutLimits fan_out_;
     struct Door {
         LoopMailbox mailbox{SIZE_MAX, [] {}};  // only `push_reserved` is used: see post
         Tell tell;
@@ -182,6 +187,22 @@ class Outbound {
     // one is admitted: their links refuse what they have no room for.
     [[nodiscard]] bool admit(GroupId group, uint64_t bytes);
     [[nodiscard]] bool admit(const ConnectionRef& connection, uint64_t bytes);
+    // QoS 0 for the connected durable sessions of a shard, if it is admitted; see live_ticket.h.
+    void pass_live(GroupId group, Ticket ticket, const mqtt::MessageView& message);
+    // The same for one of them. With DeliveryView::payload, a block of payloads(), that counts
+    // once.
+    void pass_live(DeliveryView& delivery);
+    // This thread's large payloads; tidied by flush().
+    [[nodiscard]] PayloadPool& payloads() { return payloads_; }
+    [[nodiscard]] bool is_large(std::string_view payload) const {
+        return payload.size() >= exchange_.fan_out().shared_from;
+    }
+    // Whether a delivery for that connection may refer to its payload.
+    [[nodiscard]] bool may_share(const ConnectionRef& connection) const {
+        return here(connection.incarnation) || others_->peers.all_have(Feature::SharedPayloads);
+    }
+    // Its loop, or the link to it, is behind with what it was sent in earlier turns.
+    [[nodiscard]] bool congested(const ConnectionRef& connection) const;
     // QoS 0 for these loops, a bit each; dropped and counted for one that is far behind.
     void pass_to_loops(uint64_t loops, const Series& series);
     // Where the group leads; nothing: here. Node 0: nowhere.
@@ -196,6 +217,8 @@ class Outbound {
 
   private:
     [[nodiscard]] bool admit(PortId port, uint64_t staged, uint64_t bytes);
+    // `added`: what the staged parcel grows by, which is little if it has the payload already.
+    [[nodiscard]] bool admit_shared(PortId port, const SharedBytes& payload, uint64_t added);
     [[nodiscard]] bool here(Incarnation node) const {
         return others_ == nullptr || node == Incarnation() || node_of(node) == others_->self;
     }
@@ -206,6 +229,7 @@ class Outbound {
     const OtherNodes* others_;
     std::optional<RemoteOutbound> remote_;
     WorkerParcel nowhere_;
+    PayloadPool payloads_;
     std::vector<std::unique_ptr<LoopParcel>> loops_;
     std::vector<std::unique_ptr<WorkerParcel>> workers_;
     // By port: bytes of QoS 0 admitted since the last flush, whichever section they went into.

@@ -23,7 +23,18 @@ bool has_local_sections(const LoopParcel& parcel) {
 
 }  // namespace
 
+bool Ingress::resolve(const PortRef& from, const std::vector<PayloadNumber>& numbers,
+                      std::vector<SharedBytes>& payloads) {
+    if (numbers.empty() || payloads_.resolve(from, numbers, payloads)) return true;
+    ++incomplete_;
+    return false;
+}
+
 void Ingress::arrived(Incarnation from, std::string_view item) {
+    if (item.starts_with(static_cast<char>(kPayloadItem))) [[unlikely]] {
+        if (!payloads_.add(from, item)) refused_.fetch_add(1, std::memory_order_relaxed);
+        return;
+    }
     RecordReader in(item);
     const auto address = read_address(in);
     bool good = address.has_value();
@@ -35,12 +46,16 @@ void Ingress::arrived(Incarnation from, std::string_view item) {
     if (good && address->kind == ParcelAddress::Kind::Loop) {
         auto parcel = decode_loop_parcel(in.rest());
         good = parcel.ok() && !has_local_sections(**parcel) && exchange_.is_loop(address->port);
-        if (good) to_loop({from, address->from}, address->port, std::move(parcel).value());
+        const PortRef sender{from, address->from};
+        if (good && resolve(sender, (*parcel)->payload_numbers, (*parcel)->deliveries.payloads))
+            to_loop(sender, address->port, std::move(parcel).value());
     } else if (good) {
         auto parcel = decode_worker_parcel(in.rest());
         good = parcel.ok() && !has_local_sections(**parcel);
         if (good && address->kind == ParcelAddress::Kind::Leaders) {
-            to_leaders({from, address->from}, **parcel);
+            const PortRef sender{from, address->from};
+            if (resolve(sender, (*parcel)->payload_numbers, (*parcel)->live_payloads))
+                to_leaders(sender, **parcel);
         } else if (good) {
             to_port({from, address->from}, address->port, std::move(parcel).value());
         }
@@ -88,9 +103,11 @@ void Ingress::to_leaders(const PortRef& from, const WorkerParcel& parcel) {
         to->commands.bytes.append(command);
         to->commands.end(at);
     });
-    parcel.live.for_each([this](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
+    parcel.for_each_live([this](Ticket ticket, const auto& message, const SharedBytes* payload) {
         WorkerParcel* to = part(read_live_ticket(ticket).to);
-        if (to != nullptr) to->live.add(ticket, flags, message);
+        if (to == nullptr) return;
+        payload != nullptr ? to->add_live(ticket, message, *payload)
+                           : to->live.add(ticket, 0, message);
     });
     const auto hand_on = [this](ShardId shard, auto member, const auto& item) {
         if (WorkerParcel* to = part(shard)) (to->*member).push_back(item);

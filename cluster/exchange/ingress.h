@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "cluster/exchange/exchange.h"
+#include "cluster/exchange/link_payloads.h"
 #include "cluster/exchange/traffic.h"
 #include "cluster/topics/destination.h"
 #include "proto/base/ids.h"
@@ -31,9 +32,14 @@ class Ingress {
     // One item of a link, from that start of another node.
     void arrived(Incarnation from, std::string_view item);
 
+    // Parcels that were dropped because a payload of theirs had been lost. Thread: the link's.
+    [[nodiscard]] uint64_t incomplete() const { return incomplete_; }
+    [[nodiscard]] ReceivedPayloads& payloads() { return payloads_; }
     [[nodiscard]] uint64_t refused() const { return refused_.load(std::memory_order_relaxed); }
 
   private:
+    [[nodiscard]] bool resolve(const PortRef& from, const std::vector<PayloadNumber>& numbers,
+                               std::vector<SharedBytes>& payloads);
     void to_leaders(const PortRef& from, const WorkerParcel& parcel);
     void to_port(const PortRef& from, PortId port, std::unique_ptr<WorkerParcel> parcel);
     void to_loop(const PortRef& from, PortId port, std::unique_ptr<LoopParcel> parcel);
@@ -52,6 +58,8 @@ class Ingress {
     PortRef from_;                                      // of the parcel under way,
     std::vector<std::unique_ptr<WorkerParcel>> parts_;  // and its parts, by worker
     std::atomic<uint64_t> refused_{0};
+    ReceivedPayloads payloads_;
+    uint64_t incomplete_ = 0;
 };
 
 }  // namespace quorate::cluster

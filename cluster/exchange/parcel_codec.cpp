@@ -62,6 +62,17 @@ void encode(std::string& bytes, const Parcel& parcel) {
     });
 }
 
+// Both leave an empty place for each shared payload. False: not each has its number.
+bool place_payloads(const LoopParcel& parcel) {
+    return parcel.deliveries.payloads.size() == parcel.payload_numbers.size();
+}
+bool place_payloads(WorkerParcel& parcel) {
+    parcel.live.for_each([&parcel](Ticket, uint8_t flags, const mqtt::MessageView&) {
+        if ((flags & WorkerParcel::kSharedPayload) != 0) parcel.live_payloads.emplace_back();
+    });
+    return parcel.live_payloads.size() == parcel.payload_numbers.size();
+}
+
 template <typename Parcel>
 Result<std::unique_ptr<Parcel>> decode(std::string_view bytes) {
     constexpr Parcel* kKind = nullptr;
@@ -76,7 +87,7 @@ Result<std::unique_ptr<Parcel>> decode(std::string_view bytes) {
         }
         mask >>= 1U;
     });
-    if (!in.finished() || version != kVersion || mask != 0) {
+    if (!in.finished() || version != kVersion || mask != 0 || !place_payloads(*parcel)) {
         return Error{ErrorCode::Corrupt, "the batch is malformed or has an unsupported version"};
     }
     return parcel;

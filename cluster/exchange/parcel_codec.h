@@ -7,6 +7,8 @@
 //
 // Two members have no place in it: `from`, which the reader of the link fills in, and what one node
 // says to itself only (LoopParcel::shown, and of WorkerParcel what stands behind its copy_answers).
+// Shared payloads travel apart (link_payloads.h): a decoded parcel has empty ones and their
+// numbers.
 //
 // Thread: any. Errors: Corrupt for bytes that are no parcel of this version; a count that cannot
 // follow reserves nothing. Spec: rules say what is in them.

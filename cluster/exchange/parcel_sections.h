@@ -35,6 +35,7 @@ void for_each_section(WorkerParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.transfer_acks);
     visit(parcel.witness_queries);
     visit(parcel.witnesses);
+    visit(parcel.payload_numbers);
 }
 template <typename Parcel, typename Visit>
 void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
@@ -49,6 +50,7 @@ void for_each_section(LoopParcel*, Parcel& parcel, Visit&& visit) {
     visit(parcel.backlogs);
     visit(parcel.receipts);
     visit(parcel.outbox_reports);
+    visit(parcel.payload_numbers);
 }
 
 }  // namespace quorate::cluster

@@ -88,12 +88,21 @@ bool PostOffice::admit_large(LargeUse use, std::size_t bytes) {
     return true;
 }
 
+bool PostOffice::congested(NodeId to) {
+    if (!any_waiting_.load(std::memory_order_acquire)) return false;
+    const std::lock_guard lock(mutex_);
+    return waiting_.contains(to);
+}
+
 void PostOffice::pump() {
     ItemDoor* door = door_.load(std::memory_order_acquire);
     if (door == nullptr) return;
     if (skipped_.any()) ask_for_skipped();
     if (any_waiting_.load(std::memory_order_acquire)) drain_all(*door);
     door->flush();
+    Ingress* ingress = ingress_.load(std::memory_order_acquire);
+    if (ingress != nullptr && ingress->payloads().any() && context_.clock != nullptr)
+        ingress->payloads().expire(context_.clock->now());
 }
 
 void PostOffice::ask_for_skipped() {
@@ -211,6 +220,7 @@ bool PostOffice::take_fragment(const link::StreamId& from, std::string_view frag
 void PostOffice::take(const link::StreamId& from, std::string_view item) {
     const NodeId node = from.peer.node;
     switch (kind_of(item)) {
+        case kPayloadItem:
         case ParcelAddress::kParcel: {
             Ingress* ingress = ingress_.load(std::memory_order_acquire);
             if (ingress == nullptr) return;
@@ -218,8 +228,12 @@ void PostOffice::take(const link::StreamId& from, std::string_view item) {
             if (from.peer.incarnation == Incarnation()) break;
             if (context_.peers.down(from.peer.incarnation)) break;
             const uint64_t refused = ingress->refused();
+            const uint64_t incomplete = ingress->incomplete();
             ingress->arrived(from.peer.incarnation, item);
             if (ingress->refused() != refused) break;
+            if (ingress->incomplete() == incomplete) return;
+            dropped_.fetch_add(1, std::memory_order_relaxed);
+            if (context_.clock != nullptr) skipped_.skipped(node, context_.clock->now());
             return;
         }
         case static_cast<uint8_t>(kLeaseItem):

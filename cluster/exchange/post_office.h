@@ -4,6 +4,7 @@
 //   1 Raft ─► GroupPost      2 parcel ─► Ingress      3 lease ─► the group's worker
 //   4 announcement ─► Leaders      5 send again        questions ─► who answers them
 //   6 fragment ─► Reassembler, then as 1 or 2          7 grace period ─► GroupPost
+//   8 payload ─► Ingress
 //
 // What a full link refuses waits here, in order, up to kWaitingMax bytes a node; beyond that it is
 // dropped, and when the link has room again everybody sends again what is unanswered, as after a
@@ -90,6 +91,7 @@ class PostOffice final : public RemoteOffice, public link::LinkHandler {
     void post(NodeId to, std::string_view item) override;
     void post_large(NodeId to, std::string&& item) override;
     [[nodiscard]] bool admit_large(LargeUse use, std::size_t bytes) override;
+    [[nodiscard]] bool congested(NodeId to) override;
     void pump() override;
 
     void on_up(const link::StreamId& stream) noexcept override;

@@ -17,7 +17,38 @@ void RemoteOutbound::encode_and_post(NodeId node, const ParcelAddress& address,
     office_.post_large(node, std::exchange(item_, {}));
 }
 
+void RemoteOutbound::share_payloads(const Peers& peers, const Clock& clock, uint64_t window_bytes) {
+    peers_ = &peers;
+    clock_ = &clock;
+    window_bytes_ = window_bytes;
+}
+
+// After any change of a link, what was sent may not have arrived.
+void RemoteOutbound::forget_old_payloads() {
+    const uint64_t changes = peers_->changes();
+    const bool all = std::exchange(peer_changes_, changes) != changes;
+    const auto until = all ? SentPayloads::Time::max() : clock_->now() - SentPayloads::kKeep;
+    any_sent_ = false;
+    for (auto& [node, sent] : sent_) {
+        sent.forget_until(until);
+        any_sent_ = any_sent_ || !sent.empty();
+    }
+}
+
+std::vector<PayloadNumber> RemoteOutbound::name(NodeId node,
+                                                std::span<const SharedBytes> payloads) {
+    ASSERT(peers_ != nullptr, "share_payloads() comes first");
+    forget_old_payloads();
+    any_sent_ = true;
+    SentPayloads& sent = sent_.try_emplace(node, self_, window_bytes_).first->second;
+    return sent.name(payloads, clock_->now(), [&](std::string&& item) {
+        if (item.size() <= kUnfragmentedPacketMax) return office_.post(node, item);
+        office_.post_large(node, std::move(item));
+    });
+}
+
 void RemoteOutbound::send(NodeId node, WorkerParcel& parcel) {
+    if (!parcel.live_payloads.empty()) parcel.payload_numbers = name(node, parcel.live_payloads);
     if (witnesses_) witnesses_->add_for_publishes(parcel);
     encode_and_post(node, {ParcelAddress::Kind::Leaders, {}, {}, self_}, parcel);
 }
@@ -28,7 +59,9 @@ void RemoteOutbound::send(const PortRef& port, WorkerParcel& parcel) {
                     parcel);
 }
 
-void RemoteOutbound::send(const PortRef& port, const LoopParcel& parcel) {
+void RemoteOutbound::send(const PortRef& port, LoopParcel& parcel) {
+    if (!parcel.deliveries.payloads.empty())
+        parcel.payload_numbers = name(node_of(port.node), parcel.deliveries.payloads);
     encode_and_post(node_of(port.node), {ParcelAddress::Kind::Loop, port.node, port.port, self_},
                     parcel);
 }
@@ -65,7 +98,8 @@ WorkerParcel& RemoteOutbound::worker(const PortRef& port) {
 }
 
 void RemoteOutbound::flush() {
-    for (const auto& [port, gathered] : loops_)
+    if (any_sent_) forget_old_payloads();
+    for (auto& [port, gathered] : loops_)
         send(port, gathered.parcel);
     // Answers last, as within a node: a shared group that is told that a message has reached its
     // member must know by then how much room the member has left.

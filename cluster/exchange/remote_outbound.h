@@ -10,13 +10,18 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "cluster/exchange/large_message.h"
+#include "cluster/exchange/link_payloads.h"
 #include "cluster/exchange/parcel_address.h"
 #include "cluster/exchange/parcel_meter.h"
+#include "cluster/exchange/peers.h"
 #include "cluster/exchange/traffic.h"
 #include "cluster/exchange/witness_writer.h"
+#include "proto/base/environment.h"
 #include "proto/base/ids.h"
 
 namespace quorate::cluster {
@@ -32,6 +37,8 @@ class RemoteOffice {
     virtual void post_large(NodeId to, std::string&& item) { post(to, item); }
     // Whether the node has memory for this step of a large message, which then has to follow.
     [[nodiscard]] virtual bool admit_large(LargeUse /*use*/, std::size_t /*bytes*/) { return true; }
+    // The link to that node is full, so that what is posted waits in memory.
+    [[nodiscard]] virtual bool congested(NodeId /*to*/) { return false; }
     // Sends what was posted, and what has waited for room. Called at the end of each turn of each
     // thread; cheap when nothing waits.
     virtual void pump() = 0;
@@ -43,6 +50,9 @@ class RemoteOutbound {
     static constexpr std::size_t kParcelBytes = std::size_t{256} << 10U;
 
     RemoteOutbound(RemoteOffice& office, PortId self) : office_(office), self_(self) {}
+
+    // Before a parcel has a shared payload. `peers` and `clock` outlive this.
+    void share_payloads(const Peers& peers, const Clock& clock, uint64_t window_bytes);
 
     // For the leaders on that node.
     [[nodiscard]] WorkerParcel& leaders(NodeId node);
@@ -63,7 +73,11 @@ class RemoteOutbound {
     };
     void send(NodeId node, WorkerParcel& parcel);
     void send(const PortRef& port, WorkerParcel& parcel);
-    void send(const PortRef& port, const LoopParcel& parcel);
+    void send(const PortRef& port, LoopParcel& parcel);
+    // Sends the payloads that the node does not have.
+    [[nodiscard]] std::vector<PayloadNumber> name(NodeId node,
+                                                  std::span<const SharedBytes> payloads);
+    void forget_old_payloads();
     template <typename Parcel>
     void encode_and_post(NodeId node, const ParcelAddress& address, const Parcel& parcel);
 
@@ -74,6 +88,12 @@ class RemoteOutbound {
     std::map<PortRef, Gathered<WorkerParcel>> workers_;
     std::optional<WitnessWriter> witnesses_;
     std::string item_;
+    const Peers* peers_ = nullptr;
+    const Clock* clock_ = nullptr;
+    uint64_t window_bytes_ = 0;
+    std::map<NodeId, SentPayloads> sent_;
+    bool any_sent_ = false;
+    uint64_t peer_changes_ = 0;
 };
 
 }  // namespace quorate::cluster

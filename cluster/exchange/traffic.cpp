@@ -21,6 +21,8 @@ constexpr uint8_t kPubrecKnown = 2;
 constexpr uint8_t kRetain = 4;
 constexpr uint8_t kOwnPacketId = 8;  // it follows the QoS; with Feature::FlowControl
 constexpr uint8_t kReplayed = 16;
+// The message has no payload, and is followed by the u32 place of one in the batch.
+constexpr uint8_t kSharedPayload = 32;
 
 }  // namespace
 
@@ -51,14 +53,26 @@ void GroupBatch::add(const GroupRoute& group, Ticket ticket, const mqtt::Message
 }
 
 uint64_t LoopParcel::message_bytes() const {
-    uint64_t sum = publishes.bytes.size() + deliveries.bytes.size();
+    uint64_t sum = publishes.bytes.size() + deliveries.memory_bytes();
     for (const SharedDelivery& delivery : shared)
         sum += delivery.message.size();
     return sum;
 }
 
+void WorkerParcel::add_live(Ticket ticket, mqtt::MessageView message, const SharedBytes& payload) {
+    message.payload = {};
+    live.add(ticket, kSharedPayload, message);
+    live_payloads.push_back(payload);
+}
+
 uint64_t WorkerParcel::message_bytes() const {
     uint64_t sum = owned.bytes.size() + live.bytes.size() + group_batch.bytes.size();
+    // Those of one message for several shards follow each other.
+    const std::byte* previous = nullptr;
+    for (const SharedBytes& payload : live_payloads) {
+        if (std::exchange(previous, payload.view().data()) != payload.view().data())
+            sum += payload.size();
+    }
     for (const GroupPublish& publish : groups)
         sum += publish.message.size();
     for (const HandOver& entry : hand_overs)
@@ -91,10 +105,10 @@ void DeliveryBatch::add_head(const DeliveryView& delivery) {
     out.id(delivery.from);
     out.id(delivery.term);
     const bool own_id = delivery.packet_id.value() != 0;
-    out.u8(static_cast<uint8_t>((delivery.dup ? kDup : 0) |
-                                (delivery.pubrec_known ? kPubrecKnown : 0) |
-                                (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0) |
-                                (delivery.replayed ? kReplayed : 0)));
+    out.u8(static_cast<uint8_t>(
+        (delivery.dup ? kDup : 0) | (delivery.pubrec_known ? kPubrecKnown : 0) |
+        (delivery.retain ? kRetain : 0) | (own_id ? kOwnPacketId : 0) |
+        (delivery.replayed ? kReplayed : 0) | (delivery.payload != nullptr ? kSharedPayload : 0)));
     out.u8(static_cast<uint8_t>(delivery.qos));
     if (own_id) out.id(delivery.packet_id);
     out.u32(static_cast<uint32_t>(delivery.subscription_ids.size()));
@@ -106,11 +120,29 @@ void DeliveryBatch::add_head(const DeliveryView& delivery) {
 void DeliveryBatch::add(const DeliveryView& delivery) {
     add_head(delivery);
     const std::size_t start = reserve_length(bytes);
-    mqtt::encode_message(bytes, delivery.message);
+    if (delivery.payload == nullptr) [[likely]] {
+        mqtt::encode_message(bytes, delivery.message);
+        return fill_length(bytes, start);
+    }
+    mqtt::MessageView rest = delivery.message;
+    rest.payload = {};
+    mqtt::encode_message(bytes, rest);
     fill_length(bytes, start);
+    const auto [place, added] =
+        places_.emplace(delivery.payload->view().data(), static_cast<uint32_t>(payloads.size()));
+    if (added) payloads.push_back(*delivery.payload);
+    RecordWriter(bytes).u32(place->second);
+}
+
+uint64_t DeliveryBatch::memory_bytes() const {
+    uint64_t sum = bytes.size();
+    for (const SharedBytes& payload : payloads)
+        sum += payload.size();
+    return sum;
 }
 
 void DeliveryBatch::add_flat(const DeliveryView& delivery, std::string_view flat) {
+    ASSERT(delivery.payload == nullptr, "a flat message has its payload");
     add_head(delivery);
     RecordWriter(bytes).text(flat);
 }
@@ -129,12 +161,17 @@ bool DeliveryBatch::check(RecordReader& in) {
     if (ids > in.rest().size() / sizeof(uint32_t)) return false;
     (void)in.raw(ids * sizeof(uint32_t));
     const auto message = mqtt::decode_message(in.text());
+    if ((flags & kSharedPayload) != 0) {
+        const uint32_t place = in.u32();
+        if (place > payloads.size() || !message || !message->payload.empty()) return false;
+        if (place == payloads.size()) payloads.emplace_back();
+    }
     return message.has_value() && !in.failed() &&
-           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId | kReplayed) &&
+           flags <= (kDup | kPubrecKnown | kRetain | kOwnPacketId | kReplayed | kSharedPayload) &&
            qos <= static_cast<uint8_t>(mqtt::QoS::ExactlyOnce);
 }
 
-DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) {
+DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) const {
     DeliveryView delivery;
     delivery.connection = read_connection(in);
     delivery.session = in.id<SessionId>();
@@ -155,6 +192,10 @@ DeliveryView DeliveryBatch::read(RecordReader& in, std::vector<uint32_t>& ids) {
     const auto message = mqtt::decode_message(in.text());
     ASSERT(message.has_value() && !in.failed(), "a batch holds what this process encoded");
     delivery.message = *message;
+    if ((flags & kSharedPayload) != 0) [[unlikely]] {
+        delivery.payload = &payloads.at(in.u32());
+        delivery.message.payload = delivery.payload->text();
+    }
     delivery.replayed = (flags & kReplayed) != 0;
     delivery.published_retained = message->retain;
     delivery.message.qos = delivery.qos;

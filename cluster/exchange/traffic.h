@@ -7,10 +7,12 @@
 //
 // A batch is filled by one thread, handed over whole, and read by another: never shared. Messages
 // in it are flat (proto/mqtt/message.h) and in one buffer: each costs a copy and no allocation.
+// Large payloads for durable sessions lie beside that buffer, each once.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -48,6 +50,9 @@ struct PortRef {
 
 // Names one publish that waits at its sender until every destination has it. 0: nobody waits.
 using Ticket = uint64_t;
+
+// Names a payload that has crossed a link; see link_payloads.h.
+using PayloadNumber = Id<struct PayloadNumberTag, uint64_t>;
 
 // Publishes for a loop (which matches them against its own subscriptions), or for a worker.
 struct PublishBatch {
@@ -175,13 +180,22 @@ struct DeliveryView {
     std::span<const uint32_t> subscription_ids;
     bool replayed = false;  // QoS 0 that follows a SUBSCRIBE; needs Feature::RetainedFirst
     bool published_retained = false;  // of QoS 0, set by the reader: the publisher's retain flag
+    // Not null: the block that is `message.payload`, which a batch then holds and does not copy.
+    // To another node only with Feature::SharedPayloads.
+    const SharedBytes* payload = nullptr;
 };
 
 struct DeliveryBatch {
     uint32_t count = 0;
     std::string bytes;
+    std::vector<SharedBytes> payloads{};  // that items refer to
 
     void add(const DeliveryView& delivery);
+    [[nodiscard]] bool holds(const SharedBytes& payload) const {
+        return places_.contains(payload.view().data());
+    }
+    // Of `bytes` and `payloads`.
+    [[nodiscard]] uint64_t memory_bytes() const;
     // Adds one whose message is already flat; its own qos and retain are overruled.
     void add_flat(const DeliveryView& delivery, std::string_view flat);
     template <typename Visit>
@@ -192,11 +206,14 @@ struct DeliveryBatch {
             visit(read(in, ids));
     }
     // Reads one item of bytes that another node sent; false for what `add` would not have written.
-    [[nodiscard]] static bool check(RecordReader& in);
+    // Adds an empty place to `payloads` for each that it refers to.
+    [[nodiscard]] bool check(RecordReader& in);
 
   private:
     void add_head(const DeliveryView& delivery);
-    static DeliveryView read(RecordReader& in, std::vector<uint32_t>& ids);
+    DeliveryView read(RecordReader& in, std::vector<uint32_t>& ids) const;
+
+    std::map<const std::byte*, uint32_t> places_{};  // in `payloads`, of those that add() put there
 };
 
 // A message of a shared group for one of its members, a connection without a durable session.
@@ -496,6 +513,7 @@ struct LoopParcel {
     std::vector<uint64_t> shown;  // tokens of LoopPort::loop_route
     std::vector<Receipt> receipts;
     std::vector<OutboxReport> outbox_reports;
+    std::vector<PayloadNumber> payload_numbers;    // on links only: for deliveries.payloads
     std::vector<TransferNotice> transfer_notices;  // within the node only
 
     // Bytes of messages in it: what Exchange::unread counts.
@@ -510,6 +528,9 @@ struct WorkerParcel {
     static constexpr uint8_t kInOrder = 2;  // for the sequencer, whichever worker owns the topic
     static constexpr uint8_t kWrite = 4;    // from a sequencer: Owner::write
     static constexpr uint8_t kRelease = 8;  // from a sequencer: Owner::release
+    // The flag of `live`: its payload is left out, and is the next of `live_payloads`. To another
+    // node only with Feature::SharedPayloads.
+    static constexpr uint8_t kSharedPayload = 1;
 
     PortRef from;
     CommandParcel commands;
@@ -534,7 +555,9 @@ struct WorkerParcel {
     std::vector<TransferAck> transfer_acks;
     std::vector<WitnessQuery> witness_queries;
     std::vector<WitnessReport> witnesses;
+    std::vector<PayloadNumber> payload_numbers;  // on links only: for live_payloads
     // The rest stays within the node.
+    std::vector<SharedBytes> live_payloads;
     std::vector<NodeRouteOp> node_routes;
     std::vector<PassingPage> pages;
     // Of this worker's own groups: their tables of this term, or up to this entry, are shown.
@@ -543,6 +566,21 @@ struct WorkerParcel {
     // Of this worker's own groups to anyone: their routes are shown now.
     std::vector<GroupAnswer> shown_answers;
 
+    // Adds to `live` a message whose payload is that block.
+    void add_live(Ticket ticket, mqtt::MessageView message, const SharedBytes& payload);
+    // Calls `visit(Ticket, const MessageView&, const SharedBytes* payload)` for each of `live`;
+    // the last is null unless the payload is shared.
+    template <typename Visit>
+    void for_each_live(Visit&& visit) const {
+        std::size_t next = 0;
+        live.for_each([&](Ticket ticket, uint8_t flags, const mqtt::MessageView& message) {
+            if ((flags & kSharedPayload) == 0) return visit(ticket, message, nullptr);
+            const SharedBytes& payload = live_payloads.at(next++);
+            mqtt::MessageView whole = message;
+            whole.payload = payload.text();
+            visit(ticket, whole, &payload);
+        });
+    }
     [[nodiscard]] uint64_t message_bytes() const;
 };
 

@@ -118,9 +118,16 @@ void write_field(RecordWriter& out, const DeliveryBatch& batch) {
     write_batch(out, batch);
 }
 void read_field(RecordReader& in, DeliveryBatch& batch) {
-    read_batch(in, batch, [](RecordReader& item) {
-        if (!DeliveryBatch::check(item)) item.fail();
+    read_batch(in, batch, [&batch](RecordReader& item) {
+        if (!batch.check(item)) item.fail();
     });
+}
+
+void write_field(RecordWriter& out, const PayloadNumber& number) {
+    out.id(number);
+}
+void read_field(RecordReader& in, PayloadNumber& number) {
+    number = in.id<PayloadNumber>();
 }
 
 void write_field(RecordWriter& out, const TakenBatch::Taken& taken) {

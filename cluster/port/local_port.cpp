@@ -49,9 +49,7 @@ bool LocalPort::publish_in_order(WorkerId via, Ticket ticket, const mqtt::Messag
 }
 
 void LocalPort::publish_to_shard(ShardId shard, const mqtt::MessageView& message) {
-    const GroupId group = group_of(shard);
-    if (!outbound_.admit(group, message.payload.size())) return;
-    outbound_.leader(group).live.add(live_ticket({shard, {}}), 0, message);
+    outbound_.pass_live(group_of(shard), live_ticket({shard, {}}), message);
 }
 
 bool LocalPort::publish_to_group(const GroupRoute& group, Ticket ticket,

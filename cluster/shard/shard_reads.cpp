@@ -105,7 +105,7 @@ SessionView view_of(const Session& session, const State& state) {
 Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_count,
                               uint64_t max_bytes, ClusterTime leader_now,
                               const std::function<bool(const QueueEntryView&)>& visit,
-                              const MayRead& may_read) const {
+                              const MayRead& may_read, uint64_t ask_from) const {
     ASSERT(impl_->store_ != nullptr, "read before load");
     const Session* session = impl_->sessions_.find(id);
     if (session == nullptr || !session->durable) return {};
@@ -118,7 +118,12 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
     uint32_t count = 0;
     durable.queue.for_each(from, [&](MessageNumber number, const QueuedMessage& entry) {
         if (count == max_count || (count > 0 && bytes + entry.bytes > max_bytes)) return false;
-        if (entry.bytes > max_bytes && may_read && !may_read(number, entry.bytes)) return false;
+        LargeEntry large{number, entry.bytes};
+        if (entry.bytes >= ask_from && may_read) {
+            large.body = entry.body.value();
+            large.shared = large.body != 0 && impl_->bodies_.references(entry.body) > 1;
+            if (!may_read(large)) return false;
+        }
         ++count;
         bytes += entry.bytes;
         Result<std::string_view> value = entry.record.text();
@@ -128,10 +133,11 @@ Status ShardState::read_queue(SessionId id, MessageNumber from, uint32_t max_cou
                 "queue entry", StateKey(Family::Entry).u64(id.value()).u64(number.value()).view());
         }
         Result<std::string_view> flat = record.message;
-        if (value.ok() && entry.body.value() != 0) {
+        if (value.ok() && entry.body.value() != 0 && large.known == nullptr) {
             flat = impl_->bodies_.read(entry.body, *impl_->store_, body);
         }
-        const auto message = value.ok() && flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
+        auto message = value.ok() && flat.ok() ? mqtt::decode_message(*flat) : std::nullopt;
+        if (large.known != nullptr && value.ok()) message = *large.known;
         if (!message) {
             status = !value.ok()  ? value.error()
                      : !flat.ok() ? flat.error()

@@ -313,12 +313,20 @@ class ShardState {
     // Sessions.
     // Open entries from `from` on, oldest first, until a limit or visit() answers false. The first
     // entry is given whatever its size. `leader_now` hides nothing but says what has expired.
-    // `may_read` is asked before an entry above `max_bytes` is read, and false ends the reading.
-    using MayRead = std::function<bool(MessageNumber number, uint64_t bytes)>;
+    // `may_read` is asked before an entry of `ask_from` bytes or more is read, and false ends the
+    // reading. It may set `known` to the message of `body`, which is then not read from the store.
+    struct LargeEntry {
+        MessageNumber number;
+        uint64_t bytes = 0;
+        uint64_t body = 0;    // names its message in this shard for good; 0: it has no name
+        bool shared = false;  // other entries refer to it too
+        const mqtt::MessageView* known = nullptr;
+    };
+    using MayRead = std::function<bool(LargeEntry& entry)>;
     Status read_queue(SessionId session, MessageNumber from, uint32_t max_count, uint64_t max_bytes,
                       ClusterTime leader_now,
                       const std::function<bool(const QueueEntryView&)>& visit,
-                      const MayRead& may_read = {}) const;
+                      const MayRead& may_read = {}, uint64_t ask_from = 0) const;
     [[nodiscard]] std::optional<SessionView> session(SessionId id) const;
     [[nodiscard]] std::optional<SessionView> session(std::string_view client_id) const;
     // In order of id, for administration; at most `max` above `after`.

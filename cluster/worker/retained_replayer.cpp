@@ -104,18 +104,32 @@ void RetainedReplayer::read_page(const RetainedQuery& query) {
 }
 
 void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
-    Replay command;
-    command.session = query.durable->session;
-    command.filter = query.durable->filter;
-    command.id = query.durable->replay;
-    command.from = {query.durable->from.shard, query.durable->from.after};
-    if (page.next) command.next = Replay::Position{page.next->shard, page.next->after};
-    for (const SharedBytes& flat : page.messages)
-        command.messages.push_back(flat.text());
     const uint64_t id = next_replay_++;
-    services_.lanes().submit(group_of(query.durable->shard), LaneClass::Publish,
-                             lane_token(LaneUser::Replay, id), host_.page_fence(query.at.shard),
-                             command);
+    LanePacer::Command paced;
+    paced.group = group_of(query.durable->shard);
+    paced.token = lane_token(LaneUser::Replay, id);
+    Outbound& outbound = services_.outbound();
+    for (SharedBytes& flat : page.messages) {
+        // The pages of many new subscribers may wait here, with the same message.
+        if (outbound.is_large(flat.text())) flat = outbound.payloads().share(flat.text());
+        paced.keys.push_back(WorkerLanes::topic_key(mqtt::decode_message(flat.text())->topic));
+        paced.bytes += flat.size();
+    }
+    if (paced.bytes >= services_.exchange().fan_out().paced_from) paced.total_bytes = paced.bytes;
+    paced.send = [&lanes = services_.lanes(), token = paced.token, asked = *query.durable,
+                  fence = host_.page_fence(query.at.shard), messages = page.messages,
+                  next = page.next] {
+        Replay command;
+        command.session = asked.session;
+        command.filter = asked.filter;
+        command.id = asked.replay;
+        command.from = {asked.from.shard, asked.from.after};
+        if (next) command.next = Replay::Position{next->shard, next->after};
+        for (const SharedBytes& flat : messages)
+            command.messages.push_back(flat.text());
+        lanes.submit(group_of(asked.shard), LaneClass::Publish, token, fence, command);
+    };
+    services_.lanes().pace(std::move(paced));
     replays_.emplace(
         id, ReplayUnderWay{query.from, query.at, std::move(page), query.durable->shard, {}});
 }

@@ -28,9 +28,7 @@ void StandaloneWorker::to_group(const GroupRoute& group, Ticket ticket, const Sh
 }
 
 void StandaloneWorker::send_live(ShardId shard, Term owner, const mqtt::MessageView& message) {
-    const GroupId group = group_of(shard);
-    if (!outbound_.admit(group, message.payload.size())) return;
-    outbound_.leader(group).live.add(live_ticket({shard, owner}), 0, message);
+    outbound_.pass_live(group_of(shard), live_ticket({shard, owner}), message);
 }
 
 // A loop sends what follows a retained publish by itself once that is answered: so it is not before

@@ -10,7 +10,10 @@ namespace quorate::cluster {
 class StandaloneWorker final : public WorkerMode {
   public:
     StandaloneWorker(WorkerServices& services, const RunnerTable& runners)
-        : WorkerMode(services, runners, {}), sequencer_(owner_, outbound_, services.layout()) {}
+        : WorkerMode(services, runners, {}),
+          sequencer_(owner_, outbound_, services.layout(), [&services](std::string_view topic) {
+              return services.lanes().topic_waits(topic);
+          }) {}
 
   private:
     bool has(Feature feature) const override {

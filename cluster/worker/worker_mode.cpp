@@ -52,12 +52,36 @@ void WorkerMode::to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& me
 
 void WorkerMode::enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) {
     const GroupId group = group_of(shard);
+    if (services_.lanes().waiting(group).commands > 0) [[unlikely]]
+        return enqueue_paced(shard, token, body, of, {SharedBytes(as_bytes(body.message)), 0});
     CommandParcel& out = outbound_.leader(group).commands;
     // Not by WorkerLanes::submit: making a CommandBody would copy the Enqueue.
     LaneClient& lane = services_.lanes().lane(group, LaneClass::Publish);
     const bool sent = lane.submit(lane_token(LaneUser::Owner, token), owner_fence(of), body, out);
     ASSERT(sent, "a worker's lane has no bound of its own");
     sent_to_leader(shard);
+}
+
+void WorkerMode::enqueue_paced(ShardId shard, uint64_t token, const Enqueue& body, ShardId of,
+                               const FanOut& fan_out) {
+    const auto message = mqtt::decode_message(fan_out.flat.text());
+    ASSERT(message.has_value(), "a message of this process is well formed");
+    const GroupId group = group_of(shard);
+    const uint64_t named = lane_token(LaneUser::Owner, token);
+    WorkerLanes& lanes = services_.lanes();
+    // With the fence of now: a message that was matched in this term is not sent in a later one.
+    auto send = [&lanes, group, named, fence = owner_fence(of), flat = fan_out.flat,
+                 source = body.source] {
+        lanes.submit(group, LaneClass::Publish, named, fence, Enqueue{flat.text(), source, {}});
+    };
+    const std::size_t waited = lanes.waiting(group).commands;
+    lanes.pace({group,
+                named,
+                fan_out.flat.size(),
+                fan_out.total_bytes,
+                {message->publisher, WorkerLanes::topic_key(message->topic)},
+                std::move(send)});
+    if (lanes.waiting(group).commands == waited) sent_to_leader(shard);
 }
 
 void WorkerMode::retain(ShardId shard, uint64_t token, const Retain& body) {

@@ -68,6 +68,11 @@ class WorkerMode : public LeaderMode, protected OwnerHost, protected ReplayHost 
     bool may_retain(const mqtt::MessageView& message, bool accepted) final;
     bool disk_full(ShardId shard) final;
     void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) final;
+    bool paces(uint64_t total_bytes) const final {
+        return total_bytes >= outbound_.exchange().fan_out().paced_from;
+    }
+    void enqueue_paced(ShardId shard, uint64_t token, const Enqueue& body, ShardId of,
+                       const FanOut& fan_out) final;
     void retain(ShardId shard, uint64_t token, const Retain& body) final;
     void to_loop(LoopId loop, Ticket ticket, const mqtt::MessageView& message,
                  const OutboxSource* source) final;

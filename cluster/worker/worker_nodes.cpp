@@ -303,8 +303,9 @@ bool WorkerNodes::may_enqueue(ShardId shard) {
     const LaneClient& waiting = services_.lanes().lane(group_of(shard), LaneClass::Publish);
     const auto found = of_groups_.find(shard);
     const Unanswered groups = found == of_groups_.end() ? Unanswered() : found->second;
-    return waiting.unanswered() + groups.publishes < kWaitingMax &&
-           waiting.bytes() + groups.bytes < kWaitingBytesMax;
+    const LanePacer::Backlog paced = services_.lanes().waiting(group_of(shard));
+    return waiting.unanswered() + groups.publishes + paced.commands < kWaitingMax &&
+           waiting.bytes() + groups.bytes + paced.bytes < kWaitingBytesMax;
 }
 
 bool WorkerNodes::refusals_last(ShardId shard) {

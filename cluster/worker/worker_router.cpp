@@ -1,5 +1,7 @@
 #include "cluster/worker/worker_router.h"
 
+#include <algorithm>
+
 #include "cluster/exchange/live_ticket.h"
 #include "cluster/worker/standalone_worker.h"
 #include "cluster/worker/worker_nodes.h"
@@ -29,13 +31,13 @@ void WorkerRouter::receive(const WorkerParcel& parcel) {
         if (GroupRunnerBase* runner = runners_.leading(group)) runner->propose(command);
     });
     strategy_->receive_owned(parcel);
-    parcel.live.for_each([this](Ticket ticket, uint8_t, const mqtt::MessageView& message) {
+    parcel.for_each_live([this](Ticket ticket, const auto& message, const SharedBytes* payload) {
         const LiveTicket live = read_live_ticket(ticket);
         ShardRunner* runner = runners_.leading_shard(live.to);
         const ShardId topics = shard_of_topic(message.topic, layout());
         if (runner == nullptr || !strategy_->hear({topics, live.owner}))
             return exchange().count_lost(1);
-        runner->publish_live(message);
+        runner->publish_live(message, payload);
     });
     for (const HandOver& entry : parcel.hand_overs)
         strategy_->receive_hand_over(entry);
@@ -88,7 +90,11 @@ bool WorkerRouter::end_turn() {
     bool proposed = false;
     for (GroupRunnerBase* runner : in_order_)
         proposed = runner->end_turn() || proposed;
+    if (feed_budget().end_turn() && !in_order_.empty())
+        std::ranges::rotate(in_order_, in_order_.begin() + 1);
     proposed = strategy_->end_turn() || proposed;
+    lanes().end_turn();
+    if (!bodies().empty() && clock() != nullptr) bodies().expire(clock()->now());
     outbound().flush();
     if (strategy_->after_flush()) outbound().flush();
     if (strategy_->replayer().after_flush()) outbound().flush();

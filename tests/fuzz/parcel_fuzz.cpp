@@ -1,9 +1,9 @@
 // Parcels from the threads of other nodes: every section of the codec, and the ingress behind it.
 //
-// The bytes are tried as both kinds of parcel and under every kind of address. Oracles beyond "no
-// crash": what is accepted encodes to bytes that are accepted and stable; the ingress refuses what
-// the codec refuses; no section that stays within a node reaches a thread; every message that
-// reaches one can be read.
+// The bytes are tried as both kinds of parcel and under every kind of address, and as a payload.
+// Oracles beyond "no crash": what is accepted encodes to bytes that are accepted and stable; the
+// ingress refuses what the codec refuses; no section that stays within a node reaches a thread;
+// every message that reaches one can be read.
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -45,7 +45,7 @@ void check_message(const SharedBytes& flat) {
 
 void check_arrived(const WorkerParcel& parcel) {
     ASSERT(parcel.owned.count == 0 && parcel.group_batch.count == 0, "publishes pass the gate");
-    parcel.live.for_each([](Ticket, uint8_t, const mqtt::MessageView&) {});
+    parcel.for_each_live([](Ticket, const mqtt::MessageView&, const SharedBytes*) {});
     for (const GroupPublish& each : parcel.groups)
         check_message(each.message);
     for (const HandOver& each : parcel.hand_overs)
@@ -71,6 +71,11 @@ void check_ingress(const ParcelAddress& address, std::string_view bytes, bool va
     Ingress ingress(exchange, ShardLayout{8, 0}, kReceiver);
     std::string item;
     RecordWriter out(item);
+    // So that parcels which refer to the first payloads get through.
+    const SharedBytes payloads[] = {SharedBytes(as_bytes("a")), SharedBytes(as_bytes("b"))};
+    (void)SentPayloads(address.from, 2).name(payloads, {}, [&](std::string&& payload) {
+        ingress.arrived(kSender, payload);
+    });
     write_address(out, address);
     ingress.arrived(kSender, item.append(bytes));
     ASSERT(valid || ingress.refused() == 1, "bytes that are no parcel are counted");
@@ -87,6 +92,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, std::size_t size) {
     const std::string_view bytes(reinterpret_cast<const char*>(data), size);
     const bool for_worker = check_codec(decode_worker_parcel, bytes);
     const bool for_loop = check_codec(decode_loop_parcel, bytes);
+    ReceivedPayloads payloads;
+    (void)payloads.add(kSender, std::string(1, static_cast<char>(kPayloadItem)).append(bytes));
     check_ingress({Leaders, {}, {}, PortId(0)}, bytes, for_worker);
     check_ingress({Worker, kReceiver, PortId(0), PortId(1)}, bytes, for_worker);
     check_ingress({Worker, kReceiver, PortId(1), PortId(1)}, bytes, for_worker);

@@ -30,9 +30,9 @@ void SessionFeed::want(const Want& want) {
     if (want.epoch < feed.epoch) return;
     // The loop counts from what it has received; what is on its way to it is not asked for again.
     if (want.epoch > feed.epoch || want.again) {
-        feed = {want.epoch,   want.next,     want.next,
-                want.credit,  want.received, want.received + want.room,
-                feed.touched, feed.at_window};
+        feed = {want.epoch,   want.next,      want.next,
+                want.credit,  want.received,  want.received + want.room,
+                feed.touched, feed.at_window, feed.at_gate};
     } else {
         feed.allowed = want.received + want.room;
         // What is still on its way to the loop takes its part of the credit. Numbers that had
@@ -69,25 +69,54 @@ void SessionFeed::await_window(SessionId session, Feed& feed) {
     if (!std::exchange(feed.at_window, true)) at_window_.push_back(session);
 }
 
-bool SessionFeed::admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes) {
-    if (bytes <= kUnfragmentedPacketMax || services_.context().others == nullptr) return true;
+bool SessionFeed::admit_large(Page& page, ShardState::LargeEntry& entry) {
+    Feed& feed = page.feed;
     if (feed.sent >= feed.allowed || feed.credit == 0) return false;  // the loop asks again
-    if (!in_window) {
-        await_window(session, feed);
+    if (entry.number > page.session.window_end) {
+        await_window(page.session.session, feed);
         return false;
     }
-    if (services_.context().others->office.admit_large(LargeUse::Delivery, bytes)) return true;
-    at_gate_.insert(session);
-    return false;
+    const BodyCache::Body* cached =
+        entry.body != 0 ? services_.bodies().find({shard_, entry.body}) : nullptr;
+    page.large = true;
+    page.body_to_cache = cached == nullptr && entry.shared ? entry.body : 0;
+    page.payload = cached != nullptr ? &cached->payload : nullptr;
+    entry.known = cached != nullptr ? &cached->message : nullptr;
+    if (cached != nullptr && page.batch.holds(cached->payload)) return true;  // it costs nothing
+    const ConnectionRef& connection = *page.session.connection;
+    const OtherNodes* others = services_.context().others;
+    const bool copies = cached == nullptr || !services_.outbound().may_share(connection);
+    page.refused = !services_.feed_budget().admit(connection) ||
+                   (copies && entry.bytes > kUnfragmentedPacketMax && others != nullptr &&
+                    !others->office.admit_large(LargeUse::Delivery, entry.bytes));
+    if (!page.refused) services_.feed_budget().spend(entry.bytes);
+    return !page.refused;
+}
+
+// Each attempt looks at all that wait.
+std::chrono::milliseconds SessionFeed::retry_after() const {
+    constexpr std::size_t kSessionsPerMillisecond = 16;
+    constexpr std::size_t kLongest_ms = 50;
+    return std::chrono::milliseconds(
+        std::min(kLongest_ms, 1 + at_gate_.size() / kSessionsPerMillisecond));
+}
+
+void SessionFeed::open_gate() {
+    const std::vector<SessionId> others = std::exchange(touched_, {});
+    for (const SessionId session : std::exchange(at_gate_, {})) {
+        const auto found = feeds_.find(session);
+        if (found == feeds_.end()) continue;
+        found->second.at_gate = false;
+        touch(session);
+    }
+    touched_.insert(touched_.end(), others.begin(), others.end());
 }
 
 Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
                          std::vector<Expired>& expired) {
-    constexpr uint64_t kGateEvery_ms = 50;
     if (!at_gate_.empty() && leader_now >= gate_due_) {
-        gate_due_ = ClusterTime(leader_now.value() + kGateEvery_ms);
-        for (const SessionId session : std::exchange(at_gate_, {}))
-            touch(session);
+        gate_due_ = ClusterTime(leader_now.value() + static_cast<uint64_t>(retry_after().count()));
+        open_gate();
     }
     Status result;
     std::vector<SessionId> sessions;
@@ -102,16 +131,27 @@ Status SessionFeed::send(const ShardState& state, ClusterTime leader_now,
     return result;
 }
 
-DeliveryView SessionFeed::next_delivery(SessionId session, const ConnectionRef& connection,
-                                        const QueueEntryView& entry, Feed& feed) {
+void SessionFeed::deliver(Page& page, const QueueEntryView& entry) {
+    Feed& feed = page.feed;
     DeliveryView delivery = delivery_of(entry);
-    delivery.connection = connection;
-    delivery.session = session;
+    delivery.connection = *page.session.connection;
+    delivery.session = page.session.session;
     delivery.epoch = feed.epoch;
     delivery.from = std::exchange(feed.told, entry.number.next());
     feed.sent += delivery_bytes(delivery);
     --feed.credit;
-    return delivery;
+    if (!page.large) [[likely]] {
+        services_.feed_budget().spend(entry.message.payload.size() + sizeof(DeliveryView));
+        return page.batch.add(delivery);
+    }
+    Outbound& outbound = services_.outbound();
+    if (page.body_to_cache != 0 && outbound.is_large(entry.message.payload)) {
+        const uint64_t most = services_.exchange().fan_out().body_cache_bytes;
+        page.payload =
+            &services_.bodies().add({shard_, page.body_to_cache}, entry.message, most).payload;
+    }
+    if (outbound.may_share(delivery.connection)) delivery.payload = page.payload;
+    page.batch.add(delivery);
 }
 
 Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
@@ -136,52 +176,64 @@ Status SessionFeed::send_one(const ShardState& state, SessionId id, Feed& feed,
         if (feed.next < session->next) await_window(id, feed);
         return {};
     }
-    DeliveryBatch& batch = services_.outbound().at(*session->connection).deliveries;
-    uint32_t read = 0;
-    bool more = false;
+    Page page{*session, feed, services_.outbound().at(*session->connection).deliveries};
+    const FanOutLimits& limits = services_.exchange().fan_out();
+    bool read = false;
     bool held = false;  // something waits that may not be sent yet
-    const auto may_read = [&](MessageNumber number, uint64_t bytes) {
-        return admit_large(id, feed, number.value() < window_end, bytes);
-    };
-    const Status status = state.read_queue(
-        id, feed.next, kPageEntries, kPageBytes, leader_now,
-        [&](const QueueEntryView& entry) {
-            if (feed.sent >= feed.allowed) return false;  // it asks again when it has room
-            if (feed.credit == 0 || entry.number.value() >= window_end) {
-                held = true;
-                return false;
-            }
-            // Nothing is sent past expired entries until they are settled: the next leader would
-            // not see them, and they would keep their places in the window.
-            if (session->counts_messages && (entry.expired || held)) {
-                held = true;
-                if (entry.expired && entry.number > feed.expired_to) {
-                    expired.push_back({id, feed.epoch, entry.number});
-                    feed.expired_to = entry.number;
-                }
-                return entry.expired;
-            }
-            if (entry.expired) {
+    const auto may_read = [&](ShardState::LargeEntry& entry) { return admit_large(page, entry); };
+    const auto visit = [&](const QueueEntryView& entry) {
+        if (feed.sent >= feed.allowed) return false;  // it asks again when it has room
+        if (feed.credit == 0 || entry.number.value() >= window_end) {
+            held = true;
+            return false;
+        }
+        // Nothing is sent past expired entries until they are settled: the next leader would
+        // not see them, and they would keep their places in the window.
+        if (session->counts_messages && (entry.expired || held)) {
+            held = true;
+            if (entry.expired && entry.number > feed.expired_to) {
                 expired.push_back({id, feed.epoch, entry.number});
-            } else {
-                batch.add(next_delivery(id, *session->connection, entry, feed));
+                feed.expired_to = entry.number;
             }
-            feed.next = entry.number.next();
-            more = ++read == kPageEntries;
-            return true;
-        },
-        std::cref(may_read));
-    if (!status.ok()) return status;
+            return entry.expired;
+        }
+        if (!read && !page.large && session->bytes > limits.backlog_from) {
+            page.refused = !services_.feed_budget().admit(*session->connection);
+            if (page.refused) return false;
+        }
+        if (entry.expired) {
+            expired.push_back({id, feed.epoch, entry.number});
+        } else {
+            deliver(page, entry);
+        }
+        page.large = false;
+        feed.next = entry.number.next();
+        read = true;
+        return true;
+    };
+    const Status status =
+        state.read_queue(id, feed.next, kPageEntries, kPageBytes, leader_now, std::cref(visit),
+                         std::cref(may_read), limits.shared_from);
+    if (status.ok()) after_page(page, held, read);
+    return status;
+}
+
+void SessionFeed::after_page(const Page& page, bool held, bool read) {
+    const QueueStatus& session = page.session;
+    Feed& feed = page.feed;
+    if (page.refused) {
+        if (!std::exchange(feed.at_gate, true)) at_gate_.push_back(session.session);
+        return;
+    }
     // With credit left nobody asks again: behind numbers that were dropped or have expired a
     // message may stand beyond the window although the window is not full.
-    const bool more_queued = !session->counts_messages || feed.next < session->next;
-    const bool waits =
-        (feed.next.value() >= window_end && more_queued) || (held && feed.credit > 0);
-    if (waits) await_window(id, feed);
+    const bool in_window = feed.next <= session.window_end;
+    const bool more_queued = !session.counts_messages || feed.next < session.next;
+    if ((!in_window && more_queued) || (held && feed.credit > 0))
+        await_window(session.session, feed);
     // A full page, by count or by bytes, may have more behind it.
-    const bool open = feed.credit > 0 && feed.next.value() < window_end && feed.sent < feed.allowed;
-    if ((more || read > 0) && feed.next < session->next && open) touch(id);
-    return {};
+    const bool open = feed.credit > 0 && in_window && feed.sent < feed.allowed;
+    if (read && feed.next < session.next && open) touch(session.session);
 }
 
 }  // namespace quorate::cluster

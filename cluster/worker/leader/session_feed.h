@@ -7,15 +7,18 @@
 // entries arrive, within the credit. Where the window counts messages, its committed end alone
 // bounds what is sent.
 //
+// Sessions with a backlog or a large message also take turns within the worker's FeedBudget. A
+// large message that several sessions share is read once, and each batch holds its payload once.
+//
 // Volatile: a new leader starts with none and the loops ask again.
 //
 // Thread: the shard's worker. Owner: the shard's runner. Errors: send() answers Corrupt with the
 // key of a damaged queue entry, which is never sent. Spec: R-6; MQTT 5 §4.9 (Flow Control).
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
-#include <set>
 #include <vector>
 
 #include "cluster/exchange/traffic.h"
@@ -28,7 +31,8 @@ namespace quorate::cluster {
 
 class SessionFeed {
   public:
-    explicit SessionFeed(WorkerServices& services) : services_(services) {}
+    explicit SessionFeed(WorkerServices& services, ShardId shard = {})
+        : services_(services), shard_(shard) {}
 
     void want(const Want& want);
     // `session` has something new, or its window moved.
@@ -40,6 +44,9 @@ class SessionFeed {
 
     [[nodiscard]] std::size_t size() const { return feeds_.size(); }
     [[nodiscard]] bool idle() const { return touched_.empty() && at_gate_.empty(); }
+    // Some sessions wait for their turn: send() is to be called again after retry_after().
+    [[nodiscard]] bool waits() const { return !at_gate_.empty(); }
+    [[nodiscard]] std::chrono::milliseconds retry_after() const;
     // Sends for all touched sessions; numbers of expired entries are added to `expired`, to be
     // settled by a command instead. Requires: the store holds what was applied.
     struct Expired {
@@ -66,6 +73,7 @@ class SessionFeed {
         uint64_t allowed = 0;  // `sent` may pass it by one message
         bool touched = false;
         bool at_window = false;
+        bool at_gate = false;
         MessageNumber expired_to{};  // up to here expired entries were handed to the caller
         uint16_t window = 0;         // see Want
     };
@@ -74,20 +82,34 @@ class SessionFeed {
     static constexpr uint64_t kPageBytes = 1U << 20;
 
     void await_window(SessionId session, Feed& feed);
+    // One reading of a session's queue.
+    struct Page {
+        const QueueStatus& session;
+        Feed& feed;
+        DeliveryBatch& batch;
+        bool refused = false;  // it has to wait for its turn
+        // Of the entry at hand, if it is large:
+        bool large = false;
+        uint64_t body_to_cache = 0;
+        const SharedBytes* payload = nullptr;  // from the cache
+    };
+
     // Whether its next message, a large one, is to be read now. If not, it is tried again later.
-    [[nodiscard]] bool admit_large(SessionId session, Feed& feed, bool in_window, uint64_t bytes);
+    [[nodiscard]] bool admit_large(Page& page, ShardState::LargeEntry& entry);
     // Counts the entry as sent.
-    [[nodiscard]] static DeliveryView next_delivery(SessionId session,
-                                                    const ConnectionRef& connection,
-                                                    const QueueEntryView& entry, Feed& feed);
+    void deliver(Page& page, const QueueEntryView& entry);
+    // Those that have waited for their turn come first.
+    void open_gate();
+    void after_page(const Page& page, bool held, bool read);
     [[nodiscard]] Status send_one(const ShardState& state, SessionId id, Feed& feed,
                                   ClusterTime leader_now, std::vector<Expired>& expired);
 
     WorkerServices& services_;
+    ShardId shard_;
     std::map<SessionId, Feed> feeds_;
     std::vector<SessionId> touched_;
     std::vector<SessionId> at_window_;
-    std::set<SessionId> at_gate_;  // wait for memory for a large message
+    std::vector<SessionId> at_gate_;  // wait for the worker's budget, or for memory
     ClusterTime gate_due_;
 };
 

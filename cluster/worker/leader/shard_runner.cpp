@@ -62,7 +62,7 @@ ShardRunner::ShardRunner(ShardId shard, const ShardOptions& options,
       shard_(shard),
       options_(options),
       routes_(shard, services),
-      feed_(services),
+      feed_(services, shard),
       let_gos_(shard, services),
       shared_(
           shard, services, shared,
@@ -229,7 +229,6 @@ void ShardRunner::send_live(const LiveCopy& copy) {
         return;
     }
     if (!services_.mode().reachable(copy.connection.incarnation)) return;
-    if (!services_.outbound().admit(copy.connection, flat.size())) return;
     DeliveryView delivery;
     delivery.connection = copy.connection;
     delivery.session = copy.session;
@@ -238,7 +237,16 @@ void ShardRunner::send_live(const LiveCopy& copy) {
     delivery.retain = copy.retain;
     delivery.replayed = copy.replayed;
     delivery.subscription_ids = copy.subscription_ids;
-    services_.outbound().at(copy.connection).deliveries.add_flat(delivery, flat.text());
+    Outbound& outbound = services_.outbound();
+    const auto message =
+        outbound.is_large(flat.text()) ? mqtt::decode_message(flat.text()) : std::nullopt;
+    if (message && outbound.is_large(message->payload)) {
+        delivery.message = *message;
+        delivery.payload = &outbound.payloads().share(message->payload, flat);
+        outbound.pass_live(delivery);
+    } else if (outbound.admit(copy.connection, flat.size())) {
+        outbound.at(copy.connection).deliveries.add_flat(delivery, flat.text());
+    }
 }
 
 void ShardRunner::keep_qos0(SessionId session, const SharedBytes& flat, bool retain,
@@ -289,7 +297,12 @@ void ShardRunner::send_kept(const Want& want) {
         }
         delivery.retain = kept.retain;
         delivery.subscription_ids = kept.subscription_ids;
-        services_.outbound().at(delivery.connection).deliveries.add(delivery);
+        Outbound& outbound = services_.outbound();
+        const bool shared =
+            outbound.is_large(message->payload) && outbound.may_share(delivery.connection);
+        delivery.payload =
+            shared ? &outbound.payloads().share(message->payload, kept.flat) : nullptr;
+        outbound.at(delivery.connection).deliveries.add(delivery);
     }
 }
 
@@ -495,6 +508,14 @@ void ShardRunner::work() {
     if (const Status sent = feed_.send(*state_, now, expired_); !sent.ok()) damaged(sent.error());
     settle_expired();
     schedule_flow();
+    if (feed_.waits()) schedule_feed();
+}
+
+// Nothing tells when a loop or a link has caught up, so the worker needs a turn to look.
+void ShardRunner::schedule_feed() {
+    if (feed_scheduled_ || worker_ == nullptr) return;
+    feed_scheduled_ =
+        worker_->call_later(feed_.retry_after(), [this] { feed_scheduled_ = false; }).ok();
 }
 
 void ShardRunner::settle_expired() {
@@ -526,12 +547,14 @@ void ShardRunner::want(const Want& want) {
         gate_.subscriber_waits(std::chrono::milliseconds(group_->time().value()), window);
 }
 
-void ShardRunner::publish_live(const mqtt::MessageView& message) {
+void ShardRunner::publish_live(const mqtt::MessageView& message, const SharedBytes* owner) {
     schedule_work();
     if (!leading()) return;
     SharedBytes flat;                 // made for the first session that is away
     std::vector<SessionId> promoted;  // one command serves all sessions that queue it
     std::vector<SessionId> sleepers;  // of those
+    Outbound& outbound = services_.outbound();
+    const SharedBytes* payload = nullptr;  // made for the first session that is connected
     // Also to who has subscribed for more since the owner's table was made [MQTT-3.8.4-4].
     state_->match(message.topic, message.publisher, [&](const MatchedSession& match) {
         // Its route is not made yet, and its replay will bring this value at the right QoS.
@@ -553,8 +576,13 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
             return;
         }
         if (!services_.mode().reachable(match.connection.incarnation)) return;
-        if (!services_.outbound().admit(match.connection, message.payload.size())) return;
+        if (payload == nullptr && outbound.is_large(message.payload)) {
+            PayloadPool& pool = outbound.payloads();
+            payload = owner != nullptr ? &pool.share(message.payload, *owner)
+                                       : &pool.share(message.payload);
+        }
         DeliveryView delivery;
+        delivery.payload = payload;
         delivery.connection = match.connection;
         delivery.session = match.session;
         delivery.term = term();
@@ -562,7 +590,7 @@ void ShardRunner::publish_live(const mqtt::MessageView& message) {
         delivery.retain = match.retain_as_published && message.retain;
         delivery.message = message;
         delivery.subscription_ids = match.subscription_ids;
-        services_.outbound().at(match.connection).deliveries.add(delivery);
+        outbound.pass_live(delivery);
     });
     if (!promoted.empty()) promote(message, promoted, std::move(sleepers));
 }

@@ -59,7 +59,8 @@ class ShardRunner final : public GroupRunnerBase {
 
     // From parcels; ignored while this replica does not lead:
     void want(const Want& want);
-    void publish_live(const mqtt::MessageView& message);
+    // `owner`: the block that its payload lies in, if it has one.
+    void publish_live(const mqtt::MessageView& message, const SharedBytes* owner = nullptr);
     void publish_group(const GroupPublish& publish);
     void shared_ack(const SharedAck& ack);
     void presence(const SharedPresence& presence);
@@ -126,6 +127,7 @@ class ShardRunner final : public GroupRunnerBase {
     void report_usage(const QueueUsage& now);
     void open_gate();
     void schedule_flow();
+    void schedule_feed();
     void note_route_changes(std::string_view command, std::size_t first);
     void note_waiting_answers(std::string_view command, std::size_t first);
     void count_retained();
@@ -173,6 +175,7 @@ class ShardRunner final : public GroupRunnerBase {
     ShardLimits limits_;  // as this leader has found or proposed them
     bool flow_scheduled_ = false;
     bool gate_scheduled_ = false;
+    bool feed_scheduled_ = false;
     ShardCounters counted_;                     // in earlier terms
     std::optional<ShardCounters> before_term_;  // the state's; nothing after the term's entries
     OrderDone order_done_;                      // null: no order is under way

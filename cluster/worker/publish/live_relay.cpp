@@ -23,8 +23,10 @@ void LiveRelay::to_sessions(ShardId shard, Term term, const mqtt::MessageView& m
         mqtt::encode_message(flat, message);
         hold(shard, {Live{term, SharedBytes(as_bytes(flat))},
                      shard_of_topic(message.topic, layout_), flat.size()});
-    } else if (admit(shard, message.payload.size())) {
-        outbound_.leader(group_of(shard)).live.add(live_ticket({shard, term}), 0, message);
+    } else if (others_.leaders.at(group_of(shard)).node == NodeId()) {
+        outbound_.exchange().count_lost();
+    } else {
+        outbound_.pass_live(group_of(shard), live_ticket({shard, term}), message);
     }
 }
 

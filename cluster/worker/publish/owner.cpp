@@ -297,6 +297,9 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
     // Handed over again, QoS 2 would come twice to who has subscribed for QoS 0: by its source a
     // shard knows it.
     const bool once = message.qos == mqtt::QoS::ExactlyOnce;
+    const uint64_t total_bytes = flat.size() * destinations_.shards.size();
+    const bool paced = committed && destinations_.shards.size() > 1 && host_.paces(total_bytes);
+    SharedBytes shared = paced ? SharedBytes(as_bytes(flat)) : SharedBytes();
     for (const ShardRoute& route : destinations_.shards) {
         if (!committed || (route.best_qos == mqtt::QoS::AtMostOnce && !once)) {
             if (host_.to_live(route.shard, token, message)) ++operation.awaited;
@@ -307,7 +310,11 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
         command.message = flat;
         command.source = operation.source;
         ++operation.awaited;
-        host_.enqueue(route.shard, token, command, of);
+        if (paced) {
+            host_.enqueue_paced(route.shard, token, command, of, {shared, total_bytes});
+        } else {
+            host_.enqueue(route.shard, token, command, of);
+        }
     }
     if (!committed && !destinations_.nodes.empty()) {
         std::string run;
@@ -316,7 +323,7 @@ void Owner::to_sessions(uint64_t token, const mqtt::MessageView& message, bool c
             host_.pass_on(node, run, of);
     }
     if (destinations_.groups.empty() && destinations_.nodes.empty()) return;
-    const SharedBytes shared{as_bytes(flat)};
+    if (!paced) shared = SharedBytes(as_bytes(flat));
     for (const GroupRoute& group : destinations_.groups) {
         if (committed && refuse(group.shard)) continue;
         if (committed) ++operation.awaited;

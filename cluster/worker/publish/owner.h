@@ -60,6 +60,17 @@ class OwnerHost {
     // In this worker's publish lane, in the name of shard `of`, as is retain() in that of its
     // own; answered by Owner::on_command(token, ...).
     virtual void enqueue(ShardId shard, uint64_t token, const Enqueue& body, ShardId of) = 0;
+    // The same for one of several shards, if a message is large or goes to many. `flat` is
+    // `body.message`, and `total_bytes` its size times their number.
+    struct FanOut {
+        const SharedBytes& flat;
+        uint64_t total_bytes = 0;
+    };
+    [[nodiscard]] virtual bool paces(uint64_t /*total_bytes*/) const { return false; }
+    virtual void enqueue_paced(ShardId shard, uint64_t token, const Enqueue& body, ShardId of,
+                               const FanOut& /*fan_out*/) {
+        enqueue(shard, token, body, of);
+    }
     virtual void retain(ShardId shard, uint64_t token, const Retain& body) = 0;
     // Answered by Owner::on_taken(ticket).
     virtual void to_group(const GroupRoute& group, Ticket ticket, const SharedBytes& flat,

@@ -106,6 +106,10 @@ void Sequencer::end_turn(uint64_t oldest_replay) {
 bool Sequencer::after_flush(uint64_t oldest_replay) {
     if (answers_.empty() && releases_.empty()) return false;
     for (const std::string& topic : std::exchange(releases_, {})) {
+        if (unsent_ && unsent_(topic)) {
+            releases_.push_back(topic);
+            continue;
+        }
         const WorkerId worker = owner_of(topic);
         if (is_self(worker)) {
             owner_.release(topic);

@@ -22,6 +22,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -36,8 +37,11 @@ namespace quorate::cluster {
 
 class Sequencer {
   public:
-    Sequencer(Owner& owner, Outbound& outbound, const ShardLayout& layout)
-        : owner_(owner), outbound_(outbound), layout_(layout) {}
+    // `unsent`: whether a message of the topic that was distributed still waits to leave for some
+    // shard. Null: none ever does.
+    Sequencer(Owner& owner, Outbound& outbound, const ShardLayout& layout,
+              std::function<bool(std::string_view)> unsent = {})
+        : owner_(owner), outbound_(outbound), layout_(layout), unsent_(std::move(unsent)) {}
 
     // An item of WorkerParcel::owned. False when its flags do not name the sequencer.
     [[nodiscard]] bool receive(PortRef from, Ticket ticket, uint8_t flags,
@@ -88,6 +92,7 @@ class Sequencer {
     Owner& owner_;
     Outbound& outbound_;
     ShardLayout layout_;
+    std::function<bool(std::string_view)> unsent_;
     std::unordered_map<uint64_t, std::deque<Item>> queues_;  // by publisher; none is empty
     std::unordered_map<Ticket, Write> writes_;               // unanswered
     uint64_t next_write_ = 0;

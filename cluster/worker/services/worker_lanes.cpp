@@ -1,5 +1,7 @@
 #include "cluster/worker/services/worker_lanes.h"
 
+#include <utility>
+
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
@@ -28,6 +30,10 @@ void WorkerLanes::submit(GroupId group, LaneClass lane_class, uint64_t token,
     ASSERT(sent, "a worker's lane has no bound of its own");
 }
 
+void WorkerLanes::pace(LanePacer::Command command) {
+    pacer_.submit(std::move(command), outbound_.exchange().fan_out().command_bytes, now());
+}
+
 bool WorkerLanes::admit_unanswered(GroupId group, uint64_t bytes) {
     const uint64_t waits = lane(group, LaneClass::Publish).bytes();
     if (waits == 0 || waits + bytes <= outbound_.exchange().unread_bytes_max()) return true;
@@ -50,6 +56,7 @@ std::optional<uint64_t> WorkerLanes::on_answer(const GroupAnswer& routed) {
     // Nothing was applied, and nothing of this start will be: it has to end.
     if (answer.code == AnswerCode::Fenced) return std::nullopt;
     auto token = client.answered(answer.number);
+    if (token && !pacer_.idle()) pacer_.answered(routed.group, *token, now());
     if (client.behind()) client.go_on(outbound_.commands(routed.group));
     return token;
 }

@@ -8,9 +8,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string_view>
 
 #include "cluster/exchange/exchange.h"
 #include "cluster/exchange/lane_client.h"
+#include "cluster/worker/services/lane_pacer.h"
+#include "proto/base/hash.h"
 
 namespace quorate::cluster {
 
@@ -35,9 +38,24 @@ enum class LaneUser : uint8_t {
 
 class WorkerLanes {
   public:
-    // Both outlive it. `incarnation` is read when a lane is first used.
-    WorkerLanes(Outbound& outbound, const Incarnation& incarnation)
-        : outbound_(outbound), incarnation_(incarnation) {}
+    // All outlive it. `incarnation` is read when a lane is first used. Without a clock no group
+    // counts as stalled.
+    WorkerLanes(Outbound& outbound, const Incarnation& incarnation, const Clock* clock = nullptr)
+        : outbound_(outbound), incarnation_(incarnation), clock_(clock) {}
+
+    // For the publish lanes; see LanePacer. `command.send` calls submit().
+    void pace(LanePacer::Command command);
+    [[nodiscard]] LanePacer::Backlog waiting(GroupId group) const {
+        return pacer_.idle() ? LanePacer::Backlog() : pacer_.waiting(group);
+    }
+    [[nodiscard]] static uint64_t topic_key(std::string_view topic) { return hash64(topic); }
+    [[nodiscard]] bool topic_waits(std::string_view topic) const {
+        return !pacer_.idle() && pacer_.waits(topic_key(topic));
+    }
+    // Before the turn's parcels leave.
+    void end_turn() {
+        if (!pacer_.idle()) pacer_.advance(outbound_.exchange().fan_out().command_bytes, now());
+    }
 
     // Numbers the command and sends it to the group, wherever it is. Answered by the user that the
     // token names.
@@ -53,8 +71,14 @@ class WorkerLanes {
     [[nodiscard]] LaneClient& lane(GroupId group, LaneClass lane_class);
 
   private:
+    [[nodiscard]] LanePacer::Time now() const {
+        return clock_ != nullptr ? clock_->now() : LanePacer::Time();
+    }
+
     Outbound& outbound_;
     const Incarnation& incarnation_;
+    const Clock* clock_;
+    LanePacer pacer_;
     std::map<GroupId, std::array<std::unique_ptr<LaneClient>, 2>> lanes_;
 };
 

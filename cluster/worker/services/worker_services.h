@@ -11,6 +11,8 @@
 
 #include "cluster/exchange/exchange.h"
 #include "cluster/routes/directory.h"
+#include "cluster/worker/services/body_cache.h"
+#include "cluster/worker/services/feed_budget.h"
 #include "cluster/worker/services/leader_mode.h"
 #include "cluster/worker/services/will_judge.h"
 #include "cluster/worker/services/worker_lanes.h"
@@ -45,6 +47,7 @@ class WorkerServices {
         uint32_t feature_level = kFeatureLevel;      // of a node that is alone
         QueueBudgets* budgets = nullptr;             // outlives the shards; null: the node has none
         const WillRewriter* rewrite_will = nullptr;  // outlives the router; or null
+        const Clock* clock = nullptr;  // of a node that is alone; outlives the router, or null
     };
     explicit WorkerServices(const Context& context)
         : context_(context),
@@ -101,6 +104,12 @@ class WorkerServices {
     [[nodiscard]] LeaderMode& mode() const { return *mode_; }
     [[nodiscard]] const Context& context() const { return context_; }
     [[nodiscard]] WorkerLanes& lanes() { return lanes_; }
+    [[nodiscard]] FeedBudget& feed_budget() { return feed_budget_; }
+    [[nodiscard]] BodyCache& bodies() { return bodies_; }
+    // May be null.
+    [[nodiscard]] const Clock* clock() const {
+        return context_.others != nullptr ? &context_.others->clock : context_.clock;
+    }
     [[nodiscard]] Directory::Tables::Reader& reader() { return reader_; }
     [[nodiscard]] QueueBudgets* budgets() const { return context_.budgets; }
     [[nodiscard]] Outbound& outbound() { return outbound_; }
@@ -120,7 +129,9 @@ class WorkerServices {
     Incarnation incarnation_;
     Outbound outbound_;
     Directory::Tables::Reader reader_;
-    WorkerLanes lanes_{outbound_, incarnation_};
+    WorkerLanes lanes_{outbound_, incarnation_, clock()};
+    FeedBudget feed_budget_{outbound_};
+    BodyCache bodies_{outbound_.payloads()};
     uint64_t disk_refusals_ = 0;
 };
 

@@ -48,6 +48,10 @@ void draw_faults(Plan& plan, Random& random) {
     if (random.chance(1, 2)) plan.break_every_us = one_of(random, {200'000U, 2'000'000U});
 }
 
+bool is_paced(uint64_t seed) {
+    return seed % 9 == 6;
+}
+
 // Each by a generator of its own, so that a seed keeps the rest of its plan.
 void draw_features(Plan& plan) {
     Random nodes = named_random(plan.seed, "nodes");
@@ -68,9 +72,10 @@ void draw_features(Plan& plan) {
     plan.ordered = named_random(plan.seed, "ordered").chance(1, 3);
     plan.order_story =
         !plan.expiry && !plan.wrap && named_random(plan.seed, "order story").chance(1, 2);
-    // Neither of them changes a seed of regressions.txt that is older than they are.
+    // None of them changes a seed of regressions.txt that is older than they are.
     plan.mqtt3 = plan.seed % 19 < 10;
     plan.large = plan.seed % 13 == 1;
+    plan.paced = is_paced(plan.seed);
 }
 
 // They need the feature level, and the memory gate would take small items in fragments for large.
@@ -100,7 +105,7 @@ void draw_changes(Plan& plan) {
 
 // A mistake gets what it needs to show, and no epilogue that could not notice it.
 void make_room_for_mistake(Plan& plan) {
-    plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = false;
+    plan.expiry = plan.wrap = plan.flow = plan.mqtt3 = plan.paced = false;
     plan.large = plan.mistake == Mistake::Corrupted;
     plan.ordered = plan.mistake == Mistake::Unordered;
     plan.order_story =
@@ -182,6 +187,7 @@ Plan draw_backlog_plan(uint64_t seed) {
     Random random = named_random(seed, "backlog plan");
     draw_sizes(plan, random);
     plan.backlog = true;
+    plan.paced = is_paced(seed);
     plan.seconds = plan.clients = 0;
     plan.newcomers = 1;
     plan.nodes = one_of(random, {3U, 3U, 3U, 4U, 5U}) + plan.newcomers;

@@ -132,6 +132,7 @@ struct Plan {
     bool full_disk = false;    // see checkers/full_disk.h
     bool mqtt3 = false;        // most clients speak MQTT 3.1.1 or 3.1
     bool large = false;        // some payloads have 3 to 8 MiB, and memory is short at times
+    bool paced = false;        // FanOutLimits so low that every message is paced and shared
     Members members = Members::None;
     NodeLimits limits;
     bool backlog = false;  // see checkers/backlog.h and checkers/replay.h

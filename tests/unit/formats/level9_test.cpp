@@ -74,7 +74,7 @@ TEST_CASE("The link items of feature level 9 keep their bytes", "[formats]") {
     DeliveryBatch batch;
     batch.add(delivery);
     RecordReader in(batch.bytes);
-    CHECK(DeliveryBatch::check(in));
+    CHECK(DeliveryBatch().check(in));
     check_golden("level9/link_items.txt", {{"Want.window", bytes_read_back(want)},
                                            {"RetainedPage.output", bytes_read_back(page)},
                                            {"Delivery.replayed", batch.bytes}});

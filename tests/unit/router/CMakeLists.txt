@@ -3,7 +3,7 @@ quorate_test(router_test
             let_go_driver_test.cpp may_act_test.cpp shard_leader_test.cpp node_loop_port_test.cpp owner_test.cpp parcel_codec_test.cpp series_test.cpp remote_test.cpp route_driver_test.cpp
             session_feed_test.cpp shared_flights_test.cpp shared_leader_test.cpp shared_nodes_test.cpp shared_remote_test.cpp traffic_test.cpp
             sequencer_test.cpp transfer_drain_test.cpp
-            session_memory_test.cpp
+            session_memory_test.cpp lane_pacer_test.cpp shared_payloads_test.cpp
             user_tally_test.cpp witness_test.cpp
             fewer_commands_test.cpp promotion_test.cpp
     DEPS quorate_runtime quorate_shard_testing)

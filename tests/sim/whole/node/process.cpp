@@ -20,6 +20,13 @@ using cluster::kWildcardsGroup;
 
 constexpr Micros kReportFor_us = 5 * kSecond_us;
 constexpr uint64_t kClusterId = 7;
+constexpr cluster::FanOutLimits kTightFanOut{.shared_from = 1,
+                                             .paced_from = 1,
+                                             .command_bytes = 256,
+                                             .turn_bytes = 2'048,
+                                             .backlog_from = 128,
+                                             .body_cache_bytes = 2'048,
+                                             .link_window_bytes = 64};
 
 uint32_t index_of(NodeId node) {
     return node.value() - 1;
@@ -77,6 +84,7 @@ Process::Process(World world)
     meta_.answer_when_made([this](LogIndex index) { meta_lease_.shown(index); },
                            [this] { rights_.wake(); });
     meta_lease_.on_made = [this](LogIndex index) { meta_.made(index); };
+    if (world_.stage.plan.paced) exchange_.set_fan_out(kTightFanOut);
     make_threads();
     make_machines();
     if (!world_.origin.admission) form();

@@ -1,0 +1,84 @@
+// Lets the commands of a large fan-out take turns.
+//
+// A message for durable sessions is a command to each of their shards, and each command is copied
+// many times on its way through links, logs and stores. So a worker keeps only a few megabytes of
+// them unanswered. The others wait here without a number, sharing one copy of their message.
+//
+// Other commands pass them, unless they have a key in common with one that waits for the same
+// group: messages of one publisher or one topic keep their order (G4, G5). A group that answers
+// nothing for kStalledAfter gives up its part of the budget and gets no more until it answers.
+//
+// Pure. Thread: the worker's. Owner: WorkerLanes. Errors: none. Bounded: as the lanes, by what the
+// worker's askers may have unanswered.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <vector>
+
+#include "proto/base/ids.h"
+#include "proto/base/task.h"
+
+namespace quorate::cluster {
+
+class LanePacer {
+  public:
+    using Time = std::chrono::nanoseconds;
+    static constexpr std::chrono::seconds kStalledAfter{1};
+
+    struct Command {
+        GroupId group;
+        uint64_t token = 0;  // unique among the group's unanswered commands
+        uint64_t bytes = 0;
+        // Of all commands of its message. 0: it is not paced, and only keeps its order.
+        uint64_t total_bytes = 0;
+        std::vector<uint64_t> keys;
+        Task send;
+    };
+    struct Backlog {
+        std::size_t commands = 0;
+        uint64_t bytes = 0;
+    };
+
+    // Sends it now, or when it is its turn.
+    void submit(Command command, uint64_t budget, Time now);
+    void answered(GroupId group, uint64_t token, Time now);
+    // Sends what has become due.
+    void advance(uint64_t budget, Time now);
+
+    // Nothing waits, and no paced command is unanswered.
+    [[nodiscard]] bool idle() const { return groups_.empty(); }
+    [[nodiscard]] Backlog waiting(GroupId group) const;
+    // Whether a command with this key waits for any group.
+    [[nodiscard]] bool waits(uint64_t key) const;
+
+  private:
+    struct Waiting {
+        uint64_t place = 0;  // among those of all groups
+        Command command;
+    };
+    struct Group {
+        std::deque<Waiting> waiting;
+        uint64_t waiting_bytes = 0;
+        std::map<uint64_t, uint32_t> keys;        // of those, with their counts
+        std::map<uint64_t, uint64_t> unanswered;  // bytes by token
+        uint64_t unanswered_bytes = 0;
+        Time progress_at{0};
+
+        [[nodiscard]] bool stalled(Time now) const {
+            return !unanswered.empty() && now - progress_at >= kStalledAfter;
+        }
+    };
+
+    [[nodiscard]] uint64_t used(Time now) const;
+    static void send(Group& group, Command& command, Time now);
+    static void send_first(Group& group, Time now);
+
+    std::map<GroupId, Group> groups_;
+    std::size_t waiting_ = 0;
+    uint64_t next_place_ = 0;
+};
+
+}  // namespace quorate::cluster
