@@ -40,7 +40,8 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
     if (plan.local.size() >= kShareFrom) {
         encoded_.begin(message);
         offer.cache = &encoded_;
-        if (message.qos != mqtt::QoS::AtMostOnce) {
+        if (message.qos != mqtt::QoS::AtMostOnce &&
+            message.payload.size() < PayloadPool::kBytesMin) {
             flat_.clear();
             mqtt::encode_message(flat_, message);
             shared = SharedBytes(as_bytes(flat_));
@@ -48,6 +49,9 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             if (flat_.capacity() > kKeepBytes) std::string().swap(flat_);
         }
     }
+    // The loop makes one copy for all its receivers.
+    const bool fits = message.payload.size() <= cluster::kUnfragmentedPacketMax ||
+                      loop_.port->admit_large(cluster::LargeUse::Output, message.payload.size());
     Offered offered;
     for (const LocalTarget& target : plan.local) {
         Client* client = loop_.client(target.client);
@@ -58,9 +62,7 @@ PublishDesk::Offered PublishDesk::offer_local(const RoutePlan& plan,
             !parts_.access.may_deliver(*client, message.topic)) {
             continue;
         }
-        if (message.payload.size() > cluster::kUnfragmentedPacketMax &&
-            !loop_.port->admit_large(cluster::LargeUse::Output, message.payload.size()))
-            [[unlikely]] {
+        if (!fits) [[unlikely]] {
             // As shedding would, but before the copy is made.
             loop_.ending.push_back(
                 {client->key(), mqtt::ReasonCode::QuotaExceeded, "the server is out of memory"});
