@@ -54,6 +54,18 @@ void Client::commit(std::size_t size) {
     transport_->commit(size);
 }
 
+bool Client::takes_shared() const {
+    return transport_ != nullptr && transport_->takes_shared();
+}
+
+void Client::append_shared(const SharedBytes& bytes) {
+    transport_->append_shared(bytes);
+}
+
+OutputLoad Client::output_load() const {
+    return transport_ != nullptr ? transport_->output_load() : OutputLoad();
+}
+
 std::size_t Client::output_bytes() const {
     return transport_ != nullptr ? transport_->output_bytes() : 0;
 }

@@ -58,6 +58,9 @@ struct SessionState {
     bool woken : 1 = false;       // by GatewayAttach::Wake
 };
 
+// Written by PayloadTurns.
+enum class PayloadTurn : uint8_t { None, Waits, Called };
+
 // Written by Authenticator.
 struct AuthState {
     std::unique_ptr<const Proof> proof;  // null: anonymous, or not authenticated yet
@@ -129,6 +132,7 @@ class Client : public ChannelHost {
         LoopTime held_since{0};              // see RateState::held
         LoopTime takes_shared_until{0};      // see SharedDeliveries::has_room()
         LoopTime takeover_delayed_until{0};  // see Admission::takeover_too_fast()
+        PayloadTurn payload_turn = PayloadTurn::None;
     };
 
     Client(FrontEnd& front_end, ClientKey key, ClientPolicy policy = {});
@@ -179,7 +183,10 @@ class Client : public ChannelHost {
     // Of ChannelHost:
     std::byte* prepare(std::size_t size) override;
     void commit(std::size_t size) override;
+    bool takes_shared() const override;
+    void append_shared(const SharedBytes& bytes) override;
     std::size_t output_bytes() const override;
+    OutputLoad output_load() const override;
     ByteView unread() const override;
     void answer_awaited() override;
     void await_drain() override;

@@ -27,7 +27,10 @@ class ClientTransport {
     // As in ChannelHost.
     [[nodiscard]] virtual std::byte* prepare(std::size_t size) = 0;
     virtual void commit(std::size_t size) = 0;
+    [[nodiscard]] virtual bool takes_shared() const { return false; }
+    virtual void append_shared(const SharedBytes& /*bytes*/) {}
     [[nodiscard]] virtual std::size_t output_bytes() const = 0;
+    [[nodiscard]] virtual OutputLoad output_load() const { return {output_bytes()}; }
     [[nodiscard]] virtual ByteView unread() const = 0;
     virtual void await_drain() = 0;
     [[nodiscard]] virtual bool reads_output(LoopTime /*now*/) const { return true; }

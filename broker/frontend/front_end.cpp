@@ -474,7 +474,11 @@ void FrontEnd::end_turn() {
     for (auto& endpoint : endpoints_)
         endpoint->work();
     pacer_.release_due();
+    loop_.channels.payloads.tidy();
+    internal_context_.payloads.tidy();
     memory_queues_.end_turn();
+    connections_.set_copied_bytes_max(
+        memory_queues_.report_copied(connections_.pool().bytes_in_use()));
     sessions_.end_turn();
     sparkplug_.end_turn(*publishes_);
     port_->flush();
@@ -511,7 +515,9 @@ void FrontEnd::on_tick(std::chrono::nanoseconds now) {
     admission_.tick();
     shared_.tell_room();
     windows_.tick();
+    loop_.channels.payloads.sweep();
     memory_queues_.tick();
+    payload_turns_.tick();
     mode_->tick();
     order_.tick();
     sessions_.tick(loop_.now);

@@ -25,6 +25,7 @@
 #include "broker/frontend/gateway_desk.h"
 #include "broker/frontend/internal_client.h"
 #include "broker/frontend/node_mode.h"
+#include "broker/frontend/payload_turns.h"
 #include "broker/frontend/retained_desk.h"
 #include "broker/frontend/session_desk.h"
 #include "broker/frontend/shared_deliveries.h"
@@ -34,6 +35,7 @@
 #include "broker/frontend/time_wheel.h"
 #include "broker/frontend/window_watch.h"
 #include "broker/net/connection.h"
+#include "broker/net/connection_set.h"
 #include "broker/net/listener.h"
 
 namespace quorate::broker {
@@ -97,6 +99,9 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     [[nodiscard]] WindowWatch& windows() { return windows_; }
     [[nodiscard]] PublishPacer& pacer() { return pacer_; }
     [[nodiscard]] MemoryQueues& memory_queues() { return memory_queues_; }
+    [[nodiscard]] PayloadTurns& payload_turns() { return payload_turns_; }
+    // See OutputLoad::scarce.
+    [[nodiscard]] bool copies_scarce() const { return connections_.copies_scarce(); }
     [[nodiscard]] LocalSubscriptions& local() { return local_; }
     [[nodiscard]] PublishVerdict publish(Client& client, const InboundPublish& publish);
     [[nodiscard]] PublishVerdict publish_traced(Client& client, const InboundPublish& publish);
@@ -191,6 +196,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void update_metrics();
 
     EventLoop& event_loop_;
+    ConnectionSet& connections_ = event_loop_.connections();
     LoopContext loop_;
     std::unique_ptr<cluster::LoopPort> port_;
     LocalSubscriptions local_;
@@ -201,6 +207,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     Authenticator authenticator_{loop_, admission_};
     PublishPacer pacer_{loop_};
     MemoryQueues memory_queues_{loop_, loop_.status.queue_memory, pacer_};
+    PayloadTurns payload_turns_{loop_, memory_queues_};
     SessionDesk sessions_{loop_, *this};
     GatewayDesk gateways_{loop_, *this};
     OrderDesk order_{loop_, sessions_};

@@ -90,7 +90,7 @@ bool LiveHolds::hold(Client& client, const Offer& offer, bool retained) {
         std::ranges::none_of(of.replays, matches)) {
         return false;
     }
-    if (!of.queue) of.queue = std::make_unique<PendingQueue>();
+    if (!of.queue) of.queue = std::make_unique<PendingQueue>(loop_.channels);
     if (const auto option = of.abandoned ? "" : exceeded(client, of, offer); !option.empty())
         abandon(client, of, option);
     if (!client.replay.holds) return false;

@@ -12,6 +12,18 @@ namespace {
 
 constexpr uint32_t kTicksPerLook = 10;
 constexpr std::memory_order kAnyOrder = std::memory_order_relaxed;
+// However small the budget for queues is set, outputs keep this.
+constexpr uint64_t kOutputBudgetMin = uint64_t{32} << 20U;
+
+// Brings this loop's part of the sum up to date.
+uint64_t report(std::atomic<uint64_t>& sum, uint64_t now, uint64_t& reported) {
+    if (now != reported) sum.fetch_add(now - std::exchange(reported, now), kAnyOrder);
+    return sum.load(kAnyOrder);
+}
+
+uint64_t output_budget(const ChannelLimits& limits) {
+    return std::clamp(limits.queue_memory_bytes, kOutputBudgetMin, UINT64_MAX / 4);
+}
 
 std::string_view option_behind(DropCause cause) {
     switch (cause) {
@@ -99,17 +111,33 @@ void MemoryQueues::end_turn() {
 
 void MemoryQueues::report_usage() {
     ChannelContext& context = loop_.channels;
-    const auto report = [](std::atomic<uint64_t>& sum, uint64_t now, uint64_t& reported) {
-        if (now != reported) sum.fetch_add(now - std::exchange(reported, now), kAnyOrder);
-        return sum.load(kAnyOrder);
-    };
-    const uint64_t queued = report(node_.queued, context.counters.queued_bytes, reported_queued_);
+    const uint64_t queued = report(node_.queued, context.queue_memory(), reported_queued_);
+    const uint64_t payloads =
+        report(node_.payloads, context.output_payload_bytes(), reported_payloads_);
     const uint64_t bursts = report(node_.bursts, context.counters.burst_bytes, reported_bursts_);
     report(node_.messages, context.counters.queued_messages, reported_messages_);
     const uint64_t budget = context.limits.queue_memory_bytes;
     context.queue_pressure = queued >= budget / 2;
     const uint64_t for_bursts = budget - budget / 4;
-    context.burst_bytes_max = for_bursts - std::min(for_bursts, queued + bursts - reported_bursts_);
+    const uint64_t elsewhere = bursts - reported_bursts_ + payloads - reported_payloads_;
+    context.burst_bytes_max = for_bursts - std::min(for_bursts, queued + elsewhere);
+}
+
+uint64_t MemoryQueues::report_copied(uint64_t bytes) {
+    // In whole steps, or every turn of every loop would write the sum.
+    constexpr uint64_t kStep = uint64_t{1} << 20U;
+    const uint64_t bursts = loop_.channels.counters.burst_bytes;
+    const uint64_t own = (bytes - std::min(bytes, bursts)) / kStep * kStep;
+    const uint64_t elsewhere = report(node_.copied, own, reported_copied_) - own;
+    const uint64_t budget = output_budget(loop_.channels.limits);
+    return budget - std::min(budget, elsewhere) + bursts;
+}
+
+uint64_t MemoryQueues::payload_room() const {
+    const uint64_t budget = 2 * output_budget(loop_.channels.limits);
+    const uint64_t used =
+        node_.payloads.load(kAnyOrder) - reported_payloads_ + loop_.channels.output_payload_bytes();
+    return budget - std::min(budget, used);
 }
 
 void MemoryQueues::tick() {

@@ -3,6 +3,10 @@
 //
 // From half the budget on, these queues pace. Bursts get what is left of three quarters, so QoS 0
 // is dropped before anybody is evicted. Above the budget the largest queue of the node is evicted.
+// A message that many queues or outputs share counts once per loop.
+//
+// Outputs have budgets that follow from the same option, and that only make receivers wait: as much
+// again for copied bytes, and twice as much for shared payloads.
 //
 // Thread: QueueMemory any; MemoryQueues its loop's. Owners: the node's status; the front-end.
 #pragma once
@@ -22,6 +26,8 @@ class LoopContext;
 struct QueueMemory {
     std::atomic<uint64_t> queued{0};
     std::atomic<uint64_t> bursts{0};
+    std::atomic<uint64_t> payloads{0};  // that only outputs hold
+    std::atomic<uint64_t> copied{0};    // output, without bursts
     std::atomic<uint64_t> messages{0};  // that take the bytes of `queued`
     // By loop: its largest queue. Kept up to date from half the budget on.
     std::array<std::atomic<uint64_t>, cluster::kLoopsMax> largest{};
@@ -41,6 +47,10 @@ class MemoryQueues {
     void evicted(const Client& client, DropCause cause, uint64_t lost);
 
     void end_turn();
+    // Takes the bytes of this loop's output chunks, and returns what they may rise to.
+    [[nodiscard]] uint64_t report_copied(uint64_t bytes);
+    // What outputs may add in shared payloads that the loop does not hold yet.
+    [[nodiscard]] uint64_t payload_room() const;
     // Ten times a second.
     void tick();
 
@@ -56,6 +66,8 @@ class MemoryQueues {
     uint64_t reported_queued_ = 0;
     uint64_t reported_bursts_ = 0;
     uint64_t reported_messages_ = 0;
+    uint64_t reported_payloads_ = 0;
+    uint64_t reported_copied_ = 0;
     std::vector<ClientKey> evicted_;  // to be disconnected at the end of the turn
 };
 

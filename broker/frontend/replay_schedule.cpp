@@ -83,6 +83,19 @@ void ReplaySchedule::ask(Who who, uint64_t token) {
     pages_.emplace(token, who);
 }
 
+std::vector<ReplaySchedule::Who> ReplaySchedule::ready(std::size_t most) const {
+    std::vector<Who> next;
+    for (auto at = ready_.begin(); at != ready_.end() && next.size() < most; ++at)
+        next.push_back(at->second);
+    return next;
+}
+
+void ReplaySchedule::ride(Who who, uint64_t token) {
+    ready_.erase(std::exchange(clients_.at(who).place, 0));
+    ask(who, token);
+    riding_.insert(token);
+}
+
 void ReplaySchedule::wait(Who who) {
     waiting_.insert(who);
 }
@@ -92,6 +105,7 @@ ReplaySchedule::Replay* ReplaySchedule::arrived(uint64_t token, Who& who) {
     if (page == pages_.end()) return nullptr;
     who = page->second;
     pages_.erase(page);
+    riding_.erase(token);
     const auto found = clients_.find(who);
     if (found == clients_.end() || found->second.token != token) return nullptr;
     Client& client = found->second;
@@ -106,6 +120,7 @@ std::vector<ReplaySchedule::Page> ReplaySchedule::under_way() {
         const auto found = clients_.find(page.second);
         return found == clients_.end() || found->second.token != page.first;
     });
+    std::erase_if(riding_, [this](uint64_t token) { return !pages_.contains(token); });
     std::vector<Page> pages;
     for (const auto& [token, who] : pages_)
         pages.push_back({token, who, &clients_.at(who).replays.front()});

@@ -62,6 +62,11 @@ class ReplaySchedule {
     // Its page is asked for under `token`.
     void ask(Who who, uint64_t token);
     void wait(Who who);
+    // The next clients in turn, at most so many.
+    [[nodiscard]] std::vector<Who> ready(std::size_t most) const;
+    // One of those gets the page that another has just asked for, which takes no place of its own
+    // among those under way. It arrives, or is lost, under `token`.
+    void ride(Who who, uint64_t token);
     // Pages under way, with their replays; those that are nobody's any more are forgotten.
     struct Page {
         uint64_t token = 0;
@@ -78,7 +83,9 @@ class ReplaySchedule {
     void wake(Who who);
 
     [[nodiscard]] std::vector<Who> waiting() const { return {waiting_.begin(), waiting_.end()}; }
-    [[nodiscard]] bool busy(uint32_t pages_max) const { return pages_.size() >= pages_max; }
+    [[nodiscard]] bool busy(uint32_t pages_max) const {
+        return pages_.size() - riding_.size() >= pages_max;
+    }
     [[nodiscard]] std::size_t replays() const;
 
   private:
@@ -99,6 +106,7 @@ class ReplaySchedule {
     uint64_t next_place_ = 1;
     std::set<Who> waiting_;
     std::map<uint64_t, Who> pages_;
+    std::set<uint64_t> riding_;  // of those tokens
 };
 
 }  // namespace quorate::broker

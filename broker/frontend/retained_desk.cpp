@@ -14,6 +14,9 @@ namespace {
 constexpr uint32_t kPage = 256;  // messages
 // A page that was asked for is waited for so long, and at most twice as long.
 constexpr LoopTime kAnswer{5'000};
+constexpr uint64_t kLargePageBytes = uint64_t{64} << 10U;
+constexpr uint64_t kPagesBytes = uint64_t{4} << 20U;  // under way to one loop
+constexpr std::size_t kRidersMax = 1'024;
 
 ReplaySchedule::Who who_of(const Client& client) {
     return {client.slot(), client.key().generation};
@@ -85,8 +88,30 @@ void RetainedDesk::drop(Client& client) {
     schedule_.drop(who_of(client));
 }
 
+uint32_t RetainedDesk::pages_max() const {
+    // One page may wait for a shard without a leader.
+    const uint64_t fit = std::max<uint64_t>(2, kPagesBytes / std::max<uint64_t>(1, page_bytes_));
+    return static_cast<uint32_t>(std::min<uint64_t>(fit, loop_.options.subscriptions.scans_max));
+}
+
+// They have subscribed before this query leaves, so its page is as good as their own.
+void RetainedDesk::add_riders(const cluster::RetainedQuery& query) {
+    for (const ReplaySchedule::Who who : schedule_.ready(kRidersMax)) {
+        const Client* client = client_of(who);
+        const ReplaySchedule::Replay& replay = *schedule_.front(who);
+        const cluster::RetainedCursor& at = replay.todo.back();
+        if (client == nullptr || client->session.durable || replay.entry.filter != query.filter ||
+            at.shard != query.at.shard || at.after != query.at.after ||
+            replay.whole_worker != query.whole_worker || room(*client, replay.entry) < query.room) {
+            continue;
+        }
+        schedule_.ride(who, next_token_++);
+        ++riders_[query.token];
+    }
+}
+
 void RetainedDesk::ask_next() {
-    while (const auto who = schedule_.next(loop_.options.subscriptions.scans_max)) {
+    while (const auto who = schedule_.next(pages_max())) {
         Client* client = client_of(*who);
         if (client == nullptr) {
             schedule_.drop(*who);
@@ -120,12 +145,23 @@ void RetainedDesk::ask(Client& client, const ReplaySchedule::Replay& replay, uin
         query.room = room;
     }
     schedule_.ask(who_of(client), query.token);
+    if (!query.durable && page_bytes_ >= kLargePageBytes) add_riders(query);
     loop_.port->retained(query);
 }
 
 void RetainedDesk::on_page(const cluster::RetainedPage& page) {
+    if (!page.messages.empty()) page_bytes_ = 0;
+    for (const SharedBytes& flat : page.messages)
+        page_bytes_ += flat.size();
+    const auto riders = riders_.extract(page.token);
+    for (uint64_t at = 0; at <= (riders ? riders.mapped() : 0); ++at)
+        on_page(page.token + at, page);
+    ask_next();
+}
+
+void RetainedDesk::on_page(uint64_t token, const cluster::RetainedPage& page) {
     ReplaySchedule::Who who;
-    ReplaySchedule::Replay* replay = schedule_.arrived(page.token, who);
+    ReplaySchedule::Replay* replay = schedule_.arrived(token, who);
     if (replay != nullptr) {
         Client* client = client_of(who);
         if (client == nullptr) {
@@ -142,7 +178,6 @@ void RetainedDesk::on_page(const cluster::RetainedPage& page) {
             if (then == Then::Done) holds_.end(*client, hold);
         }
     }
-    ask_next();
 }
 
 void RetainedDesk::on_moved(ShardId shard) {
@@ -181,7 +216,9 @@ RetainedDesk::Then RetainedDesk::take(Client& client, ReplaySchedule::Replay& re
 
 void RetainedDesk::offer(Client& client, const ReplaySchedule::Replay& replay,
                          const SharedBytes& flat) {
-    const mqtt::MessageView message = read(flat);
+    mqtt::MessageView message = read(flat);
+    if (message.payload.size() >= PayloadPool::kBytesMin)
+        message.payload = loop_.channels.payloads.share(message.payload, flat).text();
     // [MQTT-3.8.3-3] has no exception for what is retained.
     if (replay.entry.no_local && message.publisher == client.publisher()) return;
     Offer offer;
@@ -209,6 +246,7 @@ void RetainedDesk::give_up_old() {
     for (const ReplaySchedule::Page& page : schedule_.under_way()) {
         if (page.token < before) schedule_.lost(page.token);
     }
+    riders_.erase(riders_.begin(), riders_.lower_bound(before));
     ask_next();
 }
 

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -60,6 +61,10 @@ class RetainedDesk {
     void add(Client& client, ReplaySchedule::Replay&& replay);
     void ask_next();
     void ask(Client& client, const ReplaySchedule::Replay& replay, uint32_t room);
+    // While pages are large, fewer are under way, and one serves all who wait for the same.
+    [[nodiscard]] uint32_t pages_max() const;
+    void add_riders(const cluster::RetainedQuery& query);
+    void on_page(uint64_t token, const cluster::RetainedPage& page);
     Then take(Client& client, ReplaySchedule::Replay& replay, const cluster::RetainedPage& page);
     void offer(Client& client, const ReplaySchedule::Replay& replay, const SharedBytes& flat);
     // Messages that may be asked for; of a durable session its shard decides.
@@ -73,7 +78,9 @@ class RetainedDesk {
     LiveHolds& holds_;
     ReplaySchedule schedule_;
     uint64_t next_token_ = 1;
-    uint64_t old_before_ = 1;  // lower tokens were given out before the last look
+    std::map<uint64_t, uint64_t> riders_;  // by a query's token: how many follow it
+    uint64_t page_bytes_ = 0;              // of the last page that had messages
+    uint64_t old_before_ = 1;              // lower tokens were given out before the last look
     LoopTime next_look_{0};
     uint64_t begun_ = 0;
     uint64_t delayed_ = 0;

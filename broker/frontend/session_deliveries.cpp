@@ -1,5 +1,6 @@
 // What durable sessions are sent: pulled by Wants, taken in the order of its numbers.
 #include <algorithm>
+#include <optional>
 
 #include "broker/frontend/front_end.h"
 #include "broker/frontend/session_desk.h"
@@ -37,6 +38,16 @@ cluster::AckKind ack_kind(AckKind kind) {
     return cluster::AckKind::Puback;
 }
 
+// A payload that the batch shares is looked up once, and not for each of its receivers.
+const mqtt::MessageView* message_of(const cluster::DeliveryView& view, const Client& client,
+                                    PayloadPool& pool, std::optional<mqtt::MessageView>& pooled) {
+    if (view.payload == nullptr || view.pubrec_known || !client.takes_shared())
+        return &view.message;
+    pooled = view.message;
+    pooled->payload = pool.share(view.message.payload, *view.payload).text();
+    return &*pooled;
+}
+
 }  // namespace
 
 // Half the room is left at the least when more is asked for, so that deliveries do not pause; with
@@ -46,9 +57,15 @@ void SessionDesk::send_want(Client& client) {
     const Channel& channel = client.channel();
     const uint64_t most = loop_.channels.limits.max_output_bytes;
     const uint64_t waits = channel.output_backlog();
-    const uint64_t room = most > waits ? most - waits : 0;
+    uint64_t room = most > waits ? most - waits : 0;
     if (room < most / 2) client.await_drain();
+    if (front_end_.copies_scarce()) [[unlikely]] {
+        const bool over_share = client.output_load().over_share();
+        if (over_share) client.await_drain();
+        room = over_share ? 0 : std::min<uint64_t>(room, OutputLoad::kShare);
+    }
     Client::Extras& extras = client.extras();
+    if (extras.payload_turn == PayloadTurn::Waits) room = 0;
     extras.granted = extras.received + room;
     loop_.port->want({client.session.shard, client.session.id, client.session.epoch,
                       channel.next_number(), channel.credit(), extras.received, room,
@@ -58,69 +75,91 @@ void SessionDesk::send_want(Client& client) {
 }
 
 void SessionDesk::on_deliveries(const cluster::DeliveryBatch& batch) {
-    const LoopTime now = loop_.now;
     batch.for_each([&](const cluster::DeliveryView& view) {
         Client* client = loop_.find(view.connection);
         if (client == nullptr) return;
         if (client->session.epoch != view.epoch || !client->session.attached) return;
-        if (view.number.value() == 0) {
-            if (!loop_.mode->accepts_qos0(client->session.shard, view.term)) return;
-            Offer offer;
-            offer.message = &view.message;
-            offer.retain = view.retain;
-            offer.subscription_ids = view.subscription_ids;
-            if (view.replayed) return front_end_.holds().offer_retained(*client, offer);
-            if (!front_end_.access().may_deliver(*client, view.message.topic)) return;
-            if (!front_end_.holds().keep(*client, offer, view.published_retained))
-                client->channel().offer(now, offer);
-            return;
-        }
-        const MessageNumber expected = client->channel().next_number();
-        if (view.number < expected) return;  // it came before, by an earlier Want
-        // The shard counts fewer messages in flight, since it gave some back to a shared group. The
-        // Want that follows the next acknowledgement asks again.
-        if (client->channel().credit() == 0) {
-            client->session.want_again = true;
-            client->session.gap_asked = false;
-            return;
-        }
-        if (view.from > expected) {
-            if (!client->session.gap_asked) want_again(*client);
-            return;
-        }
-        if (client->session.woken && !front_end_.gateways().may_deliver(*client, view.number)) {
-            client->session.gap_asked = false;
-            return;
-        }
-        if (client->replay.holds) front_end_.holds().before_queued(*client, view.message.topic);
-        Delivery delivery;
-        delivery.number = view.number;
-        delivery.message = &view.message;
-        delivery.packet_id = view.packet_id;
-        delivery.dup = view.dup;
-        delivery.pubrec_known = view.pubrec_known;
-        delivery.denied =
-            !view.pubrec_known && !front_end_.access().may_deliver(*client, view.message.topic);
-        delivery.subscription_ids = view.subscription_ids;
-        // Settled unsent: its number is free without a packet from the client.
-        const DeliverResult result = client->channel().deliver(delivery);
-        if (result == DeliverResult::OutOfWindow) {
-            if (!client->session.gap_asked) want_again(*client);
-            return;
-        }
-        client->session.gap_asked = false;
-        Client::Extras& extras = client->extras();
-        extras.received += cluster::delivery_bytes(view);
-        extras.largest = std::max(extras.largest, cluster::delivery_bytes(view));
-        const uint64_t reserve = loop_.channels.limits.max_output_bytes / 2;
-        if (client->replay.holds) front_end_.holds().advance(*client);
-        // The shard takes skipped numbers from the credit of a reduced window.
-        const bool skipped = view.number > expected && client->channel().window_reduced();
-        if (result == DeliverResult::Settled || skipped ||
-            extras.received + reserve >= extras.granted) {
-            window_open(*client);
-        }
+        view.number.value() == 0 ? on_qos0(*client, view) : on_numbered(*client, view);
     });
+}
+
+inline void SessionDesk::on_qos0(Client& client, const cluster::DeliveryView& view) {
+    if (!loop_.mode->accepts_qos0(client.session.shard, view.term)) return;
+    std::optional<mqtt::MessageView> pooled;
+    Offer offer;
+    offer.message = message_of(view, client, loop_.channels.payloads, pooled);
+    offer.retain = view.retain;
+    offer.subscription_ids = view.subscription_ids;
+    if (view.replayed) return front_end_.holds().offer_retained(client, offer);
+    if (!front_end_.access().may_deliver(client, view.message.topic)) return;
+    if (!front_end_.holds().keep(client, offer, view.published_retained))
+        client.channel().offer(loop_.now, offer);
+}
+
+// Every connection was granted room for a full output, and the node cannot keep that promise to
+// all of them at once.
+inline bool SessionDesk::output_takes(Client& client, const cluster::DeliveryView& view) {
+    if (view.pubrec_known) return true;
+    if (view.message.payload.size() >= PayloadPool::kBytesMin && client.takes_shared())
+        return front_end_.payload_turns().admit(client, view.message.payload, view.payload);
+    if (!front_end_.copies_scarce() || !client.output_load().congested()) return true;
+    client.await_drain();
+    return false;
+}
+
+inline void SessionDesk::on_numbered(Client& client, const cluster::DeliveryView& view) {
+    const MessageNumber expected = client.channel().next_number();
+    if (view.number < expected) return;  // it came before, by an earlier Want
+    // The shard counts fewer messages in flight, since it gave some back to a shared group. The
+    // Want that follows the next acknowledgement asks again.
+    if (client.channel().credit() == 0) {
+        client.session.want_again = true;
+        client.session.gap_asked = false;
+        return;
+    }
+    if (view.from > expected) {
+        if (!client.session.gap_asked) want_again(client);
+        return;
+    }
+    if (client.session.woken && !front_end_.gateways().may_deliver(client, view.number)) {
+        client.session.gap_asked = false;
+        return;
+    }
+    if (!output_takes(client, view)) [[unlikely]] {
+        // Those that follow leave a gap, and must not ask before there is room.
+        client.session.want_again = true;
+        client.session.gap_asked = true;
+        return;
+    }
+    std::optional<mqtt::MessageView> pooled;
+    if (client.replay.holds) front_end_.holds().before_queued(client, view.message.topic);
+    Delivery delivery;
+    delivery.number = view.number;
+    delivery.message = message_of(view, client, loop_.channels.payloads, pooled);
+    delivery.packet_id = view.packet_id;
+    delivery.dup = view.dup;
+    delivery.pubrec_known = view.pubrec_known;
+    delivery.denied =
+        !view.pubrec_known && !front_end_.access().may_deliver(client, view.message.topic);
+    delivery.subscription_ids = view.subscription_ids;
+    // Settled unsent: its number is free without a packet from the client.
+    const DeliverResult result = client.channel().deliver(delivery);
+    if (result == DeliverResult::OutOfWindow) {
+        if (!client.session.gap_asked) want_again(client);
+        return;
+    }
+    client.session.gap_asked = false;
+    Client::Extras& extras = client.extras();
+    extras.received += cluster::delivery_bytes(view);
+    extras.largest = std::max(extras.largest, cluster::delivery_bytes(view));
+    const uint64_t reserve = loop_.channels.limits.max_output_bytes / 2;
+    if (client.replay.holds) front_end_.holds().advance(client);
+    // The shard takes skipped numbers from the credit of a reduced window.
+    const bool skipped = view.number > expected && client.channel().window_reduced();
+    if (result == DeliverResult::Settled || skipped ||
+        extras.received + reserve >= extras.granted) {
+        window_open(client);
+    }
 }
 
 void SessionDesk::want_again(Client& client) {

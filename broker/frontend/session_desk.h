@@ -144,6 +144,10 @@ class SessionDesk {
     void send_or_defer(ShardId shard, uint64_t token, const Body& body);
     void send_acks(Client& client, bool may_wait = false);
     void send_want(Client& client);
+    void on_qos0(Client& client, const cluster::DeliveryView& view);
+    void on_numbered(Client& client, const cluster::DeliveryView& view);
+    // False: the output has no memory for it now, and it is asked for again when there is.
+    [[nodiscard]] bool output_takes(Client& client, const cluster::DeliveryView& view);
     void stage(Client& client);
     // Numbers below this one are missing: everything from the first of them on is sent again.
     void want_again(Client& client);

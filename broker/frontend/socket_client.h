@@ -15,7 +15,14 @@ class SocketTransport final : public ClientTransport {
 
     std::byte* prepare(std::size_t size) override { return connection_.prepare(size); }
     void commit(std::size_t size) override { connection_.commit(size); }
+    bool takes_shared() const override { return true; }
+    void append_shared(const SharedBytes& bytes) override { connection_.append_shared(bytes); }
     std::size_t output_bytes() const override { return connection_.pending_output(); }
+    OutputLoad output_load() const override {
+        static_assert(OutputLoad::kShare == Connection::kCopiedShare);
+        return {connection_.pending_output() - connection_.shared_output(),
+                connection_.copies_scarce(), connection_.write_blocked()};
+    }
     ByteView unread() const override { return connection_.unread(); }
     void await_drain() override {
         if (!connection_.closing()) connection_.notify_when_writable();

@@ -61,7 +61,7 @@ OfferResult Channel::keep(LoopTime now, const Offer& offer) {
         paces ? eviction_limit(limits.bytes_max)
               : std::min(limits.bytes_max, context_.limits.queue_memory_bytes / 2);
     const std::size_t cost = PendingQueue::cost(offer);
-    if (!pending_) pending_ = std::make_unique<PendingQueue>();
+    if (!pending_) pending_ = std::make_unique<PendingQueue>(context_);
     while (true) {
         const bool count_full = pending_->size() >= messages_max;
         const bool bytes_full =
@@ -141,13 +141,22 @@ std::size_t Channel::output_backlog() const {
     return flow_ ? output - std::min<std::size_t>(output, flow_->burst_bytes) : output;
 }
 
-// The output is above max_output_bytes. What a burst adds is not held against QoS 1 and 2, and does
-// not stop the reading of the client's own packets.
+// The output is above max_output_bytes, or congested. What a burst adds is not held against QoS 1
+// and 2, and does not stop the reading of the client's own packets.
 OfferResult Channel::offer_burst(const Offer& offer) {
     const uint64_t after = host_.output_bytes() + offer.message->payload.size();
-    const uint64_t others = context_.counters.burst_bytes - (flow_ ? flow_->burst_bytes : 0);
-    const bool allowed = after <= context_.limits.max_burst_bytes && host_.reads_output();
-    if (!allowed || others + after > context_.burst_bytes_max) {
+    const bool allowed =
+        after <= std::max(context_.limits.max_burst_bytes, context_.limits.max_output_bytes) &&
+        host_.reads_output();
+    uint64_t copied = host_.output_load().copied;
+    if (allowed && shares(offer.message->payload)) {
+        (void)offer.payload_in(context_.payloads);  // counts from here on, once for all receivers
+    } else {
+        copied += offer.message->payload.size();
+    }
+    const uint64_t others = context_.counters.burst_bytes - (flow_ ? flow_->burst_copied : 0) +
+                            context_.output_payload_bytes();
+    if (!allowed || others + copied > context_.burst_bytes_max) {
         if (flow_) set_burst(std::min<uint64_t>(flow_->burst_bytes, host_.output_bytes()));
         return drop(allowed ? DropCause::Budget : DropCause::Output, AckKind::Dropped,
                     offer.shared_ticket);
@@ -160,7 +169,9 @@ OfferResult Channel::offer_burst(const Offer& offer) {
 }
 
 void Channel::set_burst(uint64_t bytes) {
-    context_.counters.burst_bytes += bytes - std::exchange(own_flow().burst_bytes, bytes);
+    const uint64_t copied = bytes == 0 ? 0 : std::min<uint64_t>(bytes, host_.output_load().copied);
+    own_flow().burst_bytes = bytes;
+    context_.counters.burst_bytes += copied - std::exchange(flow_->burst_copied, copied);
 }
 
 }  // namespace quorate::broker

@@ -91,6 +91,11 @@ struct Offer {
     EncodedPublishCache* cache = nullptr;  // holds `message`, for fan-out; null: encode here
     // encode_message(*message), for fan-out: queues that must wait share it instead of copying.
     const SharedBytes* shared = nullptr;
+
+    // The pool's block with the message's payload.
+    [[nodiscard]] const SharedBytes& payload_in(PayloadPool& pool) const {
+        return pool.share(cache != nullptr ? cache->pooled_payload(pool) : message->payload);
+    }
 };
 
 enum class OfferResult : uint8_t {
@@ -311,7 +316,11 @@ class Channel {
     DeliverResult withhold(const Delivery& delivery, AckKind why);
     void fly(uint64_t number, OutgoingWindow::Slot slot, uint64_t ticket, PacketId id = PacketId());
     [[nodiscard]] bool output_full() const;
+    [[nodiscard]] bool shares(std::string_view payload) const {
+        return payload.size() >= PayloadPool::kBytesMin && host_.takes_shared();
+    }
     bool write(mqtt::PublishFields& fields);
+    void write_shared(mqtt::PublishFields fields, mqtt::PublishSize size);
     bool write_offer(const Offer& offer, PacketId id);
     OfferResult drop(DropCause cause, AckKind kind, uint64_t ticket);
     OfferResult keep(LoopTime now, const Offer& offer);

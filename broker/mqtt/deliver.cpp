@@ -2,6 +2,7 @@
 // they come. Spec: MQTT 5 §3.3, §4.3, §4.4, §4.9; rule R-6.
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "broker/mqtt/channel.h"
 #include "broker/mqtt/pending_queue.h"
@@ -93,7 +94,11 @@ OfferResult Channel::offer(LoopTime now, const Offer& offer) {
         return drop(DropCause::NotConnected, AckKind::Unsent, offer.shared_ticket);
     }
     if (offer.qos == QoS::AtMostOnce) {
-        if (host_.output_bytes() > context_.limits.max_output_bytes) return offer_burst(offer);
+        const std::size_t output = host_.output_bytes();
+        if (output > context_.limits.max_output_bytes ||
+            (output > OutputLoad::kShare && host_.output_load().congested())) {
+            return offer_burst(offer);
+        }
         if (!write_offer(offer, PacketId())) {
             return drop(DropCause::TooLarge, AckKind::TooLarge, offer.shared_ticket);
         }
@@ -123,7 +128,17 @@ void Channel::fly(uint64_t number, Slot slot, uint64_t ticket, PacketId id) {
 }
 
 bool Channel::output_full() const {
-    return output_backlog() > context_.limits.max_output_bytes;
+    const std::size_t backlog = output_backlog();
+    return backlog > context_.limits.max_output_bytes ||
+           (backlog > OutputLoad::kShare && host_.output_load().over_share());
+}
+
+void Channel::write_shared(mqtt::PublishFields fields, mqtt::PublishSize size) {
+    const SharedBytes& payload = context_.payloads.share(std::exchange(fields.payload, {}));
+    size.total -= static_cast<uint32_t>(payload.size());
+    mqtt::write_publish(host_.prepare(size.total), version_, fields, size);
+    host_.commit(size.total);
+    host_.append_shared(payload);
 }
 
 // Encodes one PUBLISH into the output; false, and nothing written, when the client does not take
@@ -145,8 +160,12 @@ bool Channel::write(mqtt::PublishFields& fields) {
         size = mqtt::publish_size(version_, fields);
     }
     if (size.total == 0 || size.total > client_packet_max_) return false;
-    mqtt::write_publish(host_.prepare(size.total), version_, fields, size);
-    host_.commit(size.total);
+    if (shares(fields.payload)) [[unlikely]] {
+        write_shared(fields, size);
+    } else {
+        mqtt::write_publish(host_.prepare(size.total), version_, fields, size);
+        host_.commit(size.total);
+    }
     if (aliases_out_) aliases_out_->sent(choice, topic);
     ++context_.counters.packets_out[static_cast<std::size_t>(PacketType::Publish)];
     ++context_.counters.publish_out[static_cast<std::size_t>(fields.qos)];
@@ -166,8 +185,10 @@ bool Channel::write_offer(const Offer& offer, PacketId id) {
     }
     const bool same_for_all = version_ != ProtocolVersion::V5 ||
                               (offer.subscription_ids.empty() && client_alias_max_ == 0);
-    if (offer.cache == nullptr || !same_for_all) {
+    const bool shared = shares(offer.message->payload);
+    if (offer.cache == nullptr || !same_for_all || shared) {
         mqtt::PublishFields fields = fields_of(*offer.message);
+        if (shared) fields.payload = offer.payload_in(context_.payloads).text();
         fields.qos = offer.qos;
         fields.retain = offer.retain;
         fields.packet_id = id;

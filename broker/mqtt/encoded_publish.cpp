@@ -13,6 +13,13 @@ void EncodedPublishCache::begin(const mqtt::MessageView& message) {
     }
 }
 
+std::string_view EncodedPublishCache::pooled_payload(PayloadPool& pool) {
+    ASSERT(message_ != nullptr, "begin() comes first");
+    if (pooled_round_ != round_) pooled_ = pool.share(message_->payload).text();
+    pooled_round_ = round_;
+    return pooled_;
+}
+
 EncodedPublish EncodedPublishCache::get(mqtt::ProtocolVersion version, mqtt::QoS qos, bool retain) {
     ASSERT(message_ != nullptr, "begin() comes first");
     const bool v5 = version == mqtt::ProtocolVersion::V5;

@@ -9,8 +9,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "proto/base/bytes.h"
+#include "proto/base/payload_pool.h"
 #include "proto/mqtt/message.h"
 #include "proto/mqtt/types.h"
 
@@ -31,6 +33,9 @@ class EncodedPublishCache {
 
     // Requires: begin(). Valid until the next begin().
     [[nodiscard]] EncodedPublish get(mqtt::ProtocolVersion version, mqtt::QoS qos, bool retain);
+    // The payload as a view into the pool, which finds such a view without comparing it.
+    // Requires: begin(), and no PayloadPool::tidy() since.
+    [[nodiscard]] std::string_view pooled_payload(PayloadPool& pool);
 
   private:
     struct Slot {
@@ -44,6 +49,8 @@ class EncodedPublishCache {
     std::array<Slot, 12> slots_;  // v3 and v5, QoS 0 to 2, retain 0 and 1
     const mqtt::MessageView* message_ = nullptr;
     uint64_t round_ = 0;
+    std::string_view pooled_;
+    uint64_t pooled_round_ = 0;
 };
 
 }  // namespace quorate::broker

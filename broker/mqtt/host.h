@@ -210,8 +210,13 @@ class ChannelHost {
     [[nodiscard]] virtual std::byte* prepare(std::size_t size) = 0;
     // The first `size` bytes of that room are output. Requires: size <= what was prepared.
     virtual void commit(std::size_t size) = 0;
+    // Whether append_shared() may be called, which adds bytes to the output without a copy.
+    [[nodiscard]] virtual bool takes_shared() const { return false; }
+    virtual void append_shared(const SharedBytes& /*bytes*/) {}
     // Bytes committed and not yet taken by the transport.
     [[nodiscard]] virtual std::size_t output_bytes() const = 0;
+    // on_output_drained() does not come while it is over_share().
+    [[nodiscard]] virtual OutputLoad output_load() const { return {output_bytes()}; }
     // A QoS 2 message has been sent: the handshake goes on as soon as its PUBREC is read.
     virtual void answer_awaited() = 0;
     // What on_bytes() was given and has not consumed. Not asked for from inside it.

@@ -11,6 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/mqtt/queued_blocks.h"
+#include "proto/base/payload_pool.h"
 #include "proto/mqtt/decoder.h"
 #include "proto/mqtt/packets.h"
 #include "proto/mqtt/types.h"
@@ -106,7 +108,7 @@ struct ChannelCounters {
     uint64_t in_flight = 0;           // QoS 1 and 2 out to clients now: the one that falls as well
     uint64_t queued_bytes = 0;        // in pending queues now; falls as well
     uint64_t queued_messages = 0;     // the same, in messages
-    uint64_t burst_bytes = 0;         // in the outputs that hold a burst of QoS 0 now; the same
+    uint64_t burst_bytes = 0;         // copied into outputs that hold a burst of QoS 0; the same
     uint64_t paced_input_bytes = 0;   // unread input of publishers that were paced; the same
     uint64_t redeliveries = 0;        // PUBLISH written with DUP 1
     uint64_t unknown_acks = 0;        // acknowledgements with a Packet Identifier not in use
@@ -114,18 +116,41 @@ struct ChannelCounters {
     uint64_t paused = 0;              // times reading stopped at a packet that has to wait
 };
 
+// What a connection's output costs beside those of the loop's other connections.
+struct OutputLoad {
+    // What each may have copied while all together are above their budget.
+    static constexpr std::size_t kShare = std::size_t{16} << 10U;
+
+    std::size_t copied = 0;  // bytes; the rest refers to shared payloads
+    bool scarce = false;     // all together are above their budget
+    bool blocked = false;    // the transport has refused bytes
+
+    [[nodiscard]] bool over_share() const { return scarce && copied > kShare; }
+    // More output would stay in memory, and is not just a busy turn's.
+    [[nodiscard]] bool congested() const { return over_share() && blocked; }
+};
+
 // What the channels of one loop share. `limits` may be replaced while they live; a connection keeps
 // what it was told in CONNACK.
 struct ChannelContext {
     ChannelLimits limits;
     ChannelCounters counters;
+    PayloadPool payloads;  // of outputs and pending queues; the owner tidies it between events
+    QueuedBlocks queued;
+    // Memory of the pending queues, and of the payloads that only outputs hold.
+    [[nodiscard]] uint64_t queue_memory() const {
+        return counters.queued_bytes - queued.repeated_bytes();
+    }
+    [[nodiscard]] uint64_t output_payload_bytes() const {
+        return payloads.bytes() - queued.payload_bytes();
+    }
     // When access rules last changed: what was pending then is asked for again before it is sent.
     LoopTime rights_changed{-1};
     // This turn has taken long enough: what is not read yet waits for the next one.
     bool enough = false;
     // The node's pending queues use half of ChannelLimits::queue_memory_bytes.
     bool queue_pressure = false;
-    // What ChannelCounters::burst_bytes may rise to.
+    // What ChannelCounters::burst_bytes and output_payload_bytes() together may rise to.
     uint64_t burst_bytes_max = UINT64_MAX;
     // Somebody traces: hosts are told of each PUBLISH that leaves.
     bool traced = false;

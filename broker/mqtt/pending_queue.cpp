@@ -10,13 +10,15 @@ namespace quorate::broker {
 namespace {
 
 // Record: u32 size of what follows | u8 flags | [u64 ticket] | [u64 taken at, u32 expiry] |
-// [u16 count, u32 each] | encoded message, unless it is shared.
+// [u16 count, u32 each] | encoded message: without its payload if that is shared, and left out if
+// it is shared whole.
 constexpr uint8_t kQosBits = 0x03;
 constexpr uint8_t kRetain = 0x04;
 constexpr uint8_t kShared = 0x08;
 constexpr uint8_t kTicket = 0x10;
 constexpr uint8_t kExpiry = 0x20;
 constexpr uint8_t kSubscriptionIds = 0x40;
+constexpr uint8_t kSharedPayload = 0x80;
 
 constexpr std::size_t kIdsMost = 0xFFFF;
 
@@ -24,10 +26,18 @@ std::size_t ids_of(const Offer& offer) {
     return std::min(offer.subscription_ids.size(), kIdsMost);
 }
 
+bool shares_payload(const Offer& offer) {
+    return offer.message->payload.size() >= PayloadPool::kBytesMin;
+}
+
 uint8_t flags_of(const Offer& offer) {
     unsigned flags = static_cast<unsigned>(offer.qos);
     if (offer.retain) flags |= kRetain;
-    if (offer.shared != nullptr) flags |= kShared;
+    if (shares_payload(offer)) {
+        flags |= kSharedPayload;
+    } else if (offer.shared != nullptr) {
+        flags |= kShared;
+    }
     if (offer.shared_ticket != 0) flags |= kTicket;
     if (offer.message->message_expiry_s) flags |= kExpiry;
     if (!offer.subscription_ids.empty()) flags |= kSubscriptionIds;
@@ -53,22 +63,29 @@ bool PendingQueue::Entry::age(LoopTime now) {
     return true;
 }
 
+PendingQueue::~PendingQueue() {
+    while (!shared_.empty())
+        pop();
+}
+
 std::size_t PendingQueue::cost(const Offer& offer) {
+    if (shares_payload(offer))
+        return head_size(offer) + mqtt::encoded_message_size(*offer.message) + sizeof(SharedBytes);
     return head_size(offer) + (offer.shared != nullptr
                                    ? offer.shared->size() + sizeof(SharedBytes)
                                    : mqtt::encoded_message_size(*offer.message));
 }
 
 void PendingQueue::push(LoopTime now, const Offer& offer) {
-    const std::size_t in_chunk =
-        head_size(offer) +
-        (offer.shared != nullptr ? 0 : mqtt::encoded_message_size(*offer.message));
+    const uint8_t flags = flags_of(offer);
+    std::size_t in_chunk = head_size(offer);
+    if ((flags & kShared) == 0) in_chunk += mqtt::encoded_message_size(*offer.message);
+    if ((flags & kSharedPayload) != 0) in_chunk -= offer.message->payload.size();
     if (chunks_.empty() || chunks_.back().size() + in_chunk > kChunkBytes) {
         chunks_.push_back(std::exchange(spare_, std::string()));
         chunks_.back().reserve(std::max(kChunkBytes, in_chunk));
     }
     RecordWriter writer(chunks_.back());
-    const uint8_t flags = flags_of(offer);
     writer.u32(static_cast<uint32_t>(in_chunk - 4));
     writer.u8(flags);
     if ((flags & kTicket) != 0) writer.u64(offer.shared_ticket);
@@ -82,8 +99,15 @@ void PendingQueue::push(LoopTime now, const Offer& offer) {
             writer.u32(id);
         }
     }
-    if (offer.shared != nullptr) {
+    if ((flags & kSharedPayload) != 0) {
+        mqtt::MessageView rest = *offer.message;
+        rest.payload = {};
+        mqtt::encode_message(chunks_.back(), rest);
+        shared_.push_back(offer.payload_in(context_.payloads));
+        context_.queued.add(shared_.back().text(), QueuedBlocks::Kind::Payload);
+    } else if ((flags & kShared) != 0) {
         shared_.push_back(*offer.shared);
+        context_.queued.add(shared_.back().text(), QueuedBlocks::Kind::Message);
     } else {
         mqtt::encode_message(chunks_.back(), *offer.message);
     }
@@ -113,6 +137,7 @@ void PendingQueue::front(Entry& out) const {
         mqtt::decode_message((flags & kShared) != 0 ? shared_.front().text() : record.rest());
     ASSERT(message.has_value(), "a record that was written here reads back");
     out.message = *message;
+    if ((flags & kSharedPayload) != 0) out.message.payload = shared_.front().text();
     out.message.qos = static_cast<mqtt::QoS>(flags & kQosBits);
     out.message.retain = (flags & kRetain) != 0;
 }
@@ -122,8 +147,10 @@ void PendingQueue::pop() {
     RecordReader chunk(std::string_view(chunks_.front()).substr(head_));
     const std::string_view record = chunk.text();
     bytes_ -= record.size() + 4;
-    if ((static_cast<uint8_t>(record.front()) & kShared) != 0) {
-        bytes_ -= shared_.front().size() + sizeof(SharedBytes);
+    if ((static_cast<uint8_t>(record.front()) & (kShared | kSharedPayload)) != 0) {
+        const std::string_view block = shared_.front().text();
+        bytes_ -= block.size() + sizeof(SharedBytes);
+        context_.queued.remove(block);
         shared_.pop_front();
     }
     head_ += record.size() + 4;

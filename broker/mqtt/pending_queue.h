@@ -1,9 +1,9 @@
 // Messages of QoS 1 and 2 for an expiry-0 session whose window is closed: first in, first out.
 //
 // Records lie one behind the other in chunks, so that a message costs its own bytes and some 30
-// more and no allocation of its own. What its caller shares between many queues is held, not
-// copied. *Thread*: the loop's. *Owner*: Channel, which enforces the limits of count and bytes.
-// *Errors*: none; records are written and read here alone.
+// more and no allocation of its own. Large payloads, and what its caller shares between many
+// queues, are held and not copied. *Thread*: the loop's. *Owner*: Channel, which enforces the
+// limits of count and bytes. *Errors*: none; records are written and read here alone.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +33,12 @@ class PendingQueue {
         [[nodiscard]] bool age(LoopTime now);
     };
 
+    // `context` outlives the queue, which keeps its `queued` up to date.
+    explicit PendingQueue(ChannelContext& context) : context_(context) {}
+    ~PendingQueue();
+    PendingQueue(const PendingQueue&) = delete;
+    PendingQueue& operator=(const PendingQueue&) = delete;
+
     // How many bytes push() will add.
     [[nodiscard]] static std::size_t cost(const Offer& offer);
     void push(LoopTime now, const Offer& offer);
@@ -51,6 +57,7 @@ class PendingQueue {
   private:
     static constexpr std::size_t kChunkBytes = 4096;
 
+    ChannelContext& context_;
     std::deque<std::string> chunks_;  // records; each has room for kChunkBytes or one larger record
     std::deque<SharedBytes> shared_;  // of the records that say so, in their order
     std::string spare_;               // an emptied chunk, for the next one

@@ -282,6 +282,11 @@ void Connection::commit(std::size_t size) {
     set_.touch(*this);
 }
 
+// Follows the commit() of its header.
+void Connection::append_shared(const SharedBytes& bytes) {
+    if (state_ == State::Open && !aborted_) output_.append_shared(bytes);
+}
+
 std::size_t Connection::low_water() const {
     return std::min<uint64_t>(kAsTcp.output_low_water_bytes,
                               loop().options.limits.max_output_bytes / 2);

@@ -55,7 +55,10 @@ class Connection final : public ClientTransport, private Engine::Events {
     // Of ClientTransport:
     std::byte* prepare(std::size_t size) override { return output_.prepare(size); }
     void commit(std::size_t size) override;
+    bool takes_shared() const override { return true; }
+    void append_shared(const SharedBytes& bytes) override;
     std::size_t output_bytes() const override { return output_.size(); }
+    OutputLoad output_load() const override { return {output_.size() - output_.shared_size()}; }
     ByteView unread() const override { return input_; }
     void await_drain() override;
     bool reads_output(LoopTime now) const override;

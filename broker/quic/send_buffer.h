@@ -21,6 +21,8 @@ class SendBuffer {
     // As in OutputBuffer.
     [[nodiscard]] std::byte* prepare(std::size_t size);
     void commit(std::size_t size);
+    void append_shared(SharedBytes bytes);
+    [[nodiscard]] std::size_t shared_size() const { return shared_size_; }
 
     // Unsent and unacknowledged bytes.
     [[nodiscard]] std::size_t size() const { return size_; }
@@ -40,6 +42,7 @@ class SendBuffer {
     std::size_t cursor_at_ = 0;
     std::size_t size_ = 0;
     std::size_t unsent_ = 0;
+    std::size_t shared_size_ = 0;
 };
 
 }  // namespace quorate::broker::quic

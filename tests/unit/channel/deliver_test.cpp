@@ -457,6 +457,24 @@ TEST_CASE("The queue is bounded in bytes, also by one message that could never f
     CHECK(bench.offer("a", QoS::AtLeastOnce, std::string(20000, 'x')) == OfferResult::Dropped);
 }
 
+TEST_CASE("A large payload counts in full for its queue and once for the node") {
+    ChannelLimits limits;
+    limits.max_inflight_out = 1;
+    Bench bench(limits);
+    bench.connect(kV5);
+    bench.offer("a", QoS::AtLeastOnce);
+    const std::string payload(100'000, 'x');
+    for (int i = 0; i < 10; ++i)
+        CHECK(bench.offer("a", QoS::AtLeastOnce, payload) == OfferResult::Queued);
+    CHECK(bench.channel->queued_bytes() > 10 * payload.size());
+    CHECK(bench.context.queue_memory() < payload.size() + 1'000);
+    CHECK(bench.context.output_payload_bytes() == 0);
+    bench.channel.reset();
+    bench.context.payloads.tidy();
+    CHECK(bench.context.queue_memory() == 0);
+    CHECK(bench.context.payloads.bytes() == 0);
+}
+
 TEST_CASE("Output that is not taken drops QoS 0 and keeps QoS 1 and 2") {
     Bench bench;
     bench.connect(kV5);

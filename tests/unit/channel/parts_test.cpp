@@ -185,7 +185,8 @@ TEST_CASE("AnswerQueue gives answers in the order of the questions") {
 
 TEST_CASE("PendingQueue gives back what it was given, in order, and counts its bytes") {
     std::mt19937 random(4);
-    PendingQueue queue;
+    ChannelContext context;
+    PendingQueue queue(context);
     struct Expected {
         mqtt::Message message;
         uint64_t ticket;
