@@ -29,4 +29,12 @@ Result<std::optional<std::string>> read_cluster_id(const std::string& data_dir) 
     return std::optional<std::string>();
 }
 
+Error interrupted_restore(const std::string& data_dir) {
+    return Error{ErrorCode::Corrupt,
+                 data_dir +
+                     " is incomplete because a restore or import was interrupted; run it again "
+                     "(quorate --restore FILE or --import-mosquitto FILE), or start with an "
+                     "empty data directory"};
+}
+
 }  // namespace quorate::storage

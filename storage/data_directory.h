@@ -14,4 +14,7 @@ namespace quorate::storage {
 // The cluster ID in FORMAT, which is empty until it is set. Nothing: the directory has no data yet.
 [[nodiscard]] Result<std::optional<std::string>> read_cluster_id(const std::string& data_dir);
 
+// Why no start opens a directory that has the file RESTORING and no group.
+[[nodiscard]] Error interrupted_restore(const std::string& data_dir);
+
 }  // namespace quorate::storage

@@ -368,11 +368,7 @@ class RocksEngine::Impl {
         if (!groups) return groups.error();
         if (!groups->empty()) return end_restore();
         if (options_.restoring) return {};
-        return Error{ErrorCode::Corrupt,
-                     options_.data_dir +
-                         " is incomplete because a restore or import was interrupted; run it again "
-                         "(quorate --restore FILE or --import-mosquitto FILE), or start with an "
-                         "empty data directory"};
+        return interrupted_restore(options_.data_dir);
     }
 
     Status lock() {
