@@ -4,5 +4,6 @@ quorate_library(quorate_storage
             disk_plan.cpp files/allocating_files.cpp files/reserve_file.cpp
             files/compaction_reserve.cpp files/durable_file.cpp files/wal_prefill.cpp
             memtable/append_hints.cpp memtable/pending_changes.cpp memtable/write_back_buffer.cpp
+            overlay_state.cpp read_only_engine.cpp files/read_only_files.cpp
     DEPS quorate_base
     PRIVATE_DEPS quorate_rocksdb fmt::fmt)

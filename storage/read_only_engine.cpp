@@ -1,0 +1,263 @@
+#include "storage/read_only_engine.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <fmt/format.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+
+#include "proto/base/bytes.h"
+#include "proto/base/hash.h"
+#include "proto/base/text_file.h"
+#include "storage/data_directory.h"
+#include "storage/files/durable_file.h"
+#include "storage/files/read_only_files.h"
+#include "storage/memory_stores.h"
+#include "storage/records.h"
+#include "storage/rocks_log.h"
+#include "storage/rocks_state.h"
+#include "storage/wal_tail.h"
+
+namespace quorate::storage {
+namespace {
+
+// Also true for a path that cannot be examined: opening it gives the reason.
+bool may_exist(const std::string& path) {
+    struct stat status {};
+    return ::stat(path.c_str(), &status) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+// RocksDB numbers its files in the order in which it makes them. Empty: there is none.
+std::string newest_file(const std::string& directory, std::string_view extension) {
+    std::string newest;
+    std::error_code failure;
+    for (std::filesystem::directory_iterator at(directory, failure), end; !failure && at != end;
+         at.increment(failure)) {
+        const std::string stem = at->path().stem().string();
+        if (at->path().extension() != extension ||
+            stem.find_first_not_of("0123456789") != std::string::npos) {
+            continue;
+        }
+        const std::string path = at->path().string();
+        if (std::pair(path.size(), path) > std::pair(newest.size(), newest)) newest = path;
+    }
+    return newest;
+}
+
+Status check_store_present(const std::string& data_dir, const char* name, bool required) {
+    const std::string path = data_dir + "/" + name;
+    if (may_exist(path + "/CURRENT")) return {};
+    if (!required && newest_file(path, ".sst").empty()) return {};
+    return Error{ErrorCode::Corrupt,
+                 fmt::format("{} is damaged: {}{} is missing; put it back, restore a backup, or "
+                             "start with an empty data directory",
+                             data_dir, path, may_exist(path) ? "/CURRENT" : "")};
+}
+
+// Empty if it is missing or damaged, as RocksEngine has it.
+std::string stored_secret(const std::string& data_dir) {
+    const Result<std::string> secret = read_file_bytes(data_dir + "/SECRET", kWalSecretBytes);
+    if (!secret || secret->size() != kWalSecretBytes) return {};
+    RecordReader in(*secret);
+    const uint32_t checksum = crc32c(in.raw(kWalSecretBytes - sizeof(uint32_t)));
+    return in.u32() == checksum ? *secret : std::string();
+}
+
+}  // namespace
+
+Status check_stores_present(const std::string& data_dir, bool named) {
+    // A directory is named, and has a state, only after its log was made.
+    const bool had_log = named || !newest_file(data_dir + "/state", ".sst").empty();
+    if (Status log = check_store_present(data_dir, "log", had_log); !log) return log;
+    return check_store_present(data_dir, "state", false);
+}
+
+class ReadOnlyEngine::Impl {
+  public:
+    Impl(StorageOptions options, OnDamage on_damage)
+        : options_(std::move(options)), skips_(on_damage == OnDamage::Skip) {}
+
+    Status open() {
+        const std::string& directory = options_.data_dir;
+        if (Status locked = take_lock(); !locked) return locked;
+        const Result<std::optional<std::string>> id = read_cluster_id(directory);
+        if (!id) return id.error();
+        if (!id->has_value()) return Error{ErrorCode::NotFound, directory + " holds no data"};
+        cluster_id = **id;
+        if (Status present = check_stores_present(directory, !cluster_id.empty());
+            !present && !skips_) {
+            return present;
+        }
+        files_ = options_.file_system ? options_.file_system : rocksdb::FileSystem::Default();
+        if (Status opened = skip(open_log(), "the Raft log"); !opened) return opened;
+        if (log == nullptr) {
+            log_whole = false;
+            log = std::make_unique<MemoryLogStore>();
+        }
+        if (Status whole = check_restored(); !whole) return whole;
+        if (Status opened = skip(open_state(), "the state"); !opened) return opened;
+        if (state == nullptr) state = std::make_unique<MemoryStateStore>();
+        return {};
+    }
+
+  private:
+    Status take_lock() {
+        const std::string path = options_.data_dir + "/LOCK";
+        lock = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+        if (!lock) return errno == ENOENT || errno == ENOTDIR ? Status() : system_error(path);
+        // Shared: NFS grants no other on a descriptor for reading. A node's lock is exclusive.
+        if (::flock(lock.get(), LOCK_SH | LOCK_NB) == 0) return {};
+        return Error{ErrorCode::Locked, options_.data_dir + " is used by another process"};
+    }
+
+    Status skip(Status status, const char* what) {
+        if (status || !skips_) return status;
+        damage.push_back(fmt::format("{} in {} cannot be read: {}", what, options_.data_dir,
+                                     status.error().message));
+        return {};
+    }
+
+    [[nodiscard]] Status check_restored() const {
+        if (options_.restoring || !may_exist(options_.data_dir + "/RESTORING")) return {};
+        const Result<std::vector<GroupId>> groups = log->groups();
+        if (!groups) return groups.error();
+        return groups->empty() ? Status(interrupted_restore(options_.data_dir)) : Status();
+    }
+
+    // Where RocksEngine would cut the newest write-ahead file.
+    Result<FileEnd> find_log_end() {
+        const std::string directory = options_.data_dir + "/log";
+        const std::string path = newest_file(directory, ".log");
+        if (path.empty()) return FileEnd();
+        struct stat file {};
+        if (::stat(path.c_str(), &file) == 0) written_s = static_cast<uint64_t>(file.st_mtime);
+        std::string content;
+        const rocksdb::Status read = rocksdb::ReadFileToString(files_.get(), path, &content);
+        if (!read.ok()) return rocks_error(path.c_str(), read);
+        const std::string secret = stored_secret(options_.data_dir);
+        const WalTail tail = inspect_wal(content, secret);
+        if (tail.end == WalEnd::Damaged && skips_) {
+            log_whole = false;
+            damage.push_back(fmt::format("{} is damaged at byte {}; the writes after it are lost",
+                                         path, tail.whole_bytes));
+        } else if (tail.end == WalEnd::Damaged && !options_.log_sync_interval) {
+            const Status refused =
+                repair_wal_tail(*read_only_files(files_, {}), directory, secret, false);
+            if (!refused) return refused.error();
+        }
+        return FileEnd{path, tail.whole_bytes};
+    }
+
+    Result<std::unique_ptr<rocksdb::DB>> open_database(rocksdb::Options options, const char* name,
+                                                       FileEnd end) {
+        const std::string path = options_.data_dir + "/" + name;
+        envs_.push_back(rocksdb::NewCompositeEnv(read_only_files(files_, std::move(end))));
+        options.env = envs_.back().get();
+        // Without them a damaged file fails only the reads that need it.
+        options.paranoid_checks = !skips_;
+        options.max_open_files = 512;
+        options.skip_stats_update_on_db_open = true;
+        options.stats_dump_period_sec = 0;
+        options.stats_persist_period_sec = 0;
+        rocksdb::DB* db = nullptr;
+        const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, path, &db);
+        if (!status.ok()) return rocks_error(path.c_str(), status);
+        return std::unique_ptr<rocksdb::DB>(db);
+    }
+
+    Status open_log() {
+        if (!skips_ && !may_exist(options_.data_dir + "/log/CURRENT")) return {};
+        Result<FileEnd> end = find_log_end();
+        if (!end) return end.error();
+        rocksdb::Options options;
+        options.wal_recovery_mode = skips_
+                                        ? rocksdb::WALRecoveryMode::kPointInTimeRecovery
+                                        : rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
+        options.track_and_verify_wals_in_manifest = true;
+        Result<std::unique_ptr<rocksdb::DB>> db = open_database(options, "log", std::move(*end));
+        if (!db) return db.error();
+        auto store = RocksLogStore::open(std::move(*db), *files_, marks_path(), counts_);
+        if (!store) return store.error();
+        log = std::move(*store);
+        return {};
+    }
+
+    // Empty, which no file is called, to do without a damaged one.
+    std::string marks_path() {
+        std::string path = options_.data_dir + "/DURABLE";
+        std::string content;
+        if (!skips_ || !may_exist(path) ||
+            (rocksdb::ReadFileToString(files_.get(), path, &content).ok() &&
+             decode_marks(content))) {
+            return path;
+        }
+        damage.push_back(path + " is damaged, so the Raft log cannot be checked for lost entries");
+        return {};
+    }
+
+    Status open_state() {
+        if (!skips_ && !may_exist(options_.data_dir + "/state/CURRENT")) return {};
+        Result<std::unique_ptr<rocksdb::DB>> db = open_database({}, "state", {});
+        if (!db) return db.error();
+        state = std::make_unique<RocksStateStore>(std::move(*db), counts_, 0);
+        return {};
+    }
+
+    const StorageOptions options_;
+    const bool skips_;
+    StorageCounts counts_;
+    std::shared_ptr<rocksdb::FileSystem> files_;
+    std::vector<std::unique_ptr<rocksdb::Env>> envs_;
+
+  public:  // last, so that the stores go before what they use
+    UniqueFd lock;
+    std::string cluster_id;
+    std::vector<std::string> damage;
+    bool log_whole = true;
+    uint64_t written_s = 0;
+    std::unique_ptr<LogStore> log;
+    std::unique_ptr<StateStore> state;
+};
+
+ReadOnlyEngine::ReadOnlyEngine(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+ReadOnlyEngine::~ReadOnlyEngine() = default;
+
+Result<std::unique_ptr<ReadOnlyEngine>> ReadOnlyEngine::open(const StorageOptions& options,
+                                                             OnDamage on_damage) {
+    auto impl = std::make_unique<Impl>(options, on_damage);
+    if (const Status opened = impl->open(); !opened) return opened.error();
+    return std::make_unique<ReadOnlyEngine>(std::move(impl));
+}
+
+LogStore& ReadOnlyEngine::log() {
+    return *impl_->log;
+}
+StateStore& ReadOnlyEngine::state() {
+    return *impl_->state;
+}
+const std::string& ReadOnlyEngine::cluster_id() const {
+    return impl_->cluster_id;
+}
+const std::vector<std::string>& ReadOnlyEngine::damage() const {
+    return impl_->damage;
+}
+bool ReadOnlyEngine::log_whole() const {
+    return impl_->log_whole;
+}
+uint64_t ReadOnlyEngine::written_s() const {
+    return impl_->written_s;
+}
+UniqueFd ReadOnlyEngine::take_lock() {
+    return std::move(impl_->lock);
+}
+
+}  // namespace quorate::storage
