@@ -91,6 +91,12 @@ OutboxNumber Outbox::put(const OutboxTarget& name, OutboxEntry entry, storage::S
     return number;
 }
 
+void Outbox::skip(const OutboxTarget& name, OutboxNumber number) {
+    Target& target = targets_[name];
+    target.next = std::max(target.next, number.next());
+    mark_dirty(name, target);
+}
+
 std::optional<OutboxEntry> Outbox::done(const OutboxTarget& name, OutboxNumber number,
                                         storage::StateBatch& batch) {
     const auto found = targets_.find(name);

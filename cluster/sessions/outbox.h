@@ -78,6 +78,8 @@ class Outbox {
     // Takes over the caller's reference to the body. Limits are the caller's decision: what was
     // promised before goes in even when the outbox is full.
     OutboxNumber put(const OutboxTarget& target, OutboxEntry entry, storage::StateBatch& batch);
+    // New entries of the target get numbers above `number`.
+    void skip(const OutboxTarget& target, OutboxNumber number);
     // The caller gets the reference to the body back; none: unknown, or done before.
     std::optional<OutboxEntry> done(const OutboxTarget& target, OutboxNumber number,
                                     storage::StateBatch& batch);

@@ -17,6 +17,7 @@
 // Spec: rules R-5.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -60,6 +61,15 @@ class RepeatFilters {
     void forget_publishers(Incarnation node, storage::StateBatch* batch);
     // Incarnations whose loops' publishes are remembered, ascending.
     [[nodiscard]] std::vector<Incarnation> publishers() const;
+
+    // Each stream with the highest number that is known of it.
+    template <typename Visit>
+    void for_each_highest(Visit&& visit) const {
+        for (const auto& [name, stream] : streams_) {
+            const auto& seen = stream.seen;
+            visit(name, std::max(stream.high, seen.empty() ? stream.high : seen.rbegin()->first));
+        }
+    }
 
     // Writes what changed since the last call. Only shards need it.
     void end_entry(storage::StateBatch& batch);

@@ -80,6 +80,10 @@ class SubscriptionIndex {
     template <typename Visit>
     void owed(RouteSerial after, Visit&& visit) const;
 
+    // Every route that is to exist, made or not, in no order.
+    template <typename Visit>
+    void present(Visit&& visit) const;
+
     [[nodiscard]] uint64_t filters() const { return tree_.size(); }
     [[nodiscard]] RouteSerial last_serial() const { return last_serial_; }
     [[nodiscard]] uint64_t digest() const;
@@ -119,6 +123,16 @@ void SubscriptionIndex::owed(RouteSerial after, Visit&& visit) const {
     for (auto at = owed_.upper_bound(after); at != owed_.end(); ++at) {
         const OwedRoute* route = find(at->second);
         if (route != nullptr && !visit(at->second, *route)) return;
+    }
+}
+
+template <typename Visit>
+void SubscriptionIndex::present(Visit&& visit) const {
+    tree_.for_each([&visit](std::string_view filter, const FilterEntry& entry) {
+        if (entry.route.present) visit(RouteKey{std::string(filter), SessionId()}, entry.route);
+    });
+    for (const auto& [key, route] : shared_) {
+        if (route.present) visit(key, route);
     }
 }
 

@@ -48,6 +48,7 @@ class Producers {
     // This incarnation and all earlier ones of its node may not speak any more; their lanes go.
     // Never falls.
     void node_down(Incarnation incarnation, storage::StateBatch& batch);
+    [[nodiscard]] const std::map<NodeId, Incarnation>& first_up() const { return first_up_; }
     [[nodiscard]] bool down(Incarnation incarnation) const;
     // Those that have a lane, ascending.
     [[nodiscard]] std::vector<Incarnation> incarnations() const;

@@ -355,38 +355,55 @@ std::vector<Incarnation> ShardState::attached_incarnations() const {
     return out;
 }
 
+namespace {
+
+WantedRoute wanted_route(const ShardState::Identity& self, const RouteKey& key,
+                         const OwedRoute& owed) {
+    WantedRoute wanted;
+    wanted.member = key.member;
+    wanted.made_filter = key.filter;
+    wanted.route.filter = key.filter;
+    wanted.route.best_qos = owed.best_qos;
+    wanted.route.remove = !owed.present;
+    wanted.route.serial = owed.wanted;
+    const auto group = shared_group_of(key.filter);
+    if (group && key.member.value() != 0) {
+        wanted.shard = shard_of_group(*group, self.layout);
+        wanted.route.destination = Destination::to_session(self.shard, key.member);
+        return wanted;
+    }
+    wanted.route.destination = Destination::to_shard(self.shard);
+    if (group) {
+        wanted.route.destination = Destination::to_group(self.shard, *group);
+        wanted.route.filter.remove_prefix(key.filter.size() - filter_of_group(*group).size());
+    }
+    const auto owner = shard_of_filter(wanted.route.filter, self.layout);
+    wanted.at = owner ? WantedRoute::At::Shard : WantedRoute::At::Wildcards;
+    wanted.shard = owner.value_or(ShardId());
+    return wanted;
+}
+
+}  // namespace
+
 std::vector<WantedRoute> ShardState::wanted_routes(RouteSerial after, uint32_t max) const {
     std::vector<WantedRoute> out;
-    const ShardLayout& layout = impl_->identity_.layout;
-    const ShardId here = impl_->identity_.shard;
     impl_->subscriptions_.owed(after, [&](const RouteKey& key, const OwedRoute& owed) {
         if (out.size() == max) return false;
-        WantedRoute wanted;
-        wanted.member = key.member;
-        wanted.made_filter = key.filter;
-        wanted.route.filter = key.filter;
-        wanted.route.best_qos = owed.best_qos;
-        wanted.route.remove = !owed.present;
-        wanted.route.serial = owed.wanted;
-        const auto group = shared_group_of(key.filter);
-        if (group && key.member.value() != 0) {
-            wanted.shard = shard_of_group(*group, layout);
-            wanted.route.destination = Destination::to_session(here, key.member);
-            out.push_back(std::move(wanted));
-            return true;
-        }
-        wanted.route.destination = Destination::to_shard(here);
-        if (group) {
-            wanted.route.destination = Destination::to_group(here, *group);
-            wanted.route.filter.remove_prefix(key.filter.size() - filter_of_group(*group).size());
-        }
-        const auto owner = shard_of_filter(wanted.route.filter, layout);
-        wanted.at = owner ? WantedRoute::At::Shard : WantedRoute::At::Wildcards;
-        wanted.shard = owner.value_or(ShardId());
-        out.push_back(std::move(wanted));
+        out.push_back(wanted_route(impl_->identity_, key, owed));
         return true;
     });
     return out;
+}
+
+void ShardState::for_each_kept_route(const std::function<void(const WantedRoute&)>& visit) const {
+    impl_->subscriptions_.present([&](const RouteKey& key, const OwedRoute& route) {
+        visit(wanted_route(impl_->identity_, key, route));
+    });
+}
+
+void ShardState::for_each_received(
+    const std::function<void(OutboxStream, OutboxNumber)>& visit) const {
+    impl_->repeats_.for_each_highest(visit);
 }
 
 std::vector<OutboxTarget> ShardState::outbox_targets() const {

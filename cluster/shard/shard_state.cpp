@@ -535,6 +535,9 @@ void ShardState::mark_never_connected(SessionId id) {
     session->epoch = Epoch();
     impl_->sessions_.mark(*session, SessionTable::kRecord);
 }
+void ShardState::skip_outbox_numbers(const OutboxTarget& target, OutboxNumber number) {
+    impl_->outbox_.skip(target, number);
+}
 bool ShardState::unclaimed(std::string_view client_id) const {
     const Session* session = impl_->sessions_.find(client_id);
     return session != nullptr && session->epoch == Epoch() && session->identity.empty();

@@ -270,6 +270,14 @@ class ShardState {
     // Sets the epoch to 0, which says that the session has had no connection. Requires: it is away.
     void mark_never_connected(SessionId session);
 
+    // For a salvage, which reconciles shards that stopped at different moments.
+    // Every route that others are to keep for this shard, made or not. Views live during the call.
+    void for_each_kept_route(const std::function<void(const WantedRoute&)>& visit) const;
+    // The highest number that this shard knows of each stream that it receives.
+    void for_each_received(const std::function<void(OutboxStream, OutboxNumber)>& visit) const;
+    // New entries of the target get numbers above `number`. Written by end_entry().
+    void skip_outbox_numbers(const OutboxTarget& target, OutboxNumber number);
+
     // What a leader asks.
     // Whether the session was imported without an owner, and no client has resumed it yet.
     [[nodiscard]] bool unclaimed(std::string_view client_id) const;
