@@ -31,6 +31,17 @@ bool deletable(const MetaGroup& group, const DiskReplica& disk) {
            group.configured_index >= disk.configuration_index;
 }
 
+bool is_void(const MetaGroup& group, ReplicaId replica) {
+    return std::ranges::any_of(group.voided, [replica](ReplicaId lost) {
+        return node_of(lost) == node_of(replica) && replica <= lost;
+    });
+}
+
+bool may_have_been_used(const MetaGroup& group, ReplicaId wanted, const KeptDisk& disk) {
+    if (mutated(ControlMutant::RejoinUsedId)) return false;
+    return group.configured.votes(wanted) || number_of(wanted) < disk.first_unused;
+}
+
 }  // namespace
 
 std::vector<KeeperStep> keep(const MetaState& meta, const KeptDisk& disk) {
@@ -49,13 +60,15 @@ std::vector<KeeperStep> keep(const MetaState& meta, const KeptDisk& disk) {
         }
         DiskReplica here = *found->second;
         // After a restart the copy may not know that it ever lost something: `meta` does.
-        if (std::ranges::count(group.voided, here.replica) > 0) here.sound = false;
+        if (is_void(group, here.replica)) here.sound = false;
         // Given out after what this `meta` knows of.
         if (number_of(here.replica) >= self->next_replica) continue;
         if (here.replica == wanted) {
             if (!here.sound) out.emplace_back(AskReplacement{id, wanted});
         } else if (wanted > here.replica && !here.sound) {
-            out.emplace_back(RejoinReplica{id, wanted});
+            out.push_back(may_have_been_used(group, wanted, disk)
+                              ? KeeperStep(AskReplacement{id, wanted})
+                              : KeeperStep(RejoinReplica{id, wanted}));
         } else if (deletable(group, here)) {
             out.emplace_back(DeleteReplica{id, here.replica});
         }

@@ -4,7 +4,8 @@
 // A copy is deleted only when `meta` names it nowhere and `meta`'s report of the group is not older
 // than the last configuration the copy itself has seen: leaders report before they change on, so
 // nobody can count on it any more. A copy that lost what it had promised never goes on under its
-// id: its node asks for another one (ReplaceReplica), and it rejoins under that.
+// id: its node asks for another one (ReplaceReplica), and it rejoins under that. The id that
+// `meta` wants is no such one if it may have been used: a disk can be set back more than once.
 //
 // How it is driven: on every node, by whoever creates groups, after each applied entry of `meta`
 // and when the health of a copy changes; after a start not before this node's `meta` has caught up
@@ -66,6 +67,9 @@ struct KeptDisk {
     NodeId self;
     bool founded = false;  // every founding copy was on this disk once
     std::span<const DiskReplica> replicas;
+    // MetaNode::next_replica when this process had caught up. The disk may have had, and lost, a
+    // copy under any lower number.
+    uint32_t first_unused = 0;
 };
 // In order of groups. Requires: at most one copy a group.
 [[nodiscard]] std::vector<KeeperStep> keep(const MetaState& meta, const KeptDisk& disk);

@@ -20,6 +20,7 @@ enum class ControlMutant : uint8_t {
     PromoteLaggard,       // reconciler: a learner votes before it has caught up
     LeaseIgnored,         // reconciler: a node leaves a table's group with a lease
     DeleteConfigured,     // keeper: a copy that the group is configured with is deleted
+    RejoinUsedId,         // keeper: a copy begins anew under an id that an earlier one had
 };
 
 #ifdef QUORATE_CONTROL_MUTANTS

@@ -20,7 +20,9 @@ GroupId group_of_step(const KeeperStep& step) {
 
 void CopyKeeper::step(const MetaState& meta, bool founded) {
     const std::vector<DiskReplica> replicas = on_disk(meta);
-    for (const KeeperStep& each : keep(meta, KeptDisk{context_.self, founded, replicas})) {
+    if (const MetaNode* self = meta.node(context_.self); self != nullptr && first_unused_ == 0)
+        first_unused_ = self->next_replica;
+    for (const KeeperStep& each : keep(meta, {context_.self, founded, replicas, first_unused_})) {
         if (!begin(group_of_step(each))) continue;
         std::visit([&](const auto& what) { carry_out(meta, what); }, each);
     }

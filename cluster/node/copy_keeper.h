@@ -57,6 +57,7 @@ class CopyKeeper {
     const Log log_;
     // Of copies whose record is damaged: the name they are taken to have.
     std::map<GroupId, ReplicaId> assumed_;
+    uint32_t first_unused_ = 0;  // see KeptDisk; 0: before the first step
 
     std::mutex mutex_;
     std::set<GroupId> busy_;  // guarded by mutex_

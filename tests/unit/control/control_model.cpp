@@ -42,6 +42,7 @@ void ControlModel::take_down(NodeId node) {
 void ControlModel::bring_up(NodeId node) {
     if (meta_.code(StartNode{node, "n"}) != MetaCode::Applied) return;
     nodes_[node].up = true;
+    nodes_[node].first_unused = state().node(node)->next_replica;
     nodes_[node].view = state();
 }
 
@@ -141,6 +142,13 @@ void ControlModel::lose_copy() {
     if (!whole || copy == group.copies.end()) return;
     copy->second.sound = false;
     copy->second.caught_up = false;
+    const auto image = group.lost_first.find(copy->first);
+    if (image == group.lost_first.end() || !nodes_[copy->first].up) return;
+    // The node starts from that image again, whose copy may not know that it lacks anything.
+    copy->second = image->second;
+    copy->second.sound = random_.chance(1, 2);
+    bring_up(copy->first);
+    ++set_back;
 }
 
 void ControlModel::plan() {
@@ -270,7 +278,8 @@ void ControlModel::keep_disk(NodeId node) {
         if (copy == group.copies.end()) continue;
         disk.push_back({id, copy->second.id, copy->second.sound, copy->second.configuration_index});
     }
-    const auto steps = keep(nodes_[node].view, {node, nodes_[node].founded, disk});
+    const auto steps =
+        keep(nodes_[node].view, {node, nodes_[node].founded, disk, nodes_[node].first_unused});
     for (const KeeperStep& step : steps)
         carry_out(node, step);
     const bool founding = std::ranges::any_of(steps, [](const KeeperStep& step) {
@@ -292,7 +301,11 @@ void ControlModel::carry_out(NodeId node, const KeeperStep& step) {
         groups_[remove->group].copies.erase(node);
         ++deleted;
     } else if (const auto* rejoin = std::get_if<RejoinReplica>(&step)) {
-        groups_[rejoin->group].copies[node] = {rejoin->as, true, false, {}};
+        Group& group = groups_[rejoin->group];
+        if (!group.used.insert(rejoin->as).second)
+            note("a copy begins anew under an id that was used: " + show(rejoin->as));
+        group.lost_first.try_emplace(node, group.copies[node]);
+        group.copies[node] = {rejoin->as, true, false, {}};
         ++replaced;
     } else if (const auto* ask = std::get_if<AskReplacement>(&step)) {
         meta_.ask(ReplaceReplica{ask->group, ask->replica});

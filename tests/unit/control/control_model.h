@@ -52,6 +52,7 @@ class ControlModel {
     uint64_t undone = 0;
     uint64_t replaced = 0;
     uint64_t deleted = 0;
+    uint64_t set_back = 0;  // copies that were lost a second time
 
   private:
     struct Copy {
@@ -67,11 +68,14 @@ class ControlModel {
         ReplicaId leader;
         std::map<NodeId, Copy> copies;
         std::set<NodeId> leased;
+        std::map<NodeId, Copy> lost_first;  // what an old image of the disk holds
+        std::set<ReplicaId> used;           // by a copy that began anew
     };
     struct Node {
         bool up = false;
         bool founded = false;
-        MetaState view;  // as far as it has applied `meta`
+        uint32_t first_unused = 0;  // see KeptDisk
+        MetaState view;             // as far as it has applied `meta`
     };
 
     void plan();

@@ -83,6 +83,7 @@ struct Seen {
     uint64_t undone = 0;
     uint64_t replaced = 0;
     uint64_t deleted = 0;
+    uint64_t set_back = 0;
 };
 
 std::string run(uint64_t seed, Seen& seen) {
@@ -96,6 +97,7 @@ std::string run(uint64_t seed, Seen& seen) {
     seen.undone += model.undone;
     seen.replaced += model.replaced;
     seen.deleted += model.deleted;
+    seen.set_back += model.set_back;
     if (!model.violation().empty()) return model.violation() + "\n" + model.describe();
     return settled ? "" : "never settles: " + model.describe();
 }
@@ -116,6 +118,7 @@ TEST_CASE("No order of moves, faults and operators loses a majority, and all of 
     CHECK(seen.undone > 200);
     CHECK(seen.replaced > 200);
     CHECK(seen.deleted > 2'000);
+    CHECK(seen.set_back > 100);
 }
 
 TEST_CASE("Zones that change amid moves and faults lose no majority, and the moves end",
@@ -140,7 +143,8 @@ TEST_CASE("The checker of majorities catches each mistake of reconciler and keep
           "[mutants][R-8]") {
     for (const ControlMutant mutant :
          {ControlMutant::ChangeUnreported, ControlMutant::PromoteLaggard,
-          ControlMutant::LeaseIgnored, ControlMutant::DeleteConfigured}) {
+          ControlMutant::LeaseIgnored, ControlMutant::DeleteConfigured,
+          ControlMutant::RejoinUsedId}) {
         INFO("mutant " << static_cast<int>(mutant));
         control_mutant = mutant;
         Seen seen;
