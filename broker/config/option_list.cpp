@@ -139,9 +139,10 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "Allow links without TLS on a non-loopback address. Anyone who can reach the link port "
            "can then act as a node."),
     OPTION(cluster.abandon, 0, std::numeric_limits<uint64_t>::max(), Restart,
-           "ID of a cluster to give up permanently because a majority of its disks is lost: 0x and "
-           "the hexadecimal ID, or a decimal number. Its members are then ignored, and a data "
-           "directory that belongs to it is not used. 0: none."),
+           "ID of a cluster to give up permanently because a majority of its disks is lost: the 16 "
+           "hexadecimal digits, with 0x before them if none is a letter, or a decimal number. Its "
+           "members are then ignored, and a data directory that belongs to it is not used. 0: "
+           "none."),
 
     OPTION(admin.listen, 0, 0, Restart,
            "IP address and port of the admin API. Empty: disabled. A non-loopback address requires "

@@ -43,7 +43,20 @@ class Assignment {
         if (!refusal) *value = static_cast<uint32_t>(wide);
         return refusal;
     }
+    // 16 hexadecimal digits as they are printed, unless they also make a decimal number.
+    Refusal cluster_id(uint64_t* value) const {
+        constexpr std::size_t kDigits = 16;
+        const bool decimal = !text_.starts_with('0') &&
+                             text_.find_first_not_of("0123456789") == std::string_view::npos;
+        std::optional<uint64_t> id;
+        if (text_.size() == kDigits && !decimal) id = parse_integer("0x" + std::string(text_));
+        if (!id) id = parse_integer(text_);
+        if (!id) return "a cluster ID as `quoratectl cluster status` prints it, or 0";
+        *value = *id;
+        return std::nullopt;
+    }
     Refusal operator()(uint64_t* value) const {
+        if (row_.path == "cluster.abandon") return cluster_id(value);
         const std::optional<uint64_t> n = parse_integer(text_);
         if (!n || *n < row_.min || *n > row_.max) {
             return fmt::format("a whole number from {} to {}{}", row_.min, row_.max,

@@ -96,8 +96,8 @@ def schema_of(kind, bounds, meaning):
         ends = [int(each) for each in re.findall(r"\d+", bounds)]
         limits = dict(zip(("minimum", "maximum"), ends))
         if "hexadecimal" in meaning:  # Helm rounds numbers above 2^53
-            return {"type": ["integer", "string"], "pattern": "^0x[0-9a-fA-F]{1,16}$", **limits,
-                    **common}
+            return {"type": ["integer", "string"],
+                    "pattern": "^(0x[0-9a-fA-F]{1,16}|[0-9a-fA-F]{16})$", **limits, **common}
         return {"type": "integer", **limits, **common}
     if kind == "list of topic filters":
         return {"type": "array", "items": {"type": "string", "minLength": 1},
