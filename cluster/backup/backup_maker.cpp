@@ -86,7 +86,15 @@ Status BackupMaker::make(const BackupHead& head,
             places.ok() ? write(head, *places, nodes, backup, sink) : Status(places.error());
         ask_all(nodes, {CutRequest::Verb::End, backup, {}})
             .ignore_because("who does not hear it forgets the backup by itself");
-        if (places.ok() || clock.now() - began >= patience_for(places.error().code)) return written;
+        if (places.ok()) return written;
+        if (Error failure = places.error(); clock.now() - began >= patience_for(failure.code)) {
+            if (failure.code == ErrorCode::Unavailable) {
+                failure.message +=
+                    "; if a majority of the nodes is lost, use `quoratectl backup salvage`: see "
+                    "docs/disaster-recovery.md";
+            }
+            return failure;
+        }
         std::this_thread::sleep_for(kTryAgain);
     }
 }

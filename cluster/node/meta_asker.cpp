@@ -154,9 +154,11 @@ void MetaAsker::work() {
         }
     }
     for (const uint64_t token : late)
-        finish(token,
-               Error{ErrorCode::Unavailable,
-                     "timed out waiting for the meta leader; the cluster may have lost quorum"});
+        finish(
+            token,
+            Error{ErrorCode::Unavailable,
+                  "timed out waiting for the meta leader; the cluster may have lost quorum. If a "
+                  "majority of its disks is lost, see docs/disaster-recovery.md"});
     arm();
 }
 

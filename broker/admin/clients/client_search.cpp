@@ -172,7 +172,8 @@ class ClientSearchRun {
         forget_shards_of_missing_nodes();
         for (const uint32_t shard : unanswered_) {
             add_missing(fmt::format("shard-{}", shard),
-                        "the shard has no confirmed leader; it may have lost its quorum");
+                        "the shard has no confirmed leader; it may have lost its quorum (see "
+                        "docs/disaster-recovery.md)");
         }
     }
 

@@ -77,6 +77,10 @@ void add_problems(const ClusterSummary& summary, v1::HealthReply& out) {
     };
     add("without a known leader", [](const GroupSummary& each) { return each.leader == NodeId(); });
     add("without a quorum", [](const GroupSummary& each) { return !each.has_quorum(); });
+    if (!std::ranges::all_of(summary.groups, &GroupSummary::has_quorum)) {
+        out.mutable_problems()->rbegin()->append(
+            "; if a majority of the disks is lost, see docs/disaster-recovery.md");
+    }
     add("with too few replicas", [](const GroupSummary& each) { return each.under_replicated(); });
     if (const auto names = cluster::unreachable_nodes(summary); !names.empty())
         out.add_problems(fmt::format("unreachable: {}", fmt::join(names, ", ")));

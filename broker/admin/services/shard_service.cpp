@@ -39,8 +39,9 @@ class Leaders {
             const NodeId leader = leader_of(shard);
             const bool patient = waited_ < kLeaderWithin;
             if (!patient && failed_.contains(leader)) return failed_.at(leader);
-            Result<std::string> answer = Error{
-                ErrorCode::NotLeader, "the shard has no known leader; it may have lost its quorum"};
+            Result<std::string> answer = Error{ErrorCode::NotLeader,
+                                               "the shard has no known leader; it may have lost "
+                                               "its quorum (see docs/disaster-recovery.md)"};
             if (leader != NodeId()) answer = ask(leader, question);
             if (answer.ok()) return answer;
             const ErrorCode code = answer.error().code;

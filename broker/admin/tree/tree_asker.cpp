@@ -17,7 +17,8 @@ namespace {
 constexpr std::chrono::milliseconds kAskAgainAfter{50};
 constexpr std::size_t kQuestionBytesMax = 256U << 10U;
 constexpr const char* kShardWithoutLeader =
-    "the shard has no confirmed leader; it may have lost its quorum";
+    "the shard has no confirmed leader; it may have lost its quorum (see "
+    "docs/disaster-recovery.md)";
 
 }  // namespace
 

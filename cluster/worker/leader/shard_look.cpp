@@ -13,12 +13,14 @@ namespace {
 constexpr std::chrono::milliseconds kLetGoPoll{5};
 
 Error not_led() {
-    return {ErrorCode::NotLeader, "the shard has no leader confirmed by a quorum"};
+    return {ErrorCode::NotLeader,
+            "the shard has no leader confirmed by a quorum (see docs/disaster-recovery.md)"};
 }
 
 Error undecided() {
     return {ErrorCode::Unavailable,
-            "timed out waiting for a quorum; the change may still be applied"};
+            "timed out waiting for a quorum; the change may still be applied. If a majority of the "
+            "disks is lost, see docs/disaster-recovery.md"};
 }
 
 bool is_true_by(const std::shared_future<bool>& answer,
