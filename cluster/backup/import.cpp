@@ -62,29 +62,6 @@ Status check_share(const ShardShare& share, const ImportData& data, const ShardO
     return {};
 }
 
-// A cluster of one node that has started once, so that it has its feature level.
-Status build_meta(storage::StateView store, uint64_t cluster_id, const ShardLayout& layout,
-                  uint32_t feature_level) {
-    MetaState state;
-    storage::StateBatch batch;
-    batch.set_prefix(store.prefix());
-    const std::vector<MetaCommandBody> commands = {
-        FormCluster{cluster_id, layout, 1, {{"import", ""}}, founding_groups(1, 1, layout.shards)},
-        StartNode{node_of(kImporter), "", feature_level}};
-    uint64_t token = 0;
-    for (const MetaCommandBody& body : commands) {
-        std::string command;
-        encode_meta_command(command, ++token, body);
-        const auto answer = state.apply(command, batch);
-        if (!answer.ok()) return answer.error();
-        if (answer->code != MetaCode::Applied) {
-            return Error{ErrorCode::InvalidArgument,
-                         std::string("cannot create the cluster: ") + to_string(answer->code)};
-        }
-    }
-    return write_imported(store, batch);
-}
-
 class Importer {
   public:
     Importer(const RestoreOptions& options, const ImportData& data, const ImportProgress& progress)
@@ -189,6 +166,28 @@ Status Importer::make_routes(storage::StateView wildcards_store) {
 
 }  // namespace
 
+Status form_meta(storage::StateView store, uint64_t cluster_id, const ShardLayout& layout,
+                 uint32_t feature_level) {
+    MetaState state;
+    storage::StateBatch batch;
+    batch.set_prefix(store.prefix());
+    const std::vector<MetaCommandBody> commands = {
+        FormCluster{cluster_id, layout, 1, {{"import", ""}}, founding_groups(1, 1, layout.shards)},
+        StartNode{node_of(kImporter), "", feature_level}};
+    uint64_t token = 0;
+    for (const MetaCommandBody& body : commands) {
+        std::string command;
+        encode_meta_command(command, ++token, body);
+        const auto answer = state.apply(command, batch);
+        if (!answer.ok()) return answer.error();
+        if (answer->code != MetaCode::Applied) {
+            return Error{ErrorCode::InvalidArgument,
+                         std::string("cannot create the cluster: ") + to_string(answer->code)};
+        }
+    }
+    return write_imported(store, batch);
+}
+
 Status import_data(const RestoreOptions& options, uint32_t feature_level, const ImportData& data,
                    const ImportProgress& progress) {
     const std::vector<ShardShare> shares = divide(data, options.layout);
@@ -198,7 +197,7 @@ Status import_data(const RestoreOptions& options, uint32_t feature_level, const 
     return restore_built(options, [&](uint64_t cluster_id, const NewGroupState& new_state) {
         auto meta = new_state(kMetaGroup);
         if (!meta.ok()) return Status(meta.error());
-        if (Status built = build_meta(*meta, cluster_id, options.layout, feature_level);
+        if (Status built = form_meta(*meta, cluster_id, options.layout, feature_level);
             !built.ok()) {
             return built;
         }

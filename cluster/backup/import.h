@@ -13,6 +13,11 @@
 
 namespace quorate::cluster {
 
+// Writes the `meta` of a cluster of one node that has started once, so that it has its feature
+// level.
+[[nodiscard]] Status form_meta(storage::StateView store, uint64_t cluster_id,
+                               const ShardLayout& layout, uint32_t feature_level);
+
 [[nodiscard]] Status import_data(const RestoreOptions& options, uint32_t feature_level,
                                  const ImportData& data, const ImportProgress& progress);
 

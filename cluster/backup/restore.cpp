@@ -22,6 +22,7 @@
 #include "cluster/shard/wildcard_state.h"
 #include "proto/backup/backup_file.h"
 #include "storage/keys.h"
+#include "storage/read_only_engine.h"
 
 namespace quorate::cluster {
 namespace {
@@ -199,14 +200,18 @@ Status Restorer::found() {
     return engine_.log().write({&batch, 1}, storage::Durability::Synced);
 }
 
+Error already_holds_data(const std::string& directory) {
+    return {ErrorCode::AlreadyExists,
+            directory + " already contains data; restore into an empty data directory"};
+}
+
 // The id that the directory has, or gets now. An interrupted restore has left one. From here on no
 // other start opens the directory before everything is in it.
 Result<uint64_t> name(storage::RocksEngine& engine, const RestoreOptions& options) {
     const auto groups = engine.log().groups();
     if (!groups.ok()) return groups.error();
     const std::string& dir = options.storage.data_dir;
-    const Error holds{ErrorCode::AlreadyExists,
-                      dir + " already contains data; restore into an empty data directory"};
+    const Error holds = already_holds_data(dir);
     if (!groups->empty()) return holds;
     if (const Status alone = check_runs_alone(dir); !alone.ok()) return holds;
     if (engine.cluster_id().empty()) {
@@ -232,10 +237,23 @@ Status check_layout(const BackupHead& head, const ShardLayout& layout) {
                      ", which cannot be changed; restore it with these values"};
 }
 
+// Before the directory is opened for writing: it may be the last copy of something.
+Status check_vacant(const storage::StorageOptions& options) {
+    const auto engine = storage::ReadOnlyEngine::open(options, storage::OnDamage::Refuse);
+    if (!engine.ok() && engine.error().code == ErrorCode::NotFound) return {};
+    if (!engine.ok() && engine.error().code != ErrorCode::Corrupt) return engine.error();
+    if (engine.ok()) {
+        const auto groups = (*engine)->log().groups();
+        if (groups.ok() && groups->empty()) return {};
+    }
+    return already_holds_data(options.data_dir);
+}
+
 Status fill_directory(const RestoreOptions& options,
                       const std::function<Status(Restorer&, uint64_t cluster_id)>& fill) {
     storage::StorageOptions storage = options.storage;
     storage.restoring = true;
+    if (Status vacant = check_vacant(storage); !vacant.ok()) return vacant;
     auto engine = storage::RocksEngine::open(storage);
     if (!engine.ok()) return engine.error();
     const auto named = name(**engine, options);

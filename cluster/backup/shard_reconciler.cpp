@@ -1,0 +1,119 @@
+#include "cluster/backup/shard_reconciler.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+#include "cluster/backup/offline_shard.h"
+#include "cluster/group/group_ids.h"
+#include "cluster/shard/producers.h"
+#include "cluster/topics/route_records.h"
+#include "cluster/topics/state_key.h"
+
+namespace quorate::cluster {
+namespace {
+
+using MemberKey = std::tuple<Destination, mqtt::QoS, RouteSerial>;
+
+std::set<MemberKey> durable_members(const std::vector<GroupMember>& members) {
+    std::set<MemberKey> out;
+    for (const GroupMember& each : members) {
+        if (each.durable()) out.emplace(each.member, each.qos, each.serial);
+    }
+    return out;
+}
+
+// By commands, so that the group's own route follows.
+Status replace_members(ShardState& state, const std::string& group,
+                       const std::vector<GroupMember>& members, storage::StateBatch& batch) {
+    const auto found = state.group(group);
+    const auto before = found ? durable_members(found->members) : std::set<MemberKey>();
+    const auto after = durable_members(members);
+    if (before == after) return {};
+    const std::string filter = "$share/" + group;
+    const RouteSerial latest(UINT64_MAX);
+    // A group that has no member for a moment loses its queue.
+    const Destination stand_in = Destination::to_session(ShardId(), SessionId(UINT64_MAX));
+    std::vector<Route> changes{{filter, stand_in, mqtt::QoS::AtMostOnce, false, RouteSerial(1)}};
+    for (const auto& [member, qos, serial] : before) {
+        if (!after.contains({member, qos, serial}))
+            changes.push_back({filter, member, qos, true, latest});
+    }
+    for (const auto& [member, qos, serial] : after)
+        changes.push_back({filter, member, qos, false, serial});
+    changes.push_back({filter, stand_in, mqtt::QoS::AtMostOnce, true, latest});
+
+    CommandHeader header;
+    header.lane = {kImporter, 0, LaneClass::Leader};
+    for (const Route& change : changes) {
+        std::string command;
+        encode_command(command, header, change);
+        Actions actions;
+        if (Status applied = state.apply(state.now(), command, batch, actions); !applied.ok())
+            return applied;
+    }
+    return {};
+}
+
+}  // namespace
+
+Status ShardReconciler::survey(const ShardState& state, const storage::StateStore& store) {
+    state.for_each_kept_route([this](const WantedRoute& each) {
+        if (each.member == SessionId()) return;
+        const Route& route = each.route;
+        members_[each.shard][std::string(*shared_group_of(route.filter))].push_back(
+            {route.destination, route.best_qos, route.serial});
+    });
+    state.for_each_received([this](OutboxStream stream, OutboxNumber highest) {
+        OutboxTarget& target = stream.target;
+        if (target.kind == OutboxTargetKind::Publisher || target.kind == OutboxTargetKind::Node)
+            return;
+        if (target.kind == OutboxTargetKind::Retained) target.kind = OutboxTargetKind::Topic;
+        OutboxNumber& known = received_[stream.source][target];
+        known = std::max(known, highest);
+    });
+    Producers producers;
+    if (Status loaded = producers.load(store); !loaded.ok()) return loaded;
+    std::vector<Incarnation> heard = state.attached_incarnations();
+    for (const auto& [node, first_up] : producers.first_up())
+        heard.push_back(first_up);
+    for (const Incarnation each : heard) {
+        highest_node_ = std::max(highest_node_, node_of(each));
+        highest_start_ = std::max(highest_start_, static_cast<uint32_t>(each.value()));
+    }
+    return {};
+}
+
+Status ShardReconciler::repair(ShardId shard, ShardState& state, storage::StateStore& store) {
+    storage::StateBatch batch;
+    Members members = std::move(members_[shard]);
+    for (const std::string& group : state.groups())
+        members.try_emplace(group);
+    for (const auto& [group, durable] : members) {
+        if (Status replaced = replace_members(state, group, durable, batch); !replaced.ok())
+            return replaced;
+    }
+    for (const auto& [target, highest] : received_[shard])
+        state.skip_outbox_numbers(target, highest);
+    state.for_each_kept_route([this](const WantedRoute& each) {
+        if (each.member != SessionId()) return;
+        const Route& route = each.route;
+        const GroupId at =
+            each.at == WantedRoute::At::Shard ? group_of(each.shard) : kWildcardsGroup;
+        routes_[at].emplace_back(route.filter,
+                                 RouteEntry{route.destination, route.best_qos, route.serial});
+    });
+    state.end_entry(batch);
+    return store.write(batch);
+}
+
+Status ShardReconciler::write_routes(GroupId group, storage::StateStore& store) {
+    storage::StateBatch batch;
+    batch.remove_range(StateKey(Family::Route).view(), family_end(Family::Route));
+    for (const auto& [filter, route] : routes_[group])
+        put_route(batch, filter, route);
+    routes_.erase(group);
+    return store.write(batch);
+}
+
+}  // namespace quorate::cluster
