@@ -76,6 +76,9 @@ void add_tasks(CLI::App& app, StartBroker& start) {
         ->option_text("FILE")
         ->excludes("--restore")
         ->check(CLI::ExistingFile);
+    // The interface of `quoratectl backup salvage`.
+    app.add_flag("--salvage", start.salvage)->group("");
+    app.add_option("--salvage-also", start.salvage_also)->group("")->allow_extra_args(false);
 }
 
 // The flags that mosquitto has too, and the one that leaves its format behind.
@@ -233,7 +236,8 @@ std::string load_and_check(StartBroker& start, const MosquittoFlags& flags,
     if (!config) return config.error().message + "\n";
     start.config = std::move(*config);
     std::string problems = conversion ? take_over(*conversion, start) : "";
-    if (!problems.empty() || !check) return problems;
+    // A salvage needs no certificate or other file, and they may be lost too.
+    if (!problems.empty() || !check || start.salvage) return problems;
     for (const ConfigProblem& each : check(start.config)) {
         if (each.warning) {
             start.warnings.push_back(problem_text(each, places));

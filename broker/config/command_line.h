@@ -35,9 +35,12 @@ struct StartBroker {
     std::vector<std::string> warnings{};
     // Of a mosquitto.conf; empty: none.
     std::string pid_file{};
+    // Of --salvage: write a backup from the data directory, and from these, instead of starting.
+    bool salvage = false;
+    std::vector<std::string> salvage_also{};
 
     [[nodiscard]] bool serves() const {
-        return access_question.empty() && backup.empty() && mosquitto_db.empty();
+        return access_question.empty() && backup.empty() && mosquitto_db.empty() && !salvage;
     }
 };
 

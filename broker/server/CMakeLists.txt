@@ -3,10 +3,10 @@ quorate_library(quorate_server
             certificate_source.cpp certificate_watch.cpp link_diagnosis.cpp
             metrics_collector.cpp node_context.cpp node_health.cpp pid_file.cpp reconfigurer.cpp
             server.cpp settings.cpp settings_checks.cpp start_checks.cpp
-            quorum_watch.cpp raft_summary.cpp sys_publisher.cpp watchdog.cpp
+            quorum_watch.cpp raft_summary.cpp sys_publisher.cpp watchdog.cpp salvage_command.cpp
     DEPS quorate_inspect quorate_console
     PRIVATE_DEPS quorate_import quorate_publish quorate_udp quorate_mqttsn quorate_quic
-                 fmt::fmt quorate_pem quorate_wire OpenSSL::SSL)
+                 fmt::fmt quorate_pem quorate_wire OpenSSL::SSL nlohmann_json::nlohmann_json)
 
 # The revision is that of the last configuration, which a commit renews.
 find_package(Git QUIET)

@@ -16,7 +16,9 @@
 #include "broker/server/admin_target.h"
 #include "broker/server/connector_admin.h"
 #include "broker/server/link_diagnosis.h"
+#include "broker/server/start_checks.h"
 #include "cluster/link/transport.h"
+#include "cluster/runtime/start_check.h"
 #include "proto/base/assert.h"
 
 namespace quorate::broker {
@@ -25,6 +27,7 @@ namespace {
 constexpr std::chrono::milliseconds kInterruptLook{50};
 constexpr std::chrono::milliseconds kConnectorsLook{5};
 constexpr std::chrono::seconds kConnectorsWait{5};
+constexpr std::chrono::seconds kRemindEvery{10};
 constexpr const char* kInterrupted = "start-up was interrupted by a signal";
 
 int exit_code_of(const Error& error) {
@@ -271,6 +274,17 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
         options.node.tls = {files->cert, files->key, files->ca};
     options.node.logger = &node_.logger;
     options.node.fenced = [this](const link::Fencing& fencing) { on_fenced(fencing); };
+    options.node.cannot_rejoin = [this](const std::string& why) {
+        node_.log.error({"node_cannot_rejoin", "this node cannot rejoin its cluster; exiting"},
+                        {{"why", why}});
+        node_.logger.flush();
+        fmt::print(stderr, "quorate: {}\n", cluster::refusal_text({ErrorCode::Corrupt, why}));
+        std::_Exit(3);
+    };
+    if (node_.rejoins == 0)
+        options.may_start = [this] {
+            return check_addresses(node_.config, http_ || health_server_);
+        };
     options.node.free_memory = [this] {
         return free_bytes(resident_bytes(), node_.memory_limit.load());
     };
@@ -283,13 +297,15 @@ std::optional<Broker::Failure> Broker::open_cluster(const std::function<bool()>&
         status = cluster_->start();
     }
     if (stopped) return Failure{0, kInterrupted};
-    if (!status.ok()) return Failure{exit_code_of(status.error()), status.error().message};
+    if (!status.ok())
+        return Failure{exit_code_of(status.error()), cluster::refusal_text(status.error())};
     acl_.emplace(node_.config, *cluster_, node_.own_metrics, node_.log);
     return wait_for_groups(interrupted);
 }
 
 std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool()>& interrupted) {
     const auto deadline = node_.clock.now() + node_.deployment.serve_limit;
+    auto remind_at = node_.clock.now() + kRemindEvery;
     for (;;) {
         if (fenced()) return Failure{1, "this node was fenced during start-up"};
         if (interrupted()) return Failure{0, kInterrupted};
@@ -298,6 +314,11 @@ std::optional<Broker::Failure> Broker::wait_for_groups(const std::function<bool(
         acl_->take_cluster_rules();
         if (acl_->cluster_rules() == nullptr) {
             health_.note_waiting("waiting for the cluster's ACL rules");
+            if (node_.clock.now() >= remind_at) {
+                remind_at += kRemindEvery;
+                node_.log.info({"startup_waiting", "startup is waiting"},
+                               {{"for", "its replica of the meta group to catch up"}});
+            }
             std::this_thread::sleep_for(kInterruptLook);
             continue;
         }

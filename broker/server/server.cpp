@@ -25,6 +25,7 @@
 #include "broker/security/access_question.h"
 #include "broker/server/broker.h"
 #include "broker/server/pid_file.h"
+#include "broker/server/salvage_command.h"
 #include "broker/server/settings.h"
 #include "broker/server/start_checks.h"
 #include "proto/base/log.h"
@@ -248,6 +249,8 @@ int run_server(int argc, char** argv, const ServerSeams& seams) {
         return import_mosquitto(start->config, cluster_options(start->config, 1),
                                 start->mosquitto_db);
     }
+    if (const auto* start = std::get_if<StartBroker>(&parsed); start != nullptr && start->salvage)
+        return run_salvage(*start, QUORATE_VERSION);
     if (const auto* exit_now = std::get_if<ExitNow>(&parsed)) {
         std::fputs(exit_now->out.c_str(), stdout);
         std::fputs(exit_now->err.c_str(), stderr);

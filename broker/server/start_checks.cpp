@@ -10,7 +10,9 @@
 #include <string>
 
 #include <netdb.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -72,36 +74,65 @@ bool covers_host(const std::string& wide, const std::string& host) {
     return wide == host || wide == kDualStackHost || wide == (ipv6 ? "::" : "0.0.0.0");
 }
 
-// The errno of binding to the address. The socket never listens, so it keeps nobody from the port.
-int bind_error(const HostPort& at) {
-    constexpr uint16_t kFirstUnprivilegedPort = 1024;
-    const std::string host = at.host == kDualStackHost ? "0.0.0.0" : at.host;
-    const std::string port = std::to_string(at.port < kFirstUnprivilegedPort ? at.port : 0);
+// The errno of binding to the address. The socket never listens, so it keeps nobody from a TCP
+// port.
+int try_bind(const std::string& host, uint16_t port, bool udp) {
     addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_socktype = udp ? SOCK_DGRAM : SOCK_STREAM;
     hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV | AI_PASSIVE;
     addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return EADDRNOTAVAIL;
+    if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0)
+        return EADDRNOTAVAIL;
     const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> address(found, &::freeaddrinfo);
-    const UniqueFd probe(::socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    const UniqueFd probe(::socket(address->ai_family, hints.ai_socktype | SOCK_CLOEXEC, 0));
     if (!probe) return errno;
     const int on = 1;
-    ::setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (::bind(probe.get(), address->ai_addr, address->ai_addrlen) == 0) return 0;
-    return errno == EADDRINUSE ? 0 : errno;
+    if (!udp) ::setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    if (address->ai_family == AF_INET6)
+        ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+    return ::bind(probe.get(), address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
+}
+
+// The same, where a running node may hold the port.
+int bind_error(const HostPort& at) {
+    constexpr uint16_t kFirstUnprivilegedPort = 1024;
+    const int error = try_bind(at.host == kDualStackHost ? "0.0.0.0" : at.host,
+                               at.port < kFirstUnprivilegedPort ? at.port : uint16_t{0}, false);
+    return error == EADDRINUSE ? 0 : error;
+}
+
+bool in_use(const ListenPort& port) {
+    const auto taken = [&port](const std::string& host) {
+        return try_bind(host, port.at.port, port.udp) == EADDRINUSE;
+    };
+    return port.at.host == kDualStackHost ? taken("0.0.0.0") || taken("::") : taken(port.at.host);
+}
+
+// A socket that nobody answers at is a leftover, which a start replaces.
+bool in_use(const std::string& socket_path) {
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    socket_path.copy(address.sun_path, sizeof(address.sun_path) - 1);
+    const UniqueFd probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    return ::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) ==
+           0;
 }
 
 // Collects the problems of one configuration.
 class StartCheck {
   public:
-    explicit StartCheck(const Config& config)
-        : config_(config), problems_(check_surroundings(config)) {}
+    explicit StartCheck(const Config& config) : config_(config) {}
 
     [[nodiscard]] std::vector<ConfigProblem> run() && {
+        problems_ = check_surroundings(config_);
         const NodeId node = data_directory();
         link_certificate(node);
         audit_log();
         log_file();
+        return std::move(*this).addresses();
+    }
+
+    [[nodiscard]] std::vector<ConfigProblem> addresses() && {
         ports();
         for (std::size_t i = 0; i < config_.listeners.size(); ++i) {
             const ListenerUrl& url = config_.listeners[i].url;
@@ -153,7 +184,7 @@ class StartCheck {
         }
         const Result<NodeId> node =
             cluster::check_data_directory(cluster_options(config_, loop_count(config_)));
-        if (!node.ok()) refuse("node.data_dir", node.error().message);
+        if (!node.ok()) refuse("node.data_dir", cluster::refusal_text(node.error()));
         return node.ok() ? *node : NodeId();
     }
 
@@ -281,6 +312,25 @@ class StartCheck {
 
 std::vector<ConfigProblem> check_start(const Config& config) {
     return StartCheck(config).run();
+}
+
+Status check_addresses(const Config& config, bool metrics_open) {
+    const auto refusal = [](const std::string& option, const std::string& text) {
+        return Error{ErrorCode::Unavailable, option + ": " + text};
+    };
+    for (const ConfigProblem& each : StartCheck(config).addresses()) {
+        if (!each.warning) return refusal(each.option, each.expected);
+    }
+    for (const ListenPort& each : ports_of(config)) {
+        if ((metrics_open && each.option.starts_with("metrics.")) || !in_use(each)) continue;
+        return refusal(each.option, each.at.text() + ": address in use");
+    }
+    for (std::size_t i = 0; i < config.listeners.size(); ++i) {
+        const ListenerUrl& url = config.listeners[i].url;
+        if (url.transport == Transport::Unix && in_use(url.path))
+            return refusal(fmt::format("listeners[{}]", i), url.text() + ": address in use");
+    }
+    return {};
 }
 
 }  // namespace quorate::broker

@@ -16,4 +16,8 @@ namespace quorate::broker {
 // Includes the problems of check_surroundings().
 [[nodiscard]] std::vector<ConfigProblem> check_start(const Config& config);
 
+// For a start, before it changes the data directory: Unavailable if it could not listen somewhere.
+// `metrics_open`: this process has the ports of `metrics` already.
+[[nodiscard]] Status check_addresses(const Config& config, bool metrics_open);
+
 }  // namespace quorate::broker

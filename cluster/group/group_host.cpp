@@ -25,9 +25,10 @@ class GroupHost::Impl {
     };
 
   public:
-    explicit Impl(GroupHostOptions options)
+    Impl(GroupHostOptions options, FoundDisk found)
         : options_(std::move(options)),
-          clock_(options_.clock != nullptr ? *options_.clock : system_clock_) {}
+          clock_(options_.clock != nullptr ? *options_.clock : system_clock_),
+          found_(std::move(found)) {}
     ~Impl() { stop(); }
 
     Status open();
@@ -36,7 +37,7 @@ class GroupHost::Impl {
     void stop();
     Status flush() { return house_->flush(); }
 
-    [[nodiscard]] uint32_t workers() const { return static_cast<uint32_t>(workers_.size()); }
+    [[nodiscard]] uint32_t workers() const { return options_.workers; }
     Worker& worker(WorkerId id) { return *workers_.at(id.value()); }
     Worker& worker_of(GroupId id) {
         const auto planned = plan_.find(id);
@@ -44,7 +45,10 @@ class GroupHost::Impl {
         return *workers_[id.value() % workers_.size()];
     }
     Group* group(GroupId id) { return worker_of(id).group(id); }
-    [[nodiscard]] const std::vector<DiskGroup>& on_disk() const { return on_disk_; }
+    [[nodiscard]] const std::vector<DiskGroup>& on_disk() const { return found_.groups; }
+    [[nodiscard]] const std::string& cluster_id() const {
+        return engine_ != nullptr ? engine_->cluster_id() : found_.cluster_id;
+    }
     void create(const GroupOptions& options, StateMachine& machine,
                 std::function<void(Result<Group*>)> done);
     void remove(GroupId id, std::function<void(Status)> done);
@@ -65,19 +69,18 @@ class GroupHost::Impl {
     void make_watch();
     void make_workers();
     void make_house();
-    Status read_disk();
     Status load_groups();
     void report_loaded();
 
     GroupHostOptions options_;
     const SystemClock system_clock_{};
     const Clock& clock_;
+    FoundDisk found_;
     std::unique_ptr<storage::RocksEngine> engine_;
     std::unique_ptr<storage::DiskWatch> disk_;
     std::unique_ptr<storage::LogWriter> writer_;
     std::vector<std::unique_ptr<Flusher>> flushers_;  // by worker
     std::vector<std::unique_ptr<Worker>> workers_;
-    std::vector<DiskGroup> on_disk_;
     std::map<GroupId, Plan> plan_;  // constant once it runs
     MetricsShard* writer_metrics_ = nullptr;
     bool running_ = false;
@@ -85,6 +88,8 @@ class GroupHost::Impl {
 };
 
 Status GroupHost::Impl::open() {
+    if (engine_ != nullptr) return {};
+    found_.lock.reset();  // the engine takes its own
     if (options_.workers == 0)
         return Error{ErrorCode::InvalidArgument, "at least one worker thread is required"};
     storage::StorageOptions storage = options_.storage;
@@ -93,7 +98,9 @@ Status GroupHost::Impl::open() {
     Result<std::unique_ptr<storage::RocksEngine>> engine = storage::RocksEngine::open(storage);
     if (!engine) return engine.error();
     engine_ = std::move(*engine);
-    if (Status read = read_disk(); !read) return read;
+    Result<std::vector<DiskGroup>> groups = groups_on_disk(engine_->log());
+    if (!groups) return groups.error();
+    found_.groups = std::move(*groups);
 
     make_watch();
 
@@ -116,15 +123,16 @@ Status GroupHost::Impl::open() {
     return {};
 }
 
-Status GroupHost::Impl::read_disk() {
-    const Result<std::vector<GroupId>> groups = engine_->log().groups();
+Result<std::vector<DiskGroup>> groups_on_disk(const storage::LogStore& log) {
+    const Result<std::vector<GroupId>> groups = log.groups();
     if (!groups) return groups.error();
+    std::vector<DiskGroup> out;
     for (const GroupId id : *groups) {
-        const Result<storage::GroupMeta> meta = engine_->log().meta(id);
+        const Result<storage::GroupMeta> meta = log.meta(id);
         if (!meta && meta.error().code == ErrorCode::Io) return meta.error();
-        on_disk_.push_back(DiskGroup{id, meta ? meta->replica : ReplicaId(), meta.ok()});
+        out.push_back(DiskGroup{id, meta ? meta->replica : ReplicaId(), meta.ok()});
     }
-    return {};
+    return out;
 }
 
 void GroupHost::Impl::make_watch() {
@@ -323,11 +331,21 @@ GroupHost::GroupHost(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 GroupHost::~GroupHost() = default;
 
 Result<std::unique_ptr<GroupHost>> GroupHost::open(GroupHostOptions options) {
-    auto impl = std::make_unique<Impl>(std::move(options));
-    if (const Status opened = impl->open(); !opened) return opened.error();
-    return std::make_unique<GroupHost>(std::move(impl));
+    std::unique_ptr<GroupHost> host = hold(std::move(options), {});
+    if (const Status opened = host->open_stores(); !opened) return opened.error();
+    return host;
 }
 
+std::unique_ptr<GroupHost> GroupHost::hold(GroupHostOptions options, FoundDisk disk) {
+    return std::make_unique<GroupHost>(std::make_unique<Impl>(std::move(options), std::move(disk)));
+}
+
+Status GroupHost::open_stores() {
+    return impl_->open();
+}
+const std::string& GroupHost::cluster_id() const {
+    return impl_->cluster_id();
+}
 Status GroupHost::add_group(const GroupOptions& options, StateMachine& machine) {
     return impl_->add_group(options, machine);
 }

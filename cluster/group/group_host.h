@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "cluster/group/group.h"
@@ -18,6 +19,7 @@
 #include "proto/base/log.h"
 #include "proto/base/metrics.h"
 #include "proto/base/result.h"
+#include "proto/base/unique_fd.h"
 #include "storage/disk_watch.h"
 #include "storage/rocks_engine.h"
 
@@ -59,6 +61,16 @@ struct DiskGroup {
     bool sound = true;  // as far as that record tells; more is known when the group was opened
 };
 
+// Ascending. *Errors*: those of the store.
+[[nodiscard]] Result<std::vector<DiskGroup>> groups_on_disk(const storage::LogStore& log);
+
+// A data directory that was read and not changed.
+struct FoundDisk {
+    UniqueFd lock;
+    std::string cluster_id;
+    std::vector<DiskGroup> groups;
+};
+
 // *Thread*: one at a time for every method, but any for the three of the disk, `create`,
 // `remove`, `worker` and `worker_of`; groups live on their workers.
 // *Owner*: the program. Destroy after whoever posts to its workers; state machines outlive it.
@@ -66,6 +78,11 @@ struct DiskGroup {
 class GroupHost {
   public:
     [[nodiscard]] static Result<std::unique_ptr<GroupHost>> open(GroupHostOptions options);
+    // A host that leaves the directory as it is until `open_stores`, so that a start can still be
+    // refused. Before that only `on_disk`, `cluster_id` and `workers` may be called.
+    [[nodiscard]] static std::unique_ptr<GroupHost> hold(GroupHostOptions options, FoundDisk disk);
+    // Does nothing when they are open.
+    [[nodiscard]] Status open_stores();
     class Impl;
     explicit GroupHost(std::unique_ptr<Impl> impl);  // for `open`
     // Stops, if running.
@@ -75,6 +92,8 @@ class GroupHost {
 
     // The copies on the disk as it was found by `open`, ascending.
     [[nodiscard]] const std::vector<DiskGroup>& on_disk() const;
+    // As RocksEngine::cluster_id.
+    [[nodiscard]] const std::string& cluster_id() const;
 
     // Before `start`. The group is pinned to the worker id mod workers.
     [[nodiscard]] Status add_group(const GroupOptions& options, StateMachine& machine);

@@ -1,8 +1,10 @@
 #include "cluster/node/admission.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cluster/group/group_ids.h"
+#include "cluster/meta/replica_id.h"
 #include "proto/base/bytes.h"
 
 namespace quorate::cluster {
@@ -39,6 +41,14 @@ Admission admission_of(const MetaState& meta, NodeId node) {
     // It votes already: only a copy that was lost could be asking.
     if (out.configuration.contains(out.replica)) out.replica = ReplicaId();
     return out;
+}
+
+ReplicaId current_replica(const Admission& admission) {
+    ReplicaId current = admission.replica;
+    admission.configuration.for_each([&](ReplicaId replica) {
+        if (node_of(replica) == admission.node) current = std::max(current, replica);
+    });
+    return current;
 }
 
 std::string encode(const AdmissionRequest& request) {

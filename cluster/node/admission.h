@@ -54,6 +54,8 @@ struct Admission {
 
 // What `node`, which `meta` may not know of yet, has to be told.
 [[nodiscard]] Admission admission_of(const MetaState& meta, NodeId node);
+// The latest ID of that node's copy of `meta`, also if it is withheld because it votes; 0: none.
+[[nodiscard]] ReplicaId current_replica(const Admission& admission);
 // What a copy begins with that learns from its group who takes part: it is not in it itself.
 [[nodiscard]] raft::Configuration newcomers_configuration(const MetaGroup& group,
                                                           ReplicaId replica);

@@ -22,7 +22,8 @@ Error refused(const MetaAnswer& answer) {
 
 Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& name) {
     if (Status alone = check_runs_alone(data_dir); !alone.ok()) return alone;
-    const std::string& id = host.engine().cluster_id();
+    if (Status opened = host.open_stores(); !opened.ok()) return opened;
+    const std::string& id = host.cluster_id();
     if (id.empty()) return host.engine().set_cluster_id(encode(name));
     return check_layout(id, name.layout);
 }

@@ -16,7 +16,7 @@
 
 namespace quorate::cluster {
 
-// The name of an empty data directory, which it is given; Corrupt when it has another layout, or is
+// Opens the stores, and names an empty data directory. Corrupt when it has another layout, or is
 // that of a node among others.
 [[nodiscard]] Status name_alone(GroupHost& host, const std::string& data_dir, const DiskName& name);
 // Corrupt when the stored name `id` has another layout.

@@ -1,6 +1,9 @@
 #include "cluster/node/meta_renewal.h"
 
+#include <algorithm>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
@@ -11,51 +14,84 @@ namespace {
 
 constexpr std::chrono::seconds kNameWithin{5};
 constexpr std::chrono::seconds kAdmissionWithin{2};
+constexpr std::chrono::milliseconds kDoubtEvery{500};
 
 }  // namespace
 
-void MetaRenewal::step(std::vector<std::string> others) {
-    host_.worker_of(kMetaGroup).post_reserved([this, others = std::move(others)] { look(others); });
+void MetaRenewal::step(std::vector<std::string> others, bool caught_up) {
+    context_.host.worker_of(kMetaGroup)
+        .post_reserved([this, caught_up, others = std::move(others)] { look(others, caught_up); });
 }
 
-void MetaRenewal::look(const std::vector<std::string>& others) {
-    const Group* group = host_.group(kMetaGroup);
-    if (busy_ || others.empty() || group == nullptr || group->self() == ReplicaId()) return;
-    if (group->health() == GroupHealth::Sound || group->health() == GroupHealth::Removed) return;
-    busy_ = true;
-    const std::string address = others[turn_++ % others.size()];
-    asker_.ask(ReplaceReplica{kMetaGroup, group->self()}, kNameWithin,
-               [this, address](const Result<MetaAnswer>& answer) {
-                   const bool named = answer.ok() && answer->code == MetaCode::Applied &&
-                                      answer->replica != ReplicaId();
-                   if (named) return ask_who_takes_part(answer->replica, address);
-                   busy_ = false;
-               });
+void MetaRenewal::look(const std::vector<std::string>& others, bool caught_up) {
+    const Group* group = context_.host.group(kMetaGroup);
+    if (busy_ || others.empty() || group == nullptr || group->health() == GroupHealth::Removed)
+        return;
+    if (group->health() == GroupHealth::Sound) {
+        const auto now = context_.host.worker_of(kMetaGroup).clock().now();
+        if (caught_up || now < doubt_at_) return;
+        doubt_at_ = now + kDoubtEvery;
+    }
+    ask_who_takes_part(others[turn_++ % others.size()]);
 }
 
-void MetaRenewal::ask_who_takes_part(ReplicaId as, const std::string& address) {
-    const Status asked = links_.ask(
-        {address, kAdmissionQuestion, kAdmissionWithin},
-        encode(AdmissionRequest{start_token_, "", ""}),
-        [this, as](const Result<std::string>& reply) {
-            auto admission = reply.ok() ? decode_admission(*reply) : reply.error();
-            host_.worker_of(kMetaGroup).post_reserved([this, as, admission = std::move(admission)] {
-                begin_anew(as, admission);
+void MetaRenewal::ask_who_takes_part(const std::string& address) {
+    const auto answered = [this, address](const Result<std::string>& reply) {
+        auto admission = reply.ok() ? decode_admission(*reply) : reply.error();
+        context_.host.worker_of(kMetaGroup)
+            .post_reserved([this, address, admission = std::move(admission)] {
+                busy_ = false;
+                if (admission.ok() && admission->code == MetaCode::Applied)
+                    follow(*admission, address);
             });
-        });
-    if (!asked.ok()) busy_ = false;
+    };
+    busy_ = context_.links
+                .ask({address, kAdmissionQuestion, kAdmissionWithin},
+                     encode(AdmissionRequest{context_.start_token, "", ""}), answered)
+                .ok();
 }
 
-void MetaRenewal::begin_anew(ReplicaId as, const Result<Admission>& admission) {
-    Group* group = host_.group(kMetaGroup);
-    // Who answered may not have heard of the new name yet.
-    const bool told = admission.ok() && admission->code == MetaCode::Applied &&
-                      admission->replica == as && group != nullptr;
-    busy_ = told && group->rejoin(as, admission->configuration, [this] { busy_ = false; }).ok();
-    if (!busy_) return;
+void MetaRenewal::follow(const Admission& admission, const std::string& address) {
+    Group* group = context_.host.group(kMetaGroup);
+    if (group == nullptr || group->health() == GroupHealth::Removed) return;
+    const ReplicaId current = current_replica(admission);
+    if (current > group->self()) group->renounce();
+    // Who answered may not have heard of the new ID yet.
+    if (group->health() == GroupHealth::Sound || current < granted_) return;
+    // Any other ID may have voted in an earlier life of this disk.
+    if (granted_ == ReplicaId() || admission.replica != granted_) {
+        const ReplicaId first = replica_id(admission.node, kFoundingReplica);
+        return replace(std::max({current, group->self(), first}), address);
+    }
+    const ReplicaId as = std::exchange(granted_, ReplicaId());
+    busy_ = true;
+    if (!group->rejoin(as, admission.configuration, [this] { busy_ = false; }).ok()) {
+        busy_ = false;
+        return;
+    }
     log_.warn({"meta_replica_rebuilding",
                "meta replica lost durable Raft state; rebuilding it under a new replica ID"},
               {{"replica", number_of(as)}});
+}
+
+void MetaRenewal::replace(ReplicaId lost, const std::string& address) {
+    busy_ = true;
+    const auto answered = [this, lost, address](const Result<MetaAnswer>& answer) {
+        busy_ = false;
+        if (!answer.ok()) return;
+        if (answer->code == MetaCode::Applied) {
+            granted_ = answer->replica;
+            return ask_who_takes_part(address);
+        }
+        busy_ = true;  // for good
+        if (!context_.hopeless) return;
+        context_.hopeless(fmt::format(
+            "this node cannot rejoin: its replica of the meta group is damaged, and the cluster "
+            "refuses to replace replica {} of node {} ({}); start with an empty data directory to "
+            "join as a new node",
+            number_of(lost), node_of(lost).value(), to_string(answer->code)));
+    };
+    context_.asker.ask(ReplaceReplica{kMetaGroup, lost}, kNameWithin, answered);
 }
 
 }  // namespace quorate::cluster

@@ -1,17 +1,21 @@
 // Gives a copy of `meta` that takes no part any more another beginning.
 //
-//   not Sound ─ ReplaceReplica ─► leader of `meta` ─► its new name
-//             ─ AdmissionRequest, by this start's token ─► any member ─► who takes part ─► rejoin
+//   ─ AdmissionRequest, by this start's token ─► any member ─► its current ID in the cluster
+//   ─ ReplaceReplica of that ID ─► leader of `meta` ─► a new ID
+//   ─ AdmissionRequest again ─► who takes part ─► rejoin
 //
 // Of all other groups `meta` tells the CopyKeeper which copies have to begin anew; of this one the
-// node would hear nothing, as when its data directory was put back to an older state.
+// node would hear nothing. The ID on the disk may be any earlier one, and the copy may look sound,
+// as when the data directory was put back to the same old state twice.
 //
 // Thread: step: any but the worker of `meta`; the rest is on that worker. Owner: NodeControl; host
-// and links are stopped before it is destroyed.
-// Errors: logged, and tried again with the next step. Bounded: one attempt at a time. Spec: R-8.
+// and links are stopped before it is destroyed. Errors: tried again with the next step, but for a
+// refusal by the leader, which goes to `hopeless`. Bounded: one attempt at a time. Spec: R-8.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -27,26 +31,31 @@ namespace quorate::cluster {
 
 class MetaRenewal {
   public:
-    // `start_token`: of the StartNode that was applied for this process.
-    MetaRenewal(GroupHost& host, MetaAsker& asker, link::LinkHost& links, uint64_t start_token,
-                const Log& log)
-        : host_(host), asker_(asker), links_(links), start_token_(start_token), log_(log) {}
+    struct Context {
+        GroupHost& host;
+        MetaAsker& asker;
+        link::LinkHost& links;
+        uint64_t start_token = 0;  // of the StartNode that was applied for this process
+        // The cluster will never give this copy a new ID. Called once; may be null.
+        std::function<void(const std::string& why)> hopeless;
+    };
+    MetaRenewal(Context context, const Log& log) : context_(std::move(context)), log_(log) {}
 
-    // Does nothing while the copy is Sound. `others`: addresses of other nodes, one at least.
-    void step(std::vector<std::string> others);
+    // `others`: addresses of other nodes. `caught_up`: the copy has applied this start.
+    void step(std::vector<std::string> others, bool caught_up);
 
   private:
-    void look(const std::vector<std::string>& others);
-    void ask_who_takes_part(ReplicaId as, const std::string& address);
-    void begin_anew(ReplicaId as, const Result<Admission>& admission);
+    void look(const std::vector<std::string>& others, bool caught_up);
+    void ask_who_takes_part(const std::string& address);
+    void follow(const Admission& admission, const std::string& address);
+    void replace(ReplicaId lost, const std::string& address);
 
-    GroupHost& host_;
-    MetaAsker& asker_;
-    link::LinkHost& links_;
-    const uint64_t start_token_;
+    Context context_;
     const Log log_;
     bool busy_ = false;
     std::size_t turn_ = 0;
+    ReplicaId granted_;                    // by the leader, and not used yet
+    std::chrono::nanoseconds doubt_at_{};  // not before: whether a sound copy's ID is current
 };
 
 }  // namespace quorate::cluster

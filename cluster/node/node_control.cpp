@@ -84,10 +84,10 @@ Result<Identity> NodeControl::enter() {
         name.layout = arrival_.founding->layout;
     } else if (arrival_.admitted) {
         name.layout = arrival_.admitted->layout;
-    } else if (const auto stored = decode_disk_name(host_.engine().cluster_id())) {
+    } else if (const auto stored = decode_disk_name(host_.cluster_id())) {
         name.layout = stored->layout;
     }
-    if (Status named = name_disk(name); !named.ok()) return named.error();
+    if (Status same = check_name(name); !same.ok()) return same.error();
     identity_ = Identity{entered.cluster_id, entered.node, name.layout};
     LogMessage entry{"cluster_resuming", "node is resuming its cluster membership"};
     if (arrival_.admitted) entry = {"cluster_joining", "node is joining an existing cluster"};
@@ -99,6 +99,7 @@ Result<Identity> NodeControl::enter() {
     // Early, or others would be refused while the groups are opened.
     links_.become({link_cluster_id(entered.cluster_id), entered.node, Incarnation()});
     set_members(members_of(arrival_));
+    if (Status taken = take_disk(name); !taken.ok()) return taken.error();
     return identity_;
 }
 
@@ -106,7 +107,7 @@ Result<Identity> NodeControl::enter() {
 Result<std::optional<NodeRecord>> NodeControl::read_record() {
     auto record = file_.read();
     if (!record.ok() || *record || !on_disk(kMetaGroup)) return record;
-    const auto name = decode_disk_name(host_.engine().cluster_id());
+    const auto name = decode_disk_name(host_.cluster_id());
     if (!name) {
         return Error{ErrorCode::Corrupt, "the cluster ID in the data directory is corrupt"};
     }
@@ -115,15 +116,24 @@ Result<std::optional<NodeRecord>> NodeControl::read_record() {
     alone.bootstrap.cluster_id = name->cluster_id != 0 ? name->cluster_id : 1;
     alone.bootstrap.node = NodeId(1);
     alone.founded = true;
-    if (Status written = file_.write(alone); !written.ok()) return written.error();
-    log_.info({"standalone_converted", "standalone node is becoming the first member of a cluster"},
-              {{"cluster", link_cluster_id(alone.bootstrap.cluster_id)}});
+    converts_ = true;
     return std::optional(std::move(alone));
 }
 
-Status NodeControl::name_disk(const DiskName& name) {
-    const std::string& stored = host_.engine().cluster_id();
-    if (stored.empty()) return host_.engine().set_cluster_id(encode(name));
+// Only now is a directory with data changed: until here its seeds could have refused it.
+Status NodeControl::take_disk(const DiskName& name) {
+    if (Status opened = host_.open_stores(); !opened.ok()) return opened;
+    if (host_.cluster_id().empty()) return host_.engine().set_cluster_id(encode(name));
+    if (!converts_) return {};
+    if (Status written = file_.write(arrival_.record); !written.ok()) return written;
+    log_.info({"standalone_converted", "standalone node is becoming the first member of a cluster"},
+              {{"cluster", link_cluster_id(name.cluster_id)}});
+    return {};
+}
+
+Status NodeControl::check_name(const DiskName& name) const {
+    const std::string& stored = host_.cluster_id();
+    if (stored.empty()) return {};
     const auto known = decode_disk_name(stored);
     const bool same = known && (known->cluster_id == name.cluster_id || known->cluster_id == 0) &&
                       known->layout.shards == name.layout.shards &&
@@ -230,23 +240,22 @@ Result<Incarnation> NodeControl::start_incarnation() {
             poke();
             return answer->incarnation;
         }
-        if (answer.ok() && answer->code == MetaCode::Gone) return it_left();
-        if (answer.ok() && answer->code == MetaCode::TooOld) {
-            return Error{ErrorCode::Unavailable,
-                         std::string("the meta group refused to start this node: ") +
-                             to_string(answer->code) + "; this node supports level " +
-                             std::to_string(options_.feature_level) +
-                             " and remains a member; upgrade or remove it"};
-        }
-        if (answer.ok() && answer->code != MetaCode::NotFormed) {
+        if (answer.ok() && answer->code == MetaCode::Gone) return node_was_removed(identity_.node);
+        if (answer.ok() && answer->code == MetaCode::TooOld)
+            return node_is_too_old(options_.feature_level);
+        const bool unknown = answer.ok() && answer->code == MetaCode::NotFound;
+        if (answer.ok() && !unknown && answer->code != MetaCode::NotFormed) {
             return Error{ErrorCode::Unavailable,
                          std::string("the meta group refused to start this node: ") +
                              to_string(answer->code)};
         }
         wait_on("a leader of the meta group, which needs a quorum of its voters");
         std::unique_lock lock(mutex_);
-        changed_.wait_for(lock, kStartEvery, [this] { return waiting_stopped_ || left_; });
-        if (left_) return it_left();
+        // The others can tell whether an unknown node was removed.
+        changed_.wait_for(lock, unknown ? kStartFor : kStartEvery,
+                          [this] { return waiting_stopped_ || left_; });
+        if (left_) return node_was_removed(identity_.node);
+        if (unknown) return unknown_to_cluster();
         if (waiting_stopped_) {
             return Error{ErrorCode::Unavailable,
                          "the node was stopped while waiting for a leader of the meta group"};
@@ -254,11 +263,12 @@ Result<Incarnation> NodeControl::start_incarnation() {
     }
 }
 
-Error NodeControl::it_left() const {
-    return Error{
-        ErrorCode::Corrupt,
-        "node " + std::to_string(identity_.node.value()) +
-            " was decommissioned; start with an empty data directory to join as a new node"};
+// The cluster has forgotten it, or was set back to a time before it joined.
+Error NodeControl::unknown_to_cluster() const {
+    return Error{ErrorCode::Corrupt,
+                 "node " + std::to_string(identity_.node.value()) +
+                     " cannot rejoin because the cluster has no record of it; start with an empty "
+                     "data directory to join as a new node"};
 }
 
 void NodeControl::tell_of_groups() {

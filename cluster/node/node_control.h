@@ -76,6 +76,8 @@ struct NodeControlHooks {
     std::function<void(const link::Fencing&)> fenced;
     // The node has left the cluster for good, as it was asked to. As `fenced`, in its place.
     std::function<void(const std::string& why)> left;
+    // The node can never take part again with this data directory. Once, on the worker of `meta`.
+    std::function<void(const std::string& why)> cannot_rejoin;
     // What the leases of both tables say at this moment; empty: they are always valid. Thread: any.
     std::function<TableView()> meta_lease;
     std::function<TableView()> wildcards_lease;
@@ -122,11 +124,12 @@ class NodeControl {
     using Time = std::chrono::nanoseconds;
 
     [[nodiscard]] Result<std::optional<NodeRecord>> read_record();
-    [[nodiscard]] Status name_disk(const DiskName& name);
+    [[nodiscard]] Status check_name(const DiskName& name) const;
+    [[nodiscard]] Status take_disk(const DiskName& name);
     [[nodiscard]] bool on_disk(GroupId group) const;
     [[nodiscard]] Status add_group(GroupId group, ReplicaId self,
                                    const raft::Configuration& configuration);
-    [[nodiscard]] Error it_left() const;
+    [[nodiscard]] Error unknown_to_cluster() const;
     void form_what_it_founded(const NodeRecord& record);
     void tell_of_groups();
     void group_here(GroupId id, Group* group);
@@ -178,6 +181,7 @@ class NodeControl {
 
     Identity identity_;
     Arrival arrival_;
+    bool converts_ = false;  // a standalone node's directory, which has no node file yet
     std::vector<std::string> elsewhere_;  // other nodes' addresses, as of the start
 
     // The thread's own.

@@ -151,9 +151,10 @@ std::vector<std::string> NodeControl::other_addresses() const {
 void NodeControl::renew_meta() {
     if (incarnation_.load() == 0 || fence_told_) return;
     if (renewal_ == nullptr) {
-        renewal_ = std::make_unique<MetaRenewal>(host_, asker_, links_, start_token_, log_);
+        renewal_ = std::make_unique<MetaRenewal>(
+            MetaRenewal::Context{host_, asker_, links_, start_token_, hooks_.cannot_rejoin}, log_);
     }
-    renewal_->step(other_addresses());
+    renewal_->step(other_addresses(), caught_up_);
 }
 
 // Its groups tell it nothing once they are without it, and nobody whom it does not know.

@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "cluster/meta/meta_command.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash.h"
 #include "proto/base/text_file.h"
@@ -67,11 +68,26 @@ Status check_runs_alone(const std::string& data_dir) {
     const auto record = NodeFile(data_dir).read();
     if (!record.ok()) return record.error();
     if (!*record || (*record)->bootstrap.cluster_id == 0) return {};
-    return Error{ErrorCode::InvalidArgument,
-                 "the data directory belongs to node " +
-                     std::to_string((*record)->bootstrap.node.value()) +
-                     " of a cluster; set cluster.listen and cluster.seeds as before, or start with "
-                     "an empty data directory"};
+    return Error{
+        ErrorCode::InvalidArgument,
+        "the data directory belongs to node " + std::to_string((*record)->bootstrap.node.value()) +
+            " of a cluster; set cluster.listen and cluster.seeds as before, or start with "
+            "an empty data directory. If its cluster has lost a majority of the disks, see "
+            "docs/disaster-recovery.md"};
+}
+
+Error node_was_removed(NodeId node) {
+    return Error{
+        ErrorCode::Corrupt,
+        "node " + std::to_string(node.value()) +
+            " was decommissioned; start with an empty data directory to join as a new node"};
+}
+
+Error node_is_too_old(uint32_t feature_level) {
+    return Error{ErrorCode::Unavailable,
+                 std::string("the meta group refused to start this node: ") +
+                     to_string(MetaCode::TooOld) + "; this node supports level " +
+                     std::to_string(feature_level) + " and remains a member; upgrade or remove it"};
 }
 
 }  // namespace quorate::cluster

@@ -41,4 +41,8 @@ class NodeFile {
 // a cluster, which cannot serve without its links.
 [[nodiscard]] Status check_runs_alone(const std::string& data_dir);
 
+// Why `meta` refuses a start. The Helm chart looks for "was decommissioned".
+[[nodiscard]] Error node_was_removed(NodeId node);
+[[nodiscard]] Error node_is_too_old(uint32_t feature_level);
+
 }  // namespace quorate::cluster

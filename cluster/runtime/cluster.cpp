@@ -13,6 +13,7 @@
 #include "cluster/backup/backup_maker.h"
 #include "cluster/backup/import.h"
 #include "cluster/backup/restore.h"
+#include "cluster/backup/salvage.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
 #include "cluster/node/names.h"
@@ -23,6 +24,7 @@
 #include "cluster/runtime/node_look.h"
 #include "cluster/runtime/refusal_log.h"
 #include "cluster/runtime/standalone_node.h"
+#include "cluster/runtime/start_survey.h"
 #include "cluster/worker/budget_enforcer.h"
 #include "cluster/worker/leader/count_sums.h"
 #include "cluster/worker/leader/shard_runner.h"
@@ -95,9 +97,13 @@ Status Cluster::Impl::open() {
         nodes = std::make_unique<StandaloneNode>(options, log, [this] { return not_ready(); });
     }
     options.host.cadence = &cadence;
-    auto opened = GroupHost::open(options.host);
-    if (!opened.ok()) return opened.error();
-    host = std::move(opened).value();
+    auto found = survey_data_directory(options);
+    if (!found.ok()) return found.error();
+    if (Status may = options.may_start ? options.may_start() : Status(); !may.ok()) return may;
+    const bool has_data = found->has_value();
+    host = GroupHost::hold(options.host, std::move(*found).value_or(FoundDisk()));
+    // A new node keeps its part in the bootstrap there.
+    if (Status made = has_data ? Status() : host->open_stores(); !made.ok()) return made;
     const auto layout = nodes->enter(
         *host, [this](GroupId group) { return machine(group); },
         [this](GroupId id, Group* group) { group_here(id, group); });
@@ -403,6 +409,12 @@ Status restore_backup(const ClusterOptions& options, const std::string& file) {
     return restore({options.host.storage, options.layout, options.shard,
                     std::max<uint64_t>(options.seed, 1), options.node.name},
                    file);
+}
+
+Status salvage_backup(const ClusterOptions& options, std::vector<std::string> others,
+                      const std::string& version, const SalvageSink& sink) {
+    others.insert(others.begin(), options.host.storage.data_dir);
+    return salvage({std::move(others), options.shard, version}, sink);
 }
 
 Status import_state(const ClusterOptions& options, const ImportData& data,

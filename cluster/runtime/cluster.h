@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "cluster/backup/import_data.h"
+#include "cluster/backup/salvage_report.h"
 #include "cluster/group/group_host.h"
 #include "cluster/link/link.h"
 #include "cluster/node/node_summary.h"
@@ -64,6 +65,8 @@ struct NodeOptions {
     // Called some times a second, on another thread, while open() or start() waits for other nodes,
     // with what for, for people. False ends the wait: Unavailable.
     std::function<bool(const std::string& waits_for)> waiting{};
+    // The node can never take part again with this data directory. Once, on a worker.
+    std::function<void(const std::string& why)> cannot_rejoin{};
     // How much more memory the process may use; any thread. Null: large messages never wait.
     std::function<uint64_t()> free_memory{};
 };
@@ -90,6 +93,9 @@ struct ClusterOptions {
     // Users, access rules or connectors have changed; see Cluster::obey(). Called on a worker,
     // perhaps often.
     std::function<void()> rights_changed{};
+    // Asked by open() when the data directory was found usable, before it is changed. An error
+    // ends the start.
+    std::function<Status()> may_start{};
     uint64_t seed = 1;
 };
 
@@ -99,6 +105,10 @@ struct ClusterOptions {
 // The same with what another broker has stored: see cluster/backup/import.h.
 [[nodiscard]] Status import_state(const ClusterOptions& options, const ImportData& data,
                                   const ImportProgress& progress);
+// Writes a backup from the data directory of `options` and those of `others`, whose nodes are all
+// stopped: see cluster/backup/salvage.h. Thread: main, in place of a Cluster.
+[[nodiscard]] Status salvage_backup(const ClusterOptions& options, std::vector<std::string> others,
+                                    const std::string& version, const SalvageSink& sink);
 
 // Sums over all shards, for metrics and $SYS.
 struct ClusterCounts {

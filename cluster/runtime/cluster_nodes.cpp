@@ -25,6 +25,7 @@ constexpr std::chrono::milliseconds kLeavePoll{20};
 constexpr std::chrono::seconds kOrderFor{5};
 constexpr std::chrono::seconds kAnswerFor{5};
 constexpr std::chrono::seconds kLeadsAnswerFor{1};
+constexpr std::chrono::seconds kRemindEveryMax{60};
 // Five pings, and three announcements of a leader.
 constexpr std::chrono::milliseconds kUnreachableAfter{2500};
 constexpr std::chrono::seconds kLeaderlessAfter{3};
@@ -184,13 +185,14 @@ Result<ShardLayout> ClusterNodes::enter(GroupHost& host, Machine machine, Here h
         if (!leaving_.load() && options_.node.fenced) options_.node.fenced(fencing);
     };
     hooks.left = [this](const std::string&) { left_.store(true); };
+    hooks.cannot_rejoin = options_.node.cannot_rejoin;
     hooks.meta_lease = [this] { return view_of(meta_lease_.get()); };
     hooks.wildcards_lease = [this] { return view_of(wildcards_lease_.get()); };
     control_ = std::make_unique<NodeControl>(std::move(control), host, *links_, meta_,
                                              std::move(hooks), log_);
     answers_.store(control_.get(), std::memory_order_release);
     const Companion companion(
-        options_.node.waiting, [this] { return waits_for(); }, [this] { stop_waiting(); });
+        options_.node.waiting, [this] { return note_waiting(); }, [this] { stop_waiting(); });
     const auto identity = control_->enter();
     if (!identity.ok()) return identity.error();
     make_leases(identity->node);
@@ -247,7 +249,7 @@ Result<Incarnation> ClusterNodes::join(Exchange& exchange, Directory& /*director
     group_post_.connect(*links_, *host_);
     office_.connect(*links_);
     const Companion companion(
-        options_.node.waiting, [this] { return waits_for(); }, [this] { stop_waiting(); });
+        options_.node.waiting, [this] { return note_waiting(); }, [this] { stop_waiting(); });
     const auto incarnation = control_->start_incarnation();
     if (!incarnation.ok()) return incarnation.error();
     incarnation_.store(*incarnation);
@@ -429,6 +431,33 @@ bool ClusterNodes::all_shards_led(const ShardLayout& layout) const {
 std::string ClusterNodes::waits_for() const {
     const NodeControl* control = answers_.load(std::memory_order_acquire);
     return control == nullptr ? "" : control->waits_for();
+}
+
+std::string ClusterNodes::note_waiting() {
+    std::string what = waits_for();
+    const auto now = clock_.now();
+    if (what.empty() || now < waiting_since_ + remind_after_) return what;
+    remind_after_ += std::min<std::chrono::nanoseconds>(remind_after_, kRemindEveryMax);
+    log_.warn({"startup_still_waiting",
+               "startup is still waiting for other nodes; if a majority of the disks is lost, see "
+               "docs/disaster-recovery.md"},
+              {{"for", what},
+               {"unreachable", unreachable_members()},
+               {"waited_s", (now - waiting_since_) / std::chrono::seconds(1)}});
+    return what;
+}
+
+std::string ClusterNodes::unreachable_members() const {
+    const MetaView view = meta_.view();
+    std::string out;
+    for (const link::LinkState& link : links_->states()) {
+        if (link.traffic != TrafficClass::Consensus || link.up_out) continue;
+        const MetaNode* node = view.state->node(link.node);
+        if (!out.empty()) out += ", ";
+        out += node != nullptr ? node->name + " (" + node->address + ")"
+                               : "node " + std::to_string(link.node.value());
+    }
+    return out;
 }
 
 // What operators see of the cluster and ask of its nodes.

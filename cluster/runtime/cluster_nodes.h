@@ -78,6 +78,9 @@ class ClusterNodes final : public Membership, private TableLeases {
     void stop_waiting();
     [[nodiscard]] NodeStanding standing() const { return control_->standing(); }
     [[nodiscard]] std::string waits_for() const;
+    // waits_for(), which is logged at growing intervals. Thread: one at a time.
+    std::string note_waiting();
+    [[nodiscard]] std::string unreachable_members() const;
     // Whether it should lead is judged by that.
     [[nodiscard]] NodeCondition condition() const;
     [[nodiscard]] Status open_links();
@@ -107,6 +110,8 @@ class ClusterNodes final : public Membership, private TableLeases {
     const ClusterOptions& options_;
     Log log_;
     const SystemClock clock_{};
+    const std::chrono::nanoseconds waiting_since_ = clock_.now();
+    std::chrono::nanoseconds remind_after_ = std::chrono::seconds(5);
     GroupHost* host_ = nullptr;
     Machine machine_;
     Here here_;

@@ -4,6 +4,8 @@
 // Cluster::open().
 #pragma once
 
+#include <string>
+
 #include "cluster/runtime/cluster.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
@@ -12,5 +14,8 @@ namespace quorate::cluster {
 
 // The node that the directory belongs to; 0 if it is of no cluster yet.
 [[nodiscard]] Result<NodeId> check_data_directory(const ClusterOptions& options);
+
+// Of an error of a start, for the operator: an unusable directory may hold the last copy.
+[[nodiscard]] std::string refusal_text(const Error& error);
 
 }  // namespace quorate::cluster

@@ -1,0 +1,189 @@
+#include "cluster/runtime/start_survey.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "cluster/backup/offline_replica.h"
+#include "cluster/group/group_ids.h"
+#include "cluster/group/group_reader.h"
+#include "cluster/meta/replica_id.h"
+#include "cluster/node/names.h"
+#include "cluster/node/node_file.h"
+#include "cluster/runtime/start_check.h"
+#include "storage/files/durable_file.h"
+#include "storage/keys.h"
+#include "storage/overlay_state.h"
+#include "storage/read_only_engine.h"
+
+namespace quorate::cluster {
+namespace {
+
+constexpr std::size_t kDamagedGroupsShown = 3;
+
+Status check_writable(const std::string& directory) {
+    for (const char* name : {"", "/LOCK", "/log", "/state"}) {
+        const std::string path = directory + name;
+        if (::access(path.c_str(), R_OK | W_OK) != 0 && errno != ENOENT)
+            return storage::system_error(path);
+    }
+    return {};
+}
+
+// The last one in the log; nothing if it cannot be read.
+std::optional<raft::Configuration> last_configuration(const Result<storage::GroupLog>& log) {
+    if (!log.ok() || !log->exists) return std::nullopt;
+    return raft::decode_configuration(log->noted.empty() ? log->meta.configuration
+                                                         : log->noted.back().data);
+}
+
+class StartSurvey {
+  public:
+    StartSurvey(const ClusterOptions& options, storage::ReadOnlyEngine& engine,
+                const ShardLayout& layout)
+        : options_(options), engine_(engine), layout_(layout) {}
+
+    // `member`: as the node file has it; 0: there is none.
+    Status judge(NodeId member);
+
+  private:
+    // Why a start would stop this replica; empty: it is sound.
+    std::string damage_of(GroupId id);
+    Status check_only_replicas(const std::vector<GroupId>& groups);
+    Status check_meta(const storage::GroupLog& log, NodeId member);
+    [[nodiscard]] Error lost_node_file() const;
+
+    const ClusterOptions& options_;
+    storage::ReadOnlyEngine& engine_;
+    const ShardLayout layout_;
+};
+
+std::string StartSurvey::damage_of(GroupId id) {
+    if (const auto meta = engine_.log().meta(id);
+        !meta.ok() && meta.error().code == ErrorCode::NotFound) {
+        // The start would begin an empty replica, and delete this state as left over.
+        const std::string prefix = storage::group_prefix(id);
+        if (engine_.state().cursor(prefix, storage::prefix_end(prefix))->valid())
+            return "the Raft log of the group is missing from the data directory";
+    }
+    const SystemClock clock;
+    OfflineMachine machine(id, layout_, options_.shard);
+    GroupOptions group;
+    group.id = id;
+    group.self = replica_id(NodeId(1), kFoundingReplica);
+    group.configuration = {{group.self}};
+    const auto opened = Group::open(group, {engine_.log(), engine_.state(), clock}, machine);
+    if (!opened.ok()) return opened.error().message;
+    return (*opened)->health() == GroupHealth::Sound ? "" : (*opened)->failure();
+}
+
+Status StartSurvey::check_only_replicas(const std::vector<GroupId>& groups) {
+    std::vector<std::string> damage(groups.size());
+    std::atomic<std::size_t> next{0};
+    const auto work = [&] {
+        for (std::size_t at = next++; at < groups.size(); at = next++)
+            damage[at] = damage_of(groups[at]);
+    };
+    std::vector<std::thread> helpers;
+    while (helpers.size() + 1 < std::min<std::size_t>(options_.host.workers, groups.size()))
+        helpers.emplace_back(work);
+    work();
+    for (std::thread& helper : helpers)
+        helper.join();
+
+    std::string text;
+    std::size_t count = 0;
+    for (std::size_t at = 0; at < groups.size(); ++at) {
+        if (!damage[at].empty() && ++count <= kDamagedGroupsShown)
+            text += fmt::format("group {}: {}; ", groups[at].value(), damage[at]);
+    }
+    if (count == 0) return {};
+    if (count > kDamagedGroupsShown) text += fmt::format("{} groups in all; ", count);
+    return Error{ErrorCode::Corrupt,
+                 "the data directory is damaged, and no other node can rebuild it: " + text +
+                     "put back what is missing, restore a backup, or start with an empty data "
+                     "directory"};
+}
+
+Error StartSurvey::lost_node_file() const {
+    return Error{ErrorCode::Corrupt,
+                 options_.host.storage.data_dir +
+                     "/node is missing although the directory belongs to a member of a cluster; "
+                     "put the file back, or start with an empty data directory to join as a new "
+                     "node"};
+}
+
+// What `meta` will answer to this start, as far as the replica here has seen it committed.
+Status StartSurvey::check_meta(const storage::GroupLog& log, NodeId member) {
+    const storage::StateView stored(engine_.state(),
+                                    storage::state_prefix(kMetaGroup, log.meta.generation));
+    storage::OverlayState state(&stored);
+    OfflineMachine machine(kMetaGroup, layout_, options_.shard);
+    const Result<EntryId> applied = last_entry_of(state);
+    if (!applied.ok() || !machine.load(state, applied->index, {}).ok()) return {};
+    const LogIndex end = member == NodeId() ? log.last.index : log.hard_state.commit;
+    replay_tail({engine_.log(), kMetaGroup, *applied, end}, machine, state)
+        .stopped.ignore_because("the entries before it hold all the same");
+    const MetaState& meta = machine.meta();
+    if (member == NodeId() && meta.nodes().size() > 1) return lost_node_file();
+    if (const MetaNode* self = meta.node(member); self != nullptr && self->state == NodeState::Gone)
+        return node_was_removed(member);
+    if (options_.node.feature_level >= meta.cluster().feature_level) return {};
+    return node_is_too_old(options_.node.feature_level);
+}
+
+Status StartSurvey::judge(NodeId member) {
+    const Result<storage::GroupLog> log = engine_.log().load(kMetaGroup);
+    const std::optional<raft::Configuration> last = last_configuration(log);
+    const bool lone_voter =
+        last && !last->joint() && last->voters == std::vector{log->meta.replica};
+    if (member == NodeId() && last && !lone_voter) return lost_node_file();
+    if (log.ok() && log->exists) {
+        if (Status accepted = check_meta(*log, member); !accepted.ok()) return accepted;
+    }
+    // A log that was set back may not know of the nodes that its seeds lead to.
+    const bool has_seeds = std::ranges::any_of(
+        options_.node.seeds, [this](const auto& seed) { return seed != options_.node.advertise; });
+    const bool alone = lone_voter && last->learners.empty();
+    if (member != NodeId() && (!lone_voter || (alone && has_seeds))) return {};
+    std::vector<GroupId> groups{kMetaGroup};
+    if (member == NodeId() || alone) {
+        groups.push_back(kWildcardsGroup);
+        for (uint32_t shard = 0; shard < layout_.shards; ++shard)
+            groups.push_back(group_of(ShardId(shard)));
+    }
+    return check_only_replicas(groups);
+}
+
+}  // namespace
+
+Result<std::optional<FoundDisk>> survey_data_directory(const ClusterOptions& options) {
+    storage::StorageOptions storage = options.host.storage;
+    storage.log_sync_interval = options.host.sync_interval.count() > 0;
+    auto opened = storage::ReadOnlyEngine::open(storage, storage::OnDamage::Refuse);
+    if (!opened.ok() && opened.error().code != ErrorCode::NotFound) return opened.error();
+    if (const Result<NodeId> fits = check_data_directory(options); !fits.ok()) return fits.error();
+    if (!opened.ok() || (*opened)->cluster_id().empty()) return std::optional<FoundDisk>();
+    storage::ReadOnlyEngine& engine = **opened;
+    if (Status writable = check_writable(storage.data_dir); !writable.ok()) return writable.error();
+
+    const auto name = decode_disk_name(engine.cluster_id());
+    if (!name) return Error{ErrorCode::Corrupt, "the cluster ID in the data directory is corrupt"};
+    const auto record = NodeFile(storage.data_dir).read();
+    if (!record.ok()) return record.error();
+    const NodeId member = *record ? (*record)->bootstrap.node : NodeId();
+    if (Status sound = StartSurvey(options, engine, name->layout).judge(member); !sound.ok())
+        return sound.error();
+    auto groups = groups_on_disk(engine.log());
+    if (!groups.ok()) return groups.error();
+    return std::optional(FoundDisk{engine.take_lock(), engine.cluster_id(), std::move(*groups)});
+}
+
+}  // namespace quorate::cluster
