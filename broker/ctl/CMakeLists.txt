@@ -11,7 +11,7 @@ quorate_library(quorate_ctl
             commands/overview.cpp commands/publish.cpp commands/queue.cpp
             commands/raft.cpp commands/retained.cpp commands/session.cpp commands/token.cpp
             commands/topic.cpp commands/topic_tree.cpp commands/trace.cpp commands/user.cpp
-            commands/topic_messages.cpp
+            commands/topic_messages.cpp salvage_report.cpp
     DEPS quorate_base quorate_audit_chain quorate_backup_file quorate_mqtt
          nlohmann_json::nlohmann_json
     PRIVATE_DEPS quorate_config quorate_pem quorate_wire fmt::fmt CLI11::CLI11 quorate_yaml

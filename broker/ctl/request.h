@@ -139,7 +139,8 @@ struct Request {
     uint32_t depth = 1;        // levels of topics; 0: all
     bool no_payloads = false;  // of those
     MqttRequest mqtt;
-    std::vector<std::string> words;  // of a question; names of files
+    std::vector<std::string> words;      // of a question; names of files
+    std::vector<std::string> data_dirs;  // of further nodes, for a salvage
     ClientQuery clients;
     bool force = false;
     bool wait = false;        // until the order is carried out

@@ -1,4 +1,5 @@
-// `backup`: written to a file or a pipe, checked, restored.
+// `backup`: written to a file or a pipe, checked, restored, salvaged from a stopped node.
+#include <algorithm>
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
@@ -15,6 +16,7 @@
 #include "broker/ctl/commands/commands.h"
 #include "broker/ctl/files.h"
 #include "broker/ctl/programs.h"
+#include "broker/ctl/salvage_report.h"
 #include "proto/backup/backup_file.h"
 
 namespace quorate::ctl {
@@ -26,21 +28,23 @@ Status look_at(const BackupHead& /*head*/, const BackupPart& /*part*/) {
     return {};
 }
 
-ExitCode tell_backup(const Request& request, const BackupReader& backup, const std::string& file) {
+ExitCode tell_backup(const Request& request, const BackupReader& backup, const std::string& file,
+                     const SalvageReport* salvaged = nullptr) {
     const BackupHead& head = backup.head();
     const std::string cluster = fmt::format("{:016x}", head.cluster_id);
     const std::string made =
         fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(static_cast<std::time_t>(head.made_s)));
-    const Json json{{"file", file},           {"cluster_id", cluster},
-                    {"made", made},           {"version", head.version},
-                    {"shards", head.shards},  {"groups", backup.groups()},
-                    {"bytes", backup.bytes()}};
+    Json json{{"file", file},           {"cluster_id", cluster},
+              {"made", made},           {"version", head.version},
+              {"shards", head.shards},  {"groups", backup.groups()},
+              {"bytes", backup.bytes()}};
     Rows out{{}, {}, {file}};
     out.rows.push_back({"file", file});
     out.rows.push_back({"cluster", cluster});
     out.rows.push_back({"made", made + " by version " + head.version});
     out.rows.push_back({"holds", fmt::format("{} shards, {}", head.shards,
                                              size_text(backup.bytes(), request.output))});
+    if (salvaged != nullptr) salvaged->add_to(json, out);
     return tell_json(request, json, std::move(out));
 }
 
@@ -146,6 +150,12 @@ Answer<ExitCode> verify_backup(AdminClient& /*client*/, const Request& request) 
     return tell_backup(request, backup, request.file);
 }
 
+void add_configuration(const Request& request, std::vector<std::string>& arguments) {
+    if (!request.config_file.empty()) arguments.push_back("--config=" + request.config_file);
+    for (const std::string& each : request.words)
+        arguments.push_back("--set=" + each);
+}
+
 // Has the server beside this program do it, which alone knows the format of a data directory.
 Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request) {
     const Answer<std::string> source = rereadable(request.file);
@@ -154,9 +164,7 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
     BackupReader backup;
     if (auto refusal = read_backup(request, path, backup)) return *refusal;
     std::vector<std::string> arguments{request.dry_run ? "--check-config" : "--restore=" + path};
-    if (!request.config_file.empty()) arguments.push_back("--config=" + request.config_file);
-    for (const std::string& each : request.words)
-        arguments.push_back("--set=" + each);
+    add_configuration(request, arguments);
     Progress progress(request, "restoring " + human_bytes(backup.bytes()));
     const Answer<int> ended = run_beside("quorate", std::move(arguments), &progress);
     if (const auto* refusal = std::get_if<Refusal>(&ended)) return *refusal;
@@ -175,13 +183,82 @@ Answer<ExitCode> restore_backup(AdminClient& /*client*/, const Request& request)
     }
 }
 
+std::optional<Refusal> salvage_outcome(const Answer<int>& ended) {
+    if (const auto* refusal = std::get_if<Refusal>(&ended)) return *refusal;
+    switch (std::get<int>(ended)) {
+        case 0:
+            return std::nullopt;
+        case 2:
+            return Refusal{ExitCode::Usage, "salvage failed; see the messages above"};
+        case 3:
+            return Refusal{ExitCode::Conflict, "salvage failed: stop the node first"};
+        case 4:
+            return Refusal{ExitCode::NotFound, "salvage failed: check node.data_dir"};
+        default:
+            return Refusal{ExitCode::Failure, "salvage failed; see the messages above"};
+    }
+}
+
+// The server beside this program writes a line with its report, then the backup.
+Answer<SalvageReport> receive_salvage(const Request& request, int out, const std::string& name,
+                                      BackupReader& backup) {
+    std::vector<std::string> arguments{"--salvage"};
+    add_configuration(request, arguments);
+    for (const std::string& each : request.data_dirs)
+        arguments.push_back("--salvage-also=" + each);
+    std::string line;
+    std::optional<Refusal> broken;
+    Progress progress(request, "reading the data directory");
+    const auto sink = [&](std::string_view bytes) {
+        if (!line.ends_with('\n')) {
+            const std::size_t size = std::min(bytes.find('\n'), bytes.size() - 1) + 1;
+            line.append(bytes.substr(0, size));
+            bytes.remove_prefix(size);
+        }
+        const Status taken = backup.add(bytes, look_at);
+        if (!taken.ok()) broken = Refusal{ExitCode::Failure, taken.error().message};
+        if (!broken && !write_all(out, bytes)) broken = file_error(name);
+        progress.update(fmt::format("salvaging: {} written", human_bytes(backup.bytes())));
+        return !broken;
+    };
+    const Answer<int> ended = read_beside("quorate", std::move(arguments), progress, sink);
+    if (broken) return *broken;
+    if (auto refusal = salvage_outcome(ended)) return *refusal;
+    if (const Status whole = backup.finish(); !whole.ok())
+        return Refusal{ExitCode::Failure, whole.error().message};
+    return SalvageReport::parse(line);
+}
+
+Answer<ExitCode> salvage_backup(AdminClient& /*client*/, const Request& request) {
+    const Answer<std::string> target = output_path(
+        request,
+        fmt::format("quorate-{:%Y%m%dT%H%M%SZ}-salvaged.backup", fmt::gmtime(std::time(nullptr))));
+    if (const auto* refusal = std::get_if<Refusal>(&target)) return *refusal;
+    const auto& path = std::get<std::string>(target);
+    std::optional<NewFile> file;
+    if (path != "-" && file.emplace(path + ".part").descriptor() < 0)
+        return file_error(file->path());
+    BackupReader backup;
+    const Answer<SalvageReport> received =
+        file ? receive_salvage(request, file->descriptor(), file->path(), backup)
+             : receive_salvage(request, STDOUT_FILENO, "standard output", backup);
+    if (const auto* refusal = std::get_if<Refusal>(&received)) return *refusal;
+    if (file && !file->keep_as(path)) return file_error(path);
+    const auto& report = std::get<SalvageReport>(received);
+    const ExitCode told = file ? tell_backup(request, backup, path, &report) : ExitCode::Ok;
+    if (!file) remark("salvaged " + report.contents());
+    for (const std::string& warning : report.warnings())
+        remark(warning);
+    return told == ExitCode::Ok && report.partial() ? ExitCode::Partial : told;
+}
+
 }  // namespace
 
 void add_backup_commands(CommandTable& table) {
     Request& to = table.to;
     const Flag source{"FILE", &to.file, "FILE", "The backup, or - for standard input",
                       check_not_empty};
-    table.add_group("backup", "Create, verify and restore backups.");
+    table.add_group("backup", "Create, verify, restore and salvage backups.");
     table.add_lasting("backup create", create_backup,
                       "Back up the running cluster. The file contains all messages and password "
                       "hashes, so protect it.",
@@ -200,6 +277,18 @@ void add_backup_commands(CommandTable& table) {
         Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
         Flag{"--dry-run", &to.dry_run, "",
              "Check the backup and the configuration separately, and write nothing"});
+    table.add_lasting(
+        "backup salvage", salvage_backup,
+        "Write a backup from the data directory of a stopped node. For a cluster that has lost a "
+        "majority of its disks; the directory is not changed. Exits with 7 if the backup was "
+        "written but lacks shards. Runs the `quorate` next to this program. See "
+        "docs/disaster-recovery.md.",
+        "--config quorate.yaml --to /var/backups\n--config n1.yaml --also /mnt/n2 --to backups",
+        table.target, table.directory,
+        Flag{"--config", &to.config_file, "FILE", "The configuration of the node"},
+        Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
+        Flag{"--also", &to.data_dirs, "FILE",
+             "The data directory of another surviving node; repeatable"});
 }
 
 }  // namespace quorate::ctl
