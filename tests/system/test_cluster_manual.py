@@ -99,6 +99,11 @@ class Manual(unittest.TestCase):
             self.follow(commands(f"docs/{page}.md"))
         self.assert_no_broker_is_left()
 
+    def test_disaster_recovery(self):
+        self.follow(commands("docs/cluster.md", "Start three nodes"))
+        self.follow(commands("docs/disaster-recovery.md"))
+        self.assert_no_broker_is_left()
+
 
 if __name__ == "__main__":
     unittest.main()
