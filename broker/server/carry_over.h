@@ -15,8 +15,8 @@
 #include "broker/security/acl_store.h"
 #include "broker/security/credential_store.h"
 #include "broker/security/message_rules.h"
-#include "broker/server/quorum_watch.h"
 #include "broker/server/certificate_watch.h"
+#include "broker/server/quorum_watch.h"
 
 namespace quorate::broker {
 
