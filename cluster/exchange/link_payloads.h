@@ -24,6 +24,7 @@
 
 #include "cluster/exchange/traffic.h"
 #include "proto/base/bytes.h"
+#include "proto/base/payload_pool.h"
 
 namespace quorate::cluster {
 
