@@ -22,7 +22,7 @@ def some(items):
 
 def losses(ledgers, history, now, listed):
     """A loss needs a reason that fits the message, and then a count. A count alone excuses
-    nothing, because the workload stays below every queue limit."""
+    nothing, because only a hoard reaches a limit."""
     to_count = collections.defaultdict(set)
     arrived = {each.message for ledger in ledgers for each in ledger.deliveries}
     for ledger in ledgers:

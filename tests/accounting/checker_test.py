@@ -64,6 +64,15 @@ class Forged(unittest.TestCase):
         self.expect("durable")
         self.expect("durable", "lost", listed=REASONS - {"expired"})
 
+    def test_only_a_hoard_may_be_trimmed_and_its_drops_need_a_count(self):
+        self.reader(durable=True)
+        self.publish(2)
+        listed = REASONS | {"queue_budget"}
+        self.expect("hoard", "uncounted", listed=listed)
+        self.history.dropped.update(queue_budget=2)
+        self.expect("hoard", listed=listed)
+        self.expect("durable", "lost", listed=listed)
+
     def test_nothing_expires_early(self):
         self.reader(durable=True)
         self.publish(1, expiry=3600)

@@ -8,16 +8,21 @@ import time
 
 from history import Outage
 from lib.broker import CALM
+from lib.cgroup import CgroupUnavailable, MemoryCgroup
 from lib.mqttsn import add_listeners
 from lib.nodes import Node, Nodes
 from lib.partition import Partition
+from lib.volume import NoVolume, Volume
 
 DROPPED = re.compile(r'^quorate_publish_dropped_total\{reason="(\w+)"\} (\S+)', re.MULTILINE)
 REJOINS = re.compile(r"^quorate_node_rejoins_total (\S+)", re.MULTILINE)
+LIMITS_UNAVAILABLE = (CgroupUnavailable, NoVolume)
 
 
 class DefaultNode(Node):
     """Without the options that other tests set. It is standalone if it has no seeds."""
+
+    volume = cgroup = None
 
     def all_options(self):
         return {key: value for key, value in super().all_options().items()
@@ -27,9 +32,14 @@ class DefaultNode(Node):
 class Site(Nodes):
     def __init__(self, plan, history):
         super().__init__(0)
-        self.history, self.size = history, plan.nodes
+        self.history, self.plan, self.size = history, plan, plan.nodes
         self.ever = []  # removed nodes too
-        self.nodes = [self.make() for _ in range(plan.nodes)]
+        self.limits, self.partition = contextlib.ExitStack(), None
+        try:
+            self.nodes = [self.make() for _ in range(plan.nodes)]
+        except LIMITS_UNAVAILABLE:
+            self.stop()
+            raise
         if plan.nodes > 1:
             for node in self.nodes:
                 node.seeds = [f"127.0.0.1:{each.link_port}" for each in self.nodes]
@@ -41,7 +51,20 @@ class Site(Nodes):
     def make(self):
         node = DefaultNode(len(self.ever) + 1, {"cluster.bootstrap_expect": self.size})
         self.ever.append(add_listeners(node, {"sn": {}}))
+        if self.plan.volume:
+            # The pages of a tmpfs would count against the memory limit.
+            node.volume = self.limits.enter_context(
+                Volume(self.plan.volume, "ext4" if self.plan.memory else "tmpfs"))
+            node.data_dir = node.volume.data_dir
+        if self.plan.memory:
+            node.cgroup = self.limits.enter_context(MemoryCgroup(self.plan.memory))
+            node.cgroup.confine(node)
         return node
+
+    def out_of_memory(self):
+        """Findings. The restart after a `kill` event would otherwise hide one."""
+        return [f"memory: the kernel ended n{node.number}" for node in self.ever
+                if node.cgroup and node.cgroup.oom_kills()]
 
     def node(self, number):
         return self.ever[number - 1]
@@ -100,5 +123,6 @@ class Site(Nodes):
         try:
             super().stop()
         finally:
+            self.limits.close()
             if self.partition:
                 self.partition.stop()

@@ -79,6 +79,25 @@ def pause(_site, node, dice):
     node.process.send_signal(signal.SIGCONT)
 
 
+def fill(site, node, dice):
+    """Another program takes the rest of the volume for a while, and the node may be killed."""
+    def state():
+        return node.metric("quorate_disk_state")
+    with site.outage(node):
+        node.volume.fill()
+        wait_until(state, f"{name(node)} notices its full disk")
+        let_pass(dice.uniform(0.5, 2))
+        killed = dice.chance(0.5)
+        if killed:
+            node.kill()
+            site.history.counters_died = time.monotonic()
+        node.volume.unfill()
+        if killed:
+            node.launch()
+            site.await_ready()
+        wait_until(lambda: not state(), f"{name(node)} takes new data again")
+
+
 def fence(site, node, silence, revive):
     before = site.rejoins(node)
 
@@ -101,5 +120,5 @@ def partition(site, node, _dice):
     fence(site, node, lambda: site.partition.isolate(node), site.partition.heal)
 
 
-EVENTS = {each.__name__: each
-          for each in (drain, transfer, restart, reload, resize, kill, pause, freeze, partition)}
+EVENTS = {each.__name__: each for each in (drain, transfer, restart, reload, resize, kill, pause,
+                                           fill, freeze, partition)}

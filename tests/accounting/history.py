@@ -1,10 +1,14 @@
 """What clients and the operator saw. Times are those of time.monotonic()."""
 
+import base64
 import collections
 import dataclasses
 import math
+import random
 
 NEVER = math.inf
+# Storage cannot compress it much, and it is text, which a connector passes on as it is.
+NOISE = base64.b64encode(random.Random(1).randbytes(4_000_000))
 
 
 @dataclasses.dataclass(eq=False, slots=True)
@@ -26,7 +30,8 @@ class Message:
         return f"{self.source}:{self.number}"
 
     def payload(self):
-        return f"{self} ".encode() + b"x" * self.padding
+        start = self.number * 104_729 % (len(NOISE) - self.padding)
+        return f"{self} ".encode() + NOISE[start:start + self.padding]
 
 
 @dataclasses.dataclass(slots=True)
@@ -65,6 +70,7 @@ class History:
     def __init__(self):
         self.messages = {}  # by name
         self.stays = collections.defaultdict(list)  # by the reader's name
+        self.partial_deliveries = 0  # to single devices of a fleet
         self.outages = []
         self.dropped = collections.Counter()  # quorate_publish_dropped_total by reason
         self.counters_died = -NEVER  # the last time that a node took its counters with it
@@ -84,4 +90,5 @@ class History:
         return message
 
     def deliveries(self):
-        return sum(len(stay.deliveries) for stays in list(self.stays.values()) for stay in stays)
+        return self.partial_deliveries + sum(
+            len(stay.deliveries) for stays in list(self.stays.values()) for stay in stays)

@@ -67,9 +67,11 @@ class Ledger:
         return [each for each in self.owed if each not in done]
 
     def own_reason(self, message, now):
-        """The reason for a drop that lies in the message, or None."""
+        """The reason for a drop that lies in the message or its queue, or None."""
         if self.subscription.kind == "sleeper" and message.padding > DATAGRAM_BYTES:
             return "too_large"
+        if self.subscription.kind == "hoard":
+            return "queue_budget"
         if message.expiry and message.sent + message.expiry <= now:
             return "expired"
         return None

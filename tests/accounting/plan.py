@@ -7,6 +7,10 @@ DEFAULT_WINDOW = 1024  # mqtt.max_inflight, which is all that bounds an MQTT 3 c
 FLOOD = 110_000  # more than a shard's outbox holds
 JOBS = 8000  # the backlog of a back end
 LARGE_EVERY, LARGE_COUNT = 40, 3
+MIB = 1 << 20
+MEMORY_LIMIT = 1024 * MIB  # of the chart's default pod
+HOARDED_BYTES = 100_000  # of each message for a session that is away
+FLEET, FIRMWARE_BYTES = 400, 3_000_000  # their product exceeds the memory limit
 
 # Each table has the weights of its choices.
 RECEIVERS = {"clean": 2, "durable": 3, "shared-clean": 4, "shared-durable": 2, "shared-mixed": 4,
@@ -14,6 +18,7 @@ RECEIVERS = {"clean": 2, "durable": 3, "shared-clean": 4, "shared-durable": 2, "
 HABITS = {"fast": 2, "slow": 8, "hung": 2, "skipping": 2, "away": 2, "leaving": 1, "returning": 1}
 WINDOWS = {1: 1, 2: 1, 10: 3, 20: 5, 100: 3, 300: 1, DEFAULT_WINDOW: 2}
 SOURCE_WINDOWS = {1: 1, 20: 2, 300: 2, DEFAULT_WINDOW: 4}
+VOLUMES = {0: 6, 256 * MIB: 2, 400 * MIB: 1}  # 0: the file system of the temporary folder
 QOS = {0: 1, 1: 6, 2: 6}
 STANDALONE_EVENTS = {"kill": 4, "restart": 2, "reload": 1, "pause": 1}
 CLUSTER_EVENTS = {"drain": 3, "transfer": 2, "restart": 3, "reload": 1, "resize": 1, "kill": 4,
@@ -64,6 +69,7 @@ class Source:
     expiry: int  # seconds, of every fifth message; 0 for none
     large: int  # bytes of a few messages; 0 for none
     will: bool
+    size: int = 0  # bytes of the other messages
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,9 +86,12 @@ class Plan:
     subscriptions: tuple[Subscription, ...]
     sources: tuple[Source, ...]
     events: tuple[Event, ...]
+    volume: int = 0  # bytes of each node's file system; 0 for no limit
+    memory: int = 0  # bytes of each node's memory cgroup; 0 for none
 
     def __str__(self):
-        lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders"]
+        lines = [f"seed {self.seed}: {self.nodes} nodes, {self.bystanders} bystanders, "
+                 f"volume {self.volume // MIB} MiB, memory {self.memory // MIB} MiB"]
         for each in self.subscriptions:
             lines += [f"{each.name}: {each.kind}", *(f"  {reader}" for reader in each.readers)]
         return "\n  ".join([*lines, *map(str, self.sources), *map(str, self.events)])
@@ -184,6 +193,39 @@ def draw_events(dice, nodes, victims):
         for kind in kinds)
 
 
+def draw_hoard(dice, nodes, homes, volume):
+    """A session that is away is sent more than the volume holds."""
+    reader = Reader("hoarder", durable=True, habit="away", qos=1, node=dice.choice(homes))
+    return Subscription("hoard", "hoard", "hoard", (reader,)), Source(
+        "hoardp0", "hoard", durable=True, qos=1, version=5, window=dice.choice((1, 20)),
+        node=dice.randint(1, nodes), topics=1, burst=volume // HOARDED_BYTES, surge=200,
+        retained=False, expiry=0, large=0, will=False, size=HOARDED_BYTES)
+
+
+def draw_broadcast(dice, nodes, homes):
+    """One large message for a fleet that reads slowly, before the events or during the first."""
+    reader = Reader("fleet", durable=True, habit="slow", qos=1, node=dice.choice(homes),
+                    job_seconds=0.02)
+    return Subscription("fleet", "firmware", "fleet", (reader,)), Source(
+        "firmwarep0", "firmware", durable=True, qos=1, version=5, window=20,
+        node=dice.randint(1, nodes), topics=1, burst=dice.choice((1, 2)), surge=2, retained=False,
+        expiry=0, large=FIRMWARE_BYTES, will=False)
+
+
+def with_limits(plan, dice, homes, victims):
+    """Gives the nodes small volumes or a memory limit, and a flow that presses against each."""
+    volume = dice.weighted(VOLUMES)
+    memory = MEMORY_LIMIT * dice.chance(1 / 3)
+    flows = [draw_hoard(dice, plan.nodes, homes, volume)] if volume else []
+    flows += [draw_broadcast(dice, plan.nodes, homes)] if memory else []
+    fills = (Event("fill", (dice.choice(victims),)),) if volume and dice.chance(0.5) else ()
+    events = sorted(plan.events + fills, key=lambda each: each.kind == "resize")
+    return dataclasses.replace(
+        plan, volume=volume, memory=memory, events=tuple(events),
+        subscriptions=plan.subscriptions + tuple(each for each, _ in flows),
+        sources=plan.sources + tuple(each for _, each in flows))
+
+
 def draw(seed, nodes=None):
     """Each part has dice of its own, so that a new choice in one leaves the others as they are."""
     nodes = nodes or (1, 3, 5)[seed % 3]
@@ -205,5 +247,6 @@ def draw(seed, nodes=None):
         subscriptions += drawn[0]
         sources += drawn[1]
     # A flood fills one shard of 64, in which some bystander has to be.
-    return Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
+    plan = Plan(seed, nodes, 250 if flood else 30, tuple(subscriptions), tuple(sources),
                 draw_events(Dice(f"{seed} events"), nodes, victims))
+    return with_limits(plan, Dice(f"{seed} limits"), homes, victims)

@@ -63,8 +63,22 @@ def killed_publisher(plan):
         for _, sources in groups(plan, "durable") for each in sources)
 
 
-SITUATIONS = {each.__name__: each for each in (drained_group, restarted_group, killed_group,
-                                               open_message, flooded_group, killed_publisher)}
+def filled_volume(plan):
+    return any(each.kind == "fill" for each in plan.events)
+
+
+def limited_memory(plan):
+    return plan.memory > 0
+
+
+def limited_cluster(plan):
+    return plan.nodes == 3 and filled_volume(plan) and limited_memory(plan) and any(
+        each.kind in ("kill", "drain") for each in plan.events)
+
+
+SITUATIONS = {each.__name__: each for each in (
+    drained_group, restarted_group, killed_group, open_message, flooded_group, killed_publisher,
+    filled_volume, limited_memory, limited_cluster)}
 
 
 def fixed_seeds():
@@ -88,7 +102,7 @@ class Plans(unittest.TestCase):
         self.assertEqual({each.nodes for each in drawn}, {1, 3, 5})
         self.assertEqual(set().union(*names), set(SITUATIONS))
         self.assertEqual({each.kind for plan in drawn for each in plan.subscriptions},
-                         set(plans.RECEIVERS))
+                         {*plans.RECEIVERS, "hoard", "fleet"})
 
     def test_a_seed_fixes_its_plan(self):
         self.assertEqual(plans.draw(7), plans.draw(7, nodes=3))

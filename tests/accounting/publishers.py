@@ -102,7 +102,7 @@ class Publisher(MqttActor):
         message = self.history.add(Message(
             self.name, number, f"{spec.flow}/{topic}", spec.qos, time.monotonic(),
             retain=spec.retained and lap % 2 == 0, expiry=spec.expiry * (number % 5 == 4),
-            padding=spec.large * large))
+            padding=spec.large * large or spec.size))
         packet_id = None
         if spec.qos:
             packet_id = number % 65535 + 1

@@ -2,6 +2,7 @@
 settled(), which tells whether it is where its habit wants it."""
 
 import collections
+import dataclasses
 import json
 import os
 import time
@@ -15,6 +16,7 @@ from lib.mqttsn import ACCEPTED, SnClient, sn
 from lib.transport import Timeout
 from lib.wait import let_pass
 from lib.webhook import Webhook
+from plan import FIRMWARE_BYTES, FLEET
 
 NAP_SECONDS = 1.0
 
@@ -219,7 +221,67 @@ class Sleeper(StandingReader):
         self.client.close()
 
 
-KINDS = {"connector": Connector, "sleeper": Sleeper}
+class Device(MqttActor):
+    """One of a fleet, whose thread steps it."""
+
+    def __init__(self, fleet, number):
+        super().__init__(dataclasses.replace(fleet.spec, name=f"{fleet.name}-{number}"), fleet.site)
+        self.fleet, self.stay, self.subscribed = fleet, None, False
+        self.node = fleet.site.nodes[number % len(fleet.site.nodes)]
+
+    def turn(self):
+        if not self.client:
+            opened = time.monotonic()
+            self.connect()
+            self.stay = Stay(self.node.number, opened)
+            if not self.subscribed:
+                self.client.subscribe(self.fleet.filter, self.spec.qos)
+                self.subscribed = True
+        for packet in self.packets(TICK if self.client.buffer else 0):
+            self.fleet.count(self, packet)
+            self.send([wire.acknowledge(wire.PUBACK, packet.packet_id)])
+
+    def hang_up(self, cause=""):
+        if self.stay:
+            self.stay.ended, self.stay.cut = time.monotonic(), cause
+            self.history.stays[self.fleet.name].append(self.stay)
+        self.stay = None
+        super().hang_up()
+
+
+class Fleet(StandingReader):
+    """Devices that read one after the other. A message is delivered when all of them have it."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.devices = [Device(self, number) for number in range(FLEET)]
+        self.reached = collections.defaultdict(set)  # devices by message
+
+    def step(self):
+        for device in self.devices:
+            if self.stopping:
+                return
+            device.step()
+        if not self.settled() and all(each.subscribed for each in self.devices):
+            self.stay.subscribed = time.monotonic()
+        let_pass(TICK)
+
+    def count(self, device, packet):
+        reached = self.reached[self.history.identify(packet.topic, packet.payload)]
+        self.history.partial_deliveries += 1
+        if device not in reached:
+            reached.add(device)
+            if len(reached) == FLEET:
+                self.record(packet.topic, packet.payload, packet.qos)
+        if len(packet.payload) >= FIRMWARE_BYTES and self.stage.habit(self.spec) == "slow":
+            let_pass(self.spec.job_seconds)
+
+    def close(self):
+        for device in self.devices:
+            device.close()
+
+
+KINDS = {"connector": Connector, "sleeper": Sleeper, "fleet": Fleet}
 
 
 def readers_of(subscription, site, stage):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "system"))
 
+from deployment import LIMITS_UNAVAILABLE  # noqa: E402
 from history import NEVER  # noqa: E402
 from lib.wait import DEADLINE  # noqa: E402
 from plan import draw  # noqa: E402
@@ -56,8 +57,13 @@ def report(trial, findings, logs):
 
 
 def passes(plan, options):
+    """None if this machine cannot make the plan's limits."""
     began = time.monotonic()
-    trial = Trial(plan, options.patience)
+    try:
+        trial = Trial(plan, options.patience)
+    except LIMITS_UNAVAILABLE as error:
+        print(f"seed {plan.seed} skipped: {error}", flush=True)
+        return None
     findings = trial.run()
     if findings:
         report(trial, findings, options.logs)
@@ -96,8 +102,9 @@ def main():
     end = time.monotonic() + 60 * (options.minutes or NEVER)
     results = [passes(plan, options)
                for plan in itertools.takewhile(lambda _: time.monotonic() < end, plans)]
-    print(f"{sum(results)} passed, {results.count(False)} failed, 0 skipped")
-    return 0 if all(results) else 1
+    print(f"{results.count(True)} passed, {results.count(False)} failed, "
+          f"{results.count(None)} skipped")
+    return 1 if False in results else 0
 
 
 if __name__ == "__main__":

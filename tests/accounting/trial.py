@@ -35,9 +35,9 @@ class Trial:
             self.build_backlog()
             self.disturb()
             self.deliver()
-            return self.history.faults + self.checker.findings(time.monotonic())
+            return self.faults() + self.checker.findings(time.monotonic())
         except Exception:
-            return self.history.faults + [f"aborted: {traceback.format_exc()}"]
+            return self.faults() + [f"aborted: {traceback.format_exc()}"]
         finally:
             self.note("end")
             actors = self.readers + self.publishers
@@ -48,6 +48,9 @@ class Trial:
                 if each.ident:
                     each.join()
                 each.close()
+
+    def faults(self):
+        return self.history.faults + self.site.out_of_memory()
 
     def note(self, text):
         self.history.steps.append(
