@@ -235,7 +235,7 @@ class Device(MqttActor):
             self.connect()
             self.stay = Stay(self.node.number, opened)
             if not self.subscribed:
-                self.client.subscribe(self.fleet.filter, self.spec.qos)
+                self.client.subscribe(self.fleet.filter, qos=self.spec.qos)
                 self.subscribed = True
         for packet in self.packets(TICK if self.client.buffer else 0):
             self.fleet.count(self, packet)
