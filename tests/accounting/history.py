@@ -70,7 +70,7 @@ class History:
     def __init__(self):
         self.messages = {}  # by name
         self.stays = collections.defaultdict(list)  # by the reader's name
-        self.partial_deliveries = 0  # to single devices of a fleet
+        self.devices_subscribed = self.partial_deliveries = 0  # of a fleet's single devices
         self.outages = []
         self.dropped = collections.Counter()  # quorate_publish_dropped_total by reason
         self.counters_died = -NEVER  # the last time that a node took its counters with it

@@ -237,6 +237,7 @@ class Device(MqttActor):
             if not self.subscribed:
                 self.client.subscribe(self.fleet.filter, qos=self.spec.qos)
                 self.subscribed = True
+                self.history.devices_subscribed += 1
         for packet in self.packets(TICK if self.client.buffer else 0):
             self.fleet.count(self, packet)
             self.send([wire.acknowledge(wire.PUBACK, packet.packet_id)])
@@ -262,7 +263,7 @@ class Fleet(StandingReader):
             if self.stopping:
                 return
             device.step()
-        if not self.settled() and all(each.subscribed for each in self.devices):
+        if not self.settled() and self.history.devices_subscribed == FLEET:
             self.stay.subscribed = time.monotonic()
         let_pass(TICK)
 

@@ -107,7 +107,9 @@ class Trial:
     def await_readers(self):
         def late():
             return [each.name for each in self.readers if not each.settled()]
-        wait_until(lambda: not late(), lambda: f"these readers connect: {late()}")
+        self.while_moving(lambda: self.history.devices_subscribed, lambda: not late(), DEADLINE)
+        if late():
+            raise AssertionError(f"these readers do not connect: {late()}")
 
     def await_publishers(self, done):
         def late():
