@@ -59,7 +59,7 @@ class EveryListener(Broker):
                    lambda: f"{certificate} is served:\n{self.output()[-2000:]}")
 
     def problems(self):
-        return json.loads(self.ctl("-o", "json", "overview")[1])["problems"]
+        return json.loads(self.ctl("-o", "json", "cluster", "overview")[1])["problems"]
 
 
 @quorate_only

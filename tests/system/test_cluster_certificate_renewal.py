@@ -13,7 +13,7 @@ from lib.wait import wait_until
 
 
 def problems(node):
-    return json.loads(node.ctl("-o", "json", "overview")[1])["problems"]
+    return json.loads(node.ctl("-o", "json", "cluster", "overview")[1])["problems"]
 
 
 @quorate_only
