@@ -63,7 +63,17 @@ Status ListenerCertificates::prepare() {
             return tls_error(valid.error());
     }
     prepared_ = std::move(made).value();
+    keep_shared_keys();
     return {};
+}
+
+// Or a renewed certificate would apply an unfinished edit of psk_file. A reload makes a new source.
+void ListenerCertificates::keep_shared_keys() {
+    if (options_.psk_file.empty() || !shared_keys_.path().empty()) return;
+    Result<std::string> keys = read_file_bytes(options_.psk_file, PskKeys::kBytesMax);
+    if (!keys) return;
+    if (shared_keys_.write(*keys)) options_.psk_file = shared_keys_.path();
+    OPENSSL_cleanse(keys->data(), keys->size());
 }
 
 Result<std::vector<CertificateFacts>> ListenerCertificates::commit() {
@@ -121,7 +131,7 @@ Status GrpcCertificates::check_link(Version& next) const {
         return {};
     }
     // The other nodes may trust a CA that this one does not, so only a step back is refused.
-    if (trusted_) return tls_error(issuer.error());
+    if (issuer_ && !pem::period_of(*issuer_).expired()) return tls_error(issuer.error());
     next.untrusted = issuer.error().message;
     return {};
 }
@@ -149,11 +159,11 @@ Result<std::vector<CertificateFacts>> GrpcCertificates::commit() {
     if (const Status written = write_copies(); !written) return written.error();
     Version used = std::exchange(prepared_, {});
     leaf_ = std::move(used.chain.certificates.front());
-    trusted_ = used.issuer != nullptr;
+    issuer_ = std::move(used.issuer);
     std::vector<CertificateFacts> out{facts_of(*leaf_, files_.cert)};
     out[0].problem = used.untrusted;
-    if (used.issuer && pem::period_of(*used.issuer).not_after < out[0].period.not_after) {
-        out.push_back(facts_of(*used.issuer, files_.ca));
+    if (issuer_ && pem::period_of(*issuer_).not_after < out[0].period.not_after) {
+        out.push_back(facts_of(*issuer_, files_.ca));
         out.back().authority = true;
     }
     return out;

@@ -44,8 +44,11 @@ class ListenerCertificates final : public CertificateSource {
     [[nodiscard]] Result<std::vector<CertificateFacts>> commit() override;
 
   private:
+    void keep_shared_keys();
+
     const std::shared_ptr<TlsContextSlot> slot_;
-    const TlsOptions options_;
+    TlsOptions options_;
+    pem::MemoryFile shared_keys_;  // psk_file as it was first loaded
     std::shared_ptr<const TlsContext> prepared_;
 };
 
@@ -78,8 +81,8 @@ class GrpcCertificates final : public CertificateSource {
     const link::LinkTlsFiles files_;
     const std::string node_name_;
     Version prepared_;
-    pem::Certificate leaf_;  // in use
-    bool trusted_ = false;   // by the CA file in use
+    pem::Certificate leaf_;    // in use
+    pem::Certificate issuer_;  // of those in use that vouch for it, the first to expire; or null
     pem::MemoryFile identity_;
     pem::MemoryFile authorities_;
 };

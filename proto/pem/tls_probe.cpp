@@ -81,6 +81,7 @@ bool configure(SSL_CTX* context, const TlsProbe& probe) {
     if (!authorities || !chain) return false;
     for (const Certificate& each : authorities->certificates)
         X509_STORE_add_cert(SSL_CTX_get_cert_store(context), each.get());
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);  // as gRPC
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, note_verification);
     constexpr std::array<unsigned char, 3> kHttp2{2, 'h', '2'};
     if (SSL_CTX_set_alpn_protos(context, kHttp2.data(), kHttp2.size()) != 0) return false;

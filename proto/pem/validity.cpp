@@ -93,6 +93,8 @@ Result<Certificate> verify_chain(const Bundle& chain, const Bundle& authorities)
         if (!store || X509_STORE_add_cert(store.get(), each.get()) != 1)
             return Error{ErrorCode::InvalidArgument, openssl_reason()};
     }
+    // As gRPC does: an intermediate CA is trusted without its root.
+    X509_STORE_set_flags(store.get(), X509_V_FLAG_PARTIAL_CHAIN);
     if (auto as_client = verify_for(X509_PURPOSE_SSL_CLIENT, chain, store.get()); !as_client)
         return as_client.error();
     return verify_for(X509_PURPOSE_SSL_SERVER, chain, store.get());

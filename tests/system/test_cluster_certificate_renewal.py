@@ -4,9 +4,12 @@ import json
 import shutil
 import signal
 import tempfile
+import time
 import unittest
+from pathlib import Path
 
 from lib.case import quorate_only
+from lib.certs import make_authority, make_expiring, make_leaf
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.renewal import (CRITICAL, OK, WARNING, Secret, fingerprint_of, logged, quoratectl, served)
 from lib.wait import wait_until
@@ -104,6 +107,39 @@ class LinkCertificates(unittest.TestCase):
                    third.output, MOVE_DEADLINE)
         self.secrets[2].swap(self.issue("n3"), self.authority)
         self.nodes.await_ready()
+
+
+@quorate_only
+class LinkAuthorities(unittest.TestCase):
+    def start(self, seconds):
+        """Three nodes whose only CA is an intermediate one that is valid for so long."""
+        self.folder = tempfile.mkdtemp(prefix="quorate-test-tls-")
+        self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
+        self.root = make_authority(self.folder)
+        nodes = Nodes(3, {"cluster.shards": 2})
+        self.addCleanup(nodes.stop)
+        self.issuer = make_expiring(self.folder, "issuer", self.root, time.time() + seconds, True)
+        for node in nodes:
+            name = f"n{node.number}"
+            cert, key = make_leaf(self.folder, name, self.issuer,
+                                  f"URI:quorate:///name/{name},IP:127.0.0.1", days="30")
+            node.options["cluster.tls"] = {"cert": cert, "key": key, "ca": self.issuer[0]}
+            node.launch()
+        return nodes
+
+    def test_an_intermediate_ca_is_trusted_without_its_root(self):
+        nodes = self.start(40 * 86400).await_ready()
+        self.assertEqual(nodes[0].ctl("check", "cert")[0], OK)
+        self.assertEqual(nodes.errors(), [])
+        shutil.copy(make_authority(self.folder, "foreign")[0], self.issuer[0])
+        self.assertNotEqual(nodes[0].ctl("tls", "reload", "--node", "n1")[0], OK)
+
+    def test_a_ca_that_has_expired_in_use_can_still_be_replaced(self):
+        first = self.start(5)[0]
+        wait_until(lambda: logged(first, "certificate_invalid", self.issuer[0]), first.output)
+        with open(self.issuer[0], "a", encoding="ascii") as out:
+            out.write(Path(make_authority(self.folder, "next")[0]).read_text("ascii"))
+        wait_until(lambda: logged(first, "certificate_reloaded", "listener=cluster"), first.output)
 
 
 if __name__ == "__main__":

@@ -188,6 +188,10 @@ class TlsFiles(unittest.TestCase):
             self.addCleanup(process.wait)
             self.addCleanup(process.kill)
         wait_until(lambda: broker.metric("quorate_connections") == 2, "both are connected")
+        write(path, "pump-8:half a li")
+        os.utime(broker.certificates.server[0])
+        wait_until(lambda: "event=certificate_reloaded" in broker.output(), broker.output)
+        self.assertEqual(broker.metric("quorate_connections"), 2)
         write(path, f"pump-8:{KEY}\n")
         broker.hang_up()
         wait_until(lambda: broker.metric("quorate_connections") == 1,

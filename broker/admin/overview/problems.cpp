@@ -73,7 +73,8 @@ constexpr auto kProblemRows = std::to_array<ProblemRow>({
      "QuorateCertificateEndsSoon", "Renew the certificate now, then run `quoratectl tls reload`."},
     {ProblemKind::CertificateRefused, "certificate_refused", kSeverityWarning,
      "QuorateReloadFailed",
-     "Correct the file before {0} restarts. The node reads it again by itself."},
+     "Correct the file before {0} restarts. The node reads it again by itself; a new path or "
+     "psk_file needs `quoratectl config reload`."},
     {ProblemKind::CertificateBreaksLinks, "certificate_breaks_links", kSeverityCritical,
      "QuorateCertificateEndsSoon",
      "Replace that certificate, or add its CA to cluster.tls.ca; the nodes read the files again "
