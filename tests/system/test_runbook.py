@@ -59,6 +59,7 @@ def advised(names, facts):
 
 def all_advice_of_the_overview():
     source = re.sub(r'"\s+"', "", read("broker", "admin", "overview", "problems.cpp"))
+    source = source.replace("--away-for {0}", "--away-for 30m")
     return {each.replace("{0}", "CONNECTOR" if " connector " in each else "NODE")
             for each in re.findall(r'`(quoratectl [^`"]+)`', source)}
 
@@ -159,7 +160,10 @@ class OneNode(Operator, unittest.TestCase):
         self.follow(broker, "disk_full", ["QuorateDiskFilling"], ALONE, stand_for, missing=False)
         self.assertEqual(ctl(broker, "config", "set", "storage.disk_stop=1")[0], 0)
         wait_until(lambda: broker.metric("quorate_disk_state") == 2, "the node stops writing")
-        self.type_all(broker, advised(["QuorateAppendsRefused"], ALONE), stand_for)
+        wait_until(lambda: self.await_problem(broker, "disk_full")[0]["runbook"]
+                   == "QuorateAppendsRefused", "the overview knows that it has stopped")
+        advice = self.follow(broker, "disk_full", [], ALONE, stand_for, missing=False)
+        self.assertIn("cannot purge", advice)
 
 
 class Runbook(Operator, ClusterCase):
@@ -197,7 +201,7 @@ class Runbook(Operator, ClusterCase):
         advice = self.follow(first, "no_quorum", WITH_NODES_DOWN, {"answers"}, {"NODE": "n2"})
         self.assertIn("docs/disaster-recovery.md", advice)
         self.assertNotIn("empty data directory", advice)
-        self.assertIn("(disaster-recovery.md)", sections()["QuorateNoMajority"])
+        self.assertIn("(disaster-recovery.md#", sections()["QuorateNoMajority"])
 
         # A node that waits for a majority at its start has no admin API yet.
         first.kill()

@@ -152,6 +152,12 @@ class ClusterJudge {
             shown = part.node();
             shown.set_answered(true);
             add_figures_of(part);
+            for (v1::Problem& problem : *part.mutable_problems()) {
+                // A full disk makes a node unready only once it writes nothing at all.
+                if (is_kind(problem, ProblemKind::DiskFull) &&
+                    shown.not_ready().starts_with("the disk is full"))
+                    advise_on_stopped_writes(problem);
+            }
             reported_.insert(reported_.end(), part.problems().begin(), part.problems().end());
         } else {
             judge_silent(node, asked ? *answer

@@ -177,6 +177,13 @@ void advise_without_quorum(v1::Problem& problem) {
     }
 }
 
+void advise_on_stopped_writes(v1::Problem& problem) {
+    problem.set_advice(
+        "The node has stopped writing, so it cannot purge queues. Add disk space, remove other "
+        "programs' files, or raise storage.disk_stop if it is set. It resumes by itself.");
+    problem.set_runbook("QuorateAppendsRefused");
+}
+
 bool is_kind(const v1::Problem& problem, ProblemKind kind) {
     return problem.code() == problem_row(kind).code;
 }

@@ -60,6 +60,8 @@ void describe_problem(ProblemKind kind, std::string text, std::string_view subje
 void advise_on_departure(v1::Problem& problem);
 void advise_on_shutdown(v1::Problem& problem);
 void advise_without_quorum(v1::Problem& problem);
+// The same for a full disk on which the node has stopped writing, so that it cannot purge.
+void advise_on_stopped_writes(v1::Problem& problem);
 [[nodiscard]] bool is_kind(const v1::Problem& problem, ProblemKind kind);
 
 // "1 message", "2 messages"
