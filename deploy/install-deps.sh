@@ -6,7 +6,7 @@
 #   deploy/install-deps.sh --tests          also what every other suite needs
 #
 # valijson, a header library, is unpacked into build-tools/ instead: its package depends on Qt.
-# For the tests, so is Prometheus, into build-tools/prometheus/: installed, it would run as a service.
+# Prometheus, for the tests, is unpacked there too: installed, it would run as a service.
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
 # containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS). On Debian 12, which has

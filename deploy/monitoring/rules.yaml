@@ -1,13 +1,11 @@
 groups:
-- name: quorate-targets
+- name: quorate-availability
   rules:
   - record: quorate:up
     expr: up and on (namespace, job, cluster, pod, instance) quorate_build_info or up == 0 and on (namespace,
       job, cluster, pod, instance) last_over_time(quorate:up[7d]) or up == 0 and on (namespace, job, cluster)
       count by (namespace, job, cluster) (quorate:up) < max by (namespace, job, cluster) (sum by (namespace,
       job, cluster, pod, instance) (quorate_cluster_members))
-- name: quorate-availability
-  rules:
   - alert: QuorateNodeDown
     expr: quorate:up == 0
     for: 2m
@@ -28,8 +26,8 @@ groups:
       summary: One more node failure will stop some shards
       description: A node is down. Do not restart or drain another one until it is back.
   - alert: QuorateNoMajority
-    expr: count by (namespace, job, cluster) (quorate:up) unless count by (namespace, job, cluster) (quorate_cluster_view_stale
-      == 0) or absent(quorate:up)
+    expr: count by (namespace, job, cluster) (last_over_time(quorate:up[1h])) unless count by (namespace,
+      job, cluster) (quorate_cluster_view_stale == 0) or absent(last_over_time(quorate:up[1h]))
     for: 1m
     labels:
       severity: critical
@@ -99,10 +97,10 @@ groups:
 - name: quorate-consensus
   rules:
   - alert: QuorateShardsWithoutLeader
-    expr: min by (namespace, job, cluster) (quorate_raft_leaderless_groups) > 0 or (sum by (namespace,
-      job, cluster) (quorate_raft_groups{role="leader"}) < quantile_over_time(0.5, sum by (namespace,
-      job, cluster) (quorate_raft_groups{role="leader"})[1d:5m]) unless on (namespace, job, cluster) quorate:up
-      == 0)
+    expr: min by (namespace, job, cluster) (quorate_raft_leaderless_groups and on (namespace, job, cluster,
+      pod, instance) quorate_cluster_view_stale) > 0 or (sum by (namespace, job, cluster) (quorate_raft_groups{role="leader"})
+      < quantile_over_time(0.5, sum by (namespace, job, cluster) (quorate_raft_groups{role="leader"})[1d:5m])
+      unless on (namespace, job, cluster) quorate:up == 0)
     for: 1m
     labels:
       severity: critical
@@ -228,7 +226,8 @@ groups:
         }} is free
       description: When it is full, writes that add data are refused.
   - alert: QuorateDiskFull
-    expr: quorate_disk_state >= 1
+    expr: quorate_disk_state >= 1 or (quorate_disk_free_bytes / (quorate_disk_free_bytes + quorate_disk_used_bytes)
+      < 0.1 unless quorate_disk_state)
     for: 1m
     labels:
       severity: critical
@@ -237,8 +236,9 @@ groups:
       description: Publishes that must be stored, new durable sessions and retained messages are refused
         (0x97, Quota exceeded).
   - alert: QuorateDiskFullTomorrow
-    expr: predict_linear(quorate_disk_headroom_bytes[6h], 86400) < 0 and on (namespace, job, cluster,
-      pod, instance) time() - process_start_time_seconds > 21600
+    expr: (predict_linear(quorate_disk_headroom_bytes[6h], 86400) or predict_linear(quorate_disk_free_bytes[6h],
+      86400)) < 0 and on (namespace, job, cluster, pod, instance) time() - process_start_time_seconds
+      > 21600
     for: 1h
     labels:
       severity: warning
@@ -488,7 +488,8 @@ groups:
       summary: A certificate on {{ or $labels.pod $labels.instance }} expires within 3 days
       description: After that, clients, administrators or other nodes cannot connect.
   - alert: QuorateReloadFailed
-    expr: increase(quorate_config_reload_total{result="failed"}[1h]) > 0
+    expr: sum by (namespace, job, cluster, pod, instance) (increase(quorate_config_reload_total{result="failed"}[1h]))
+      > 0 or sum by (namespace, job, cluster, pod, instance) (quorate_security_file_stale) > 0
     labels:
       severity: warning
     annotations:

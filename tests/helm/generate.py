@@ -166,9 +166,9 @@ def wrong(known, wanted, path="config"):
 
 def plain_rules():
     """The chart's alerts for jobs of any name."""
-    text = read(os.path.join(CHART, "files", "rules.yaml"))
-    groups = [{"name": "quorate-targets", "rules": [{"record": "quorate:up", "expr": TARGETS}]},
-              *yaml.safe_load(text)]
+    groups = yaml.safe_load(read(os.path.join(CHART, "files", "rules.yaml")))
+    # Only the rules of one group run in order, and the alerts on dead nodes are in the first.
+    groups[0]["rules"].insert(0, {"record": "quorate:up", "expr": TARGETS})
     for rule in (rule for group in groups for rule in group["rules"]):
         for word, meaning in PLAIN_WORDS:
             rule["expr"] = rule["expr"].replace(word, meaning)

@@ -287,6 +287,29 @@ class Rules(chart.ChartCase):
             with self.subTest(alert=name):
                 self.assertIn(f'alertname="{name}"', self.promtool([scenario(fault, 5)])[1])
 
+    def test_a_file_that_stays_unusable_and_a_node_that_has_stopped_writing_fire(self):
+        fault = {'quorate_security_file_stale{file="certificates"}': level(1),
+                 "quorate_disk_state": level(2)}
+        self.assertEqual(set(re.findall(r'alertname="(\w+)"', self.promtool([scenario(fault)])[1])),
+                         {"QuorateReloadFailed", "QuorateDiskFull", "QuorateAppendsRefused"})
+
+    def test_a_starting_node_hides_no_leaderless_shard_and_an_old_one_no_full_disk(self):
+        starting = {"*quorate_raft_leaderless_groups": level(4),
+                    "quorate_raft_leaderless_groups": level(0), "quorate_cluster_view_stale": "_"}
+        old = {"quorate_disk_state": "_", "quorate_disk_free_bytes": level(1e8)}
+        out = self.promtool([scenario(starting, 5), scenario(old, 5)])[1]
+        self.assertEqual(re.findall(r'alertname="(\w+)"', out),
+                         ["QuorateShardsWithoutLeader", "QuorateDiskFull"])
+
+    def test_a_cluster_whose_targets_vanish_has_no_majority_although_another_is_healthy(self):
+        def node(last):
+            return {"up": f"1x{last} stale", "quorate_build_info": f"1x{last} stale",
+                    "quorate_cluster_view_stale": f"0x{last} stale"}
+        series = {**target("healthy", "a", **node(MINUTES)), **target("gone", "b", **node(5))}
+        code, out = self.promtool([exactly([("QuorateNoMajority", "gone", "")], series, "20m")],
+                                  plain_rules())
+        self.assertEqual(code, 0, out)
+
     def test_neither_a_large_disk_nor_a_lost_scrape_is_an_emergency(self):
         large = {"quorate_disk_free_bytes": level(1e11), "quorate_disk_used_bytes": level(2e12)}
         code, out = self.promtool([scenario(large, 15)])

@@ -28,11 +28,11 @@
         summary: "One more node failure will stop some shards"
         description: "A node is down. Do not restart or drain another one until it is back."
     # A node holds its lease only while a majority grants it. One that waits for a majority at its
-    # start does not export the metric at all.
+    # start does not export the metric at all. The hour covers targets that vanish when they die.
     - alert: QuorateNoMajority
       expr: >-
-        count by (CLUSTER) (UP) unless count by (CLUSTER) (quorate_cluster_view_stale{SELF} == 0) or
-        absent(UP)
+        count by (CLUSTER) (last_over_time(UP[1h])) unless count by (CLUSTER)
+        (quorate_cluster_view_stale{SELF} == 0) or absent(last_over_time(UP[1h]))
       for: 1m
       labels: {severity: critical}
       annotations:
@@ -95,9 +95,11 @@
         description: "An upgrade has not finished after 30 minutes."
 - name: quorate-consensus
   rules:
+    # A node that is still starting has no view, and reports no leaderless group.
     - alert: QuorateShardsWithoutLeader
       expr: >-
-        min by (CLUSTER) (quorate_raft_leaderless_groups{SELF}) > 0 or (sum by (CLUSTER)
+        min by (CLUSTER) (quorate_raft_leaderless_groups{SELF} and on (NODE)
+        quorate_cluster_view_stale{SELF}) > 0 or (sum by (CLUSTER)
         (quorate_raft_groups{SELF,role="leader"}) < quantile_over_time(0.5, sum by (CLUSTER)
         (quorate_raft_groups{SELF,role="leader"})[1d:5m]) unless on (CLUSTER) UP == 0)
       for: 1m
@@ -213,9 +215,12 @@
       annotations:
         summary: "Only {{ $value | humanizePercentage }} of the disk on {{ NODE }} is free"
         description: "When it is full, writes that add data are refused."
+    # This rule and the next fall back on the free bytes for nodes that are not upgraded yet.
     - alert: QuorateDiskFull
       expr: >-
-        quorate_disk_state{SELF} >= 1
+        quorate_disk_state{SELF} >= 1 or (quorate_disk_free_bytes{SELF} /
+        (quorate_disk_free_bytes{SELF} + quorate_disk_used_bytes{SELF}) < 0.1 unless
+        quorate_disk_state{SELF})
       for: 1m
       labels: {severity: critical}
       annotations:
@@ -223,7 +228,8 @@
         description: "Publishes that must be stored, new durable sessions and retained messages are refused (0x97, Quota exceeded)."
     - alert: QuorateDiskFullTomorrow
       expr: >-
-        predict_linear(quorate_disk_headroom_bytes{SELF}[6h], 86400) < 0 and on (NODE) time() -
+        (predict_linear(quorate_disk_headroom_bytes{SELF}[6h], 86400) or
+        predict_linear(quorate_disk_free_bytes{SELF}[6h], 86400)) < 0 and on (NODE) time() -
         process_start_time_seconds{SELF} > 21600
       for: 1h
       labels: {severity: warning}
@@ -461,7 +467,8 @@
         description: "After that, clients, administrators or other nodes cannot connect."
     - alert: QuorateReloadFailed
       expr: >-
-        increase(quorate_config_reload_total{SELF,result="failed"}[1h]) > 0
+        sum by (NODE) (increase(quorate_config_reload_total{SELF,result="failed"}[1h])) > 0 or sum
+        by (NODE) (quorate_security_file_stale{SELF}) > 0
       labels: {severity: warning}
       annotations:
         summary: "Node {{ NODE }} failed to reload its configuration or certificates"
