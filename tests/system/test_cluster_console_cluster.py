@@ -216,7 +216,7 @@ class Healthy(PagesCase):
         sections = dict(zip(parts[1::2], parts[2::2]))
         self.log_in("read")
         self.visit("runbook")
-        self.assertEqual([row[0] for row in self.browser.rows()], list(sections))
+        self.assertEqual([row[0] for row in self.browser.rows(".runbook-index")], list(sections))
         self.browser.await_text("systemctl restart quorate")
         self.browser.await_text("Helm chart (docs/kubernetes.md)")
         self.assert_presentable("runbook-index")
