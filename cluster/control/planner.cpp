@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "cluster/control/placement.h"
@@ -203,10 +202,14 @@ bool Planner::has_room(NodeId id) const {
 // It waits for a newcomer that will not come; or a change that was under way when the target was
 // made has ended since, and the target would drop a majority of what it came to.
 bool Planner::stuck(const MetaGroup& group) const {
-    const bool in_vain = std::ranges::any_of(group.voters, [&](ReplicaId replica) {
-        return !group.configured.votes(replica) && !keeps(node_of(replica));
-    });
     const Nodes base = nodes_of(group.configured.voters);
+    const bool in_vain = std::ranges::any_of(group.voters, [&](ReplicaId replica) {
+        const NodeId node = node_of(replica);
+        // A voter that is leaving still rebuilds its replica. Spread may keep it for another step,
+        // and would choose other newcomers each time that it is asked.
+        const bool rebuilds = spread_ != nullptr && has(base, node) && state_->node(node)->up();
+        return !group.configured.votes(replica) && !keeps(node) && !rebuilds;
+    });
     const bool too_many = dropped(base, nodes_of(group.voters)) > minority(base);
     if (spread_ != nullptr && spread_->unsafe_in_vain(base, nodes_of(group.voters))) return true;
     return in_vain || (too_many && group.voters.size() > 1);
@@ -266,11 +269,12 @@ void Planner::draft_for_load() {
 void Planner::draft_all_voters() {
     std::optional<Spread> spread;
     if (allows(state_->cluster().feature_level, Feature::Zones)) {
-        std::set<NodeId> dead_nodes;
+        Spread::Absent absent;
         for (const auto& [id, since] : down_since_) {
-            if (dead(id)) dead_nodes.insert(id);
+            if (dead(id)) absent.dead.insert(id);
+            if (since + 2 * options_.replace_after <= now_) absent.overdue.insert(id);
         }
-        spread_ = &spread.emplace(*state_, dead_nodes, zones_pending());
+        spread_ = &spread.emplace(*state_, absent, zones_pending());
     }
     postponed_ = false;
     for (const auto& [id, group] : state_->groups())

@@ -29,7 +29,7 @@ Spread::Nodes with_replaced(Spread::Nodes voters, NodeId from, NodeId to) {
 
 }  // namespace
 
-Spread::Spread(const MetaState& state, const std::set<NodeId>& dead, bool zones_pending)
+Spread::Spread(const MetaState& state, const Absent& absent, bool zones_pending)
     : zones_pending_(zones_pending), replication_factor_(state.cluster().replication_factor) {
     std::map<std::string_view, std::size_t> named;
     for (const auto& [id, node] : state.nodes()) {
@@ -39,7 +39,8 @@ Spread::Spread(const MetaState& state, const std::set<NodeId>& dead, bool zones_
         host.zone_pending = zones_pending && node.zone.empty();
         host.up = node.up();
         host.stays = node.stays();
-        host.keeps = node.stays() && !dead.contains(id);
+        host.keeps = node.stays() && !absent.dead.contains(id);
+        host.overdue = absent.overdue.contains(id);
         host.active = node.state == NodeState::Active;
         if (host.stays) ++staying_;
     }
@@ -135,7 +136,7 @@ std::size_t Spread::load_for(GroupId id, NodeId node) const {
 }
 
 NodeId Spread::best_newcomer(GroupId id, const Nodes& voters, std::size_t count,
-                             const HasRoom& has_room) const {
+                             const HasRoom& has_room, bool urgent) const {
     Nodes able;
     for (const auto& [node, host] : hosts_) {
         if (host.keeps && host.up && !is_among(node, voters)) able.push_back(node);
@@ -144,8 +145,9 @@ NodeId Spread::best_newcomer(GroupId id, const Nodes& voters, std::size_t count,
     // Room comes before load, or one node that never catches up would hold up every repair.
     return std::ranges::min(able, {}, [&](NodeId node) {
         const Host& host = hosts_.at(node);
-        return std::tuple(std::max(in_zone_of(node, voters) + 1, share(count)), host.zone_pending,
-                          !host.active, shard_of_group(id) && !has_room(node), load_for(id, node),
+        const bool busy = shard_of_group(id) && !has_room(node);
+        return std::tuple(urgent && busy, std::max(in_zone_of(node, voters) + 1, share(count)),
+                          host.zone_pending, !host.active, busy, load_for(id, node),
                           ~placement_weight(id, node));
     });
 }
@@ -175,16 +177,24 @@ Spread::Nodes Spread::resized(GroupId id, Nodes voters, const HasRoom& has_room)
     return voters;
 }
 
+// All that are lost at once: one that stays could hold the move up, if its replica is to be
+// rebuilt.
 Spread::Nodes Spread::repaired(GroupId id, const Nodes& voters, const HasRoom& has_room) const {
     Nodes going = voters;
     std::erase_if(going, [this](NodeId node) { return hosts_.at(node).keeps; });
-    if (going.empty()) return voters;
-    const NodeId from = first_to_drop(id, going, voters);
-    Nodes rest = voters;
-    std::erase(rest, from);
-    const NodeId to = best_newcomer(id, rest, voters.size(), has_room);
-    // Rather a copy that is down than one copy fewer.
-    return to == NodeId() ? voters : with_replaced(voters, from, to);
+    Nodes next = voters;
+    for (std::size_t replaced = 0; !going.empty(); ++replaced) {
+        const NodeId from = first_to_drop(id, going, next);
+        if (replaced > 0 && (replaced >= spare_voters(voters.size()) || !hosts_.at(from).lost()))
+            break;
+        Nodes rest = next;
+        std::erase(rest, from);
+        const NodeId to = best_newcomer(id, rest, voters.size(), has_room, hosts_.at(from).overdue);
+        if (to == NodeId()) break;  // rather a copy that is down than one copy fewer
+        next = with_replaced(next, from, to);
+        std::erase(going, from);
+    }
+    return next;
 }
 
 Spread::Nodes Spread::spread_out(GroupId id, const Nodes& voters, const HasRoom& has_room) const {
@@ -205,8 +215,12 @@ Spread::Nodes Spread::next_voters(GroupId id, const Nodes& voters, const HasRoom
     const auto is_step = [&](const Nodes& next) {
         return next != voters && !gives_up_safety(voters, next);
     };
+    const bool has_lost =
+        std::ranges::any_of(voters, [this](NodeId node) { return hosts_.at(node).lost(); });
+    Nodes repair = repaired(id, voters, has_room);
+    if (has_lost && is_step(repair)) return repair;
     if (Nodes next = resized(id, voters, has_room); is_step(next)) return next;
-    if (Nodes next = repaired(id, voters, has_room); is_step(next)) return next;
+    if (is_step(repair)) return repair;
     if (Nodes next = spread_out(id, voters, has_room); is_step(next)) return next;
     return voters;
 }

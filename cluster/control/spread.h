@@ -36,10 +36,14 @@ class Spread {
         GroupId group;
         Nodes voters;
     };
+    struct Absent {
+        std::set<NodeId> dead;     // down for so long that their replicas move
+        std::set<NodeId> overdue;  // for so much longer that any node with room will do
+    };
 
-    // `dead`: down for so long that their replicas move. A node without a zone is a zone of its
+    // A node without a zone is a zone of its
     // own; with `zones_pending` it may still report one, so no move relies on that.
-    Spread(const MetaState& state, const std::set<NodeId>& dead, bool zones_pending);
+    Spread(const MetaState& state, const Absent& absent, bool zones_pending);
 
     // The next voters of a group that has these, for reasons 1 and 2. The same: it stays.
     [[nodiscard]] Nodes next_voters(GroupId id, const Nodes& voters, const HasRoom& has_room) const;
@@ -58,6 +62,7 @@ class Spread {
         bool stays = false;
         bool keeps = false;  // it stays and is not dead
         bool active = false;
+        bool overdue = false;
         std::size_t load = 0;  // targets of shards
 
         [[nodiscard]] bool lost() const { return !up && !keeps; }
@@ -74,8 +79,9 @@ class Spread {
     [[nodiscard]] std::size_t load_for(GroupId id, NodeId node) const;
 
     // 0: there is none. `count`: how many voters the group will have.
+    // `urgent`: a replica in a full zone is better than waiting for room in another.
     [[nodiscard]] NodeId best_newcomer(GroupId id, const Nodes& voters, std::size_t count,
-                                       const HasRoom& has_room) const;
+                                       const HasRoom& has_room, bool urgent = false) const;
     [[nodiscard]] NodeId first_to_drop(GroupId id, const Nodes& among, const Nodes& voters) const;
     [[nodiscard]] Nodes resized(GroupId id, Nodes voters, const HasRoom& has_room) const;
     [[nodiscard]] Nodes repaired(GroupId id, const Nodes& voters, const HasRoom& has_room) const;
