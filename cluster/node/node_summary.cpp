@@ -48,8 +48,18 @@ GroupSummary summary_of(GroupId id, const MetaGroup& group, NodeId leader) {
 
 // Groups at rest that the next plan moves: between two rounds of moves no target says so.
 uint32_t about_to_move(const MetaState& meta) {
+    Planner planner;
+    std::vector<MetaCommandBody> commands = planner.plan(meta, {});
+    // A newcomer without a zone gets its share later. Other moves that wait for zones are left out,
+    // or each step of a rolling restart that sets them would have to wait too.
+    const bool newcomer = std::ranges::any_of(meta.nodes(), [&meta](const auto& each) {
+        const auto& [id, node] = each;
+        return node.zone.empty() && node.up() && node.state == NodeState::Active &&
+               replicas_on(meta, id) <= 2;  // `meta` and `wildcards`
+    });
+    if (newcomer) commands = planner.plan(meta, PlannerOptions().zones_within);
     uint32_t count = 0;
-    for (const MetaCommandBody& command : Planner().plan(meta, {})) {
+    for (const MetaCommandBody& command : commands) {
         const auto* place = std::get_if<PlaceGroup>(&command);
         if (place == nullptr) continue;
         const MetaGroup& group = *meta.group(place->group);

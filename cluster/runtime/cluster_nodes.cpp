@@ -508,6 +508,12 @@ ClusterSummary ClusterNodes::summary() const {
     out.stale = !meta_lease_->valid(clock_.now());
     out.self = others_->self;
     out.not_ready = not_ready();
+    // Groups may have to move as soon as this node's zone is recorded.
+    const std::string& zone = options_.node.zone;
+    const auto own = std::ranges::find(out.nodes, out.self, &NodeSummary::node);
+    const bool unrecorded = own != out.nodes.end() && !zone.empty() && own->zone != zone;
+    if (unrecorded && allows(out.feature_level, Feature::Zones))
+        out.moving = std::max(out.moving, 1U);
     return out;
 }
 
