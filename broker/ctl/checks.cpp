@@ -111,7 +111,13 @@ CheckResult check_quorum(const GroupList& groups, const NodeList& nodes, Bounds 
     const CheckStatus status = value < bounds.critical ? CheckStatus::Critical
                                : value < bounds.warn   ? CheckStatus::Warning
                                                        : CheckStatus::Ok;
-    if (left < 0) return {status, fmt::format("group {} has lost its quorum", worst.name()), value};
+    if (left < 0) {
+        return {status,
+                fmt::format("group {} has lost its quorum; if its disks are lost, see "
+                            "docs/disaster-recovery.md",
+                            worst.name()),
+                value};
+    }
     const std::string text =
         left == 0 ? fmt::format("no redundancy: group {} can lose its quorum if one node fails",
                                 worst.name())

@@ -45,7 +45,11 @@ TEST_CASE("a check of the quorum says how many more nodes may fail", "[ctl]") {
                   CheckStatus::Warning,
                   0,
                   "no redundancy: group shard-1 can lose its quorum if one node fails"},
-             Case{{1, 2, 3}, CheckStatus::Critical, -1, "group shard-1 has lost its quorum"},
+             Case{{1, 2, 3},
+                  CheckStatus::Critical,
+                  -1,
+                  "group shard-1 has lost its quorum; if its disks are lost, see "
+                  "docs/disaster-recovery.md"},
          }) {
         const CheckResult result = check_quorum(groups, running(each.nodes), Bounds{1, 0});
         CHECK(result.status == each.status);
