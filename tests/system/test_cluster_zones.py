@@ -99,16 +99,17 @@ class Zones(LoadCase):
 
         for node in victims:
             node.process.kill()
-        killed_at = time.monotonic()
-        self.serves_every_shard(survivors)
-        served_at = time.monotonic()
-        wait_until(lambda: all(each.last_at > served_at for each in timed), "all go on",
+        for node in victims:
+            survivors[0].await_down(f"n{node.number}")
+        down_at = time.monotonic()
+        wait_until(lambda: all(each.last_at > down_at for each in timed), "all go on",
                    MOVE_DEADLINE)
         for publisher in timed:
             publisher.stop()
         self.finish()
-        print(f"longest pause of acknowledgements: {max(t.longest_pause for t in timed):.2f} s; "
-              f"60 new clients served after {served_at - killed_at:.2f} s", file=sys.stderr)
+        print(f"longest pause of acknowledgements: {max(t.longest_pause for t in timed):.2f} s",
+              file=sys.stderr)
+        self.serves_every_shard(survivors)
         self.assertEqual([(each.failure, each.refused) for each in timed], [(None, 0)] * len(timed))
 
         code, out, _ = survivors[0].ctl("check", "quorum")
