@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What the nodes of a cluster log when they start, change and lose their quorum."""
 
+import json
 import unittest
 
 from lib import mqtt_wire as wire
@@ -93,7 +94,7 @@ class Quorum(ClusterLogCase):
 
     def test_shards_that_lose_their_majority_are_logged_while_the_others_serve(self):
         nodes = self.nodes(5).start()
-        groups = self.ask(nodes[0], "cluster", "topology")["groups"]
+        groups = json.loads(nodes[0].ctl("-o", "json", "cluster", "topology")[1])["groups"]
         names = {each["id"]: name for name, each in nodes[0].listed().items()}
         shard = next(each for each in groups if each["name"] == "shard-0")
         doomed = sorted(names[each] for each in shard["voters"][:2])

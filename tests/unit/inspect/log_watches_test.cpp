@@ -121,6 +121,7 @@ TEST_CASE("only sessions with a long absence and a backlog count", "[logs]") {
     cluster::SessionView recent = offline_session("recent", 50'000);
     recent.offline_since = ClusterTime(now.value() - 60'000);
     cluster::SessionView asleep = offline_session("asleep", 50'000);
+    // style-exempt(sleep): a field of the session.
     asleep.sleep_until = ClusterTime(now.value() + 1);
     for (const auto& each : {recent, asleep, offline_session("overnight", 20),
                              offline_session("$connector/archive", 50'000)})
