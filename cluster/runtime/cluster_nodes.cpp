@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::chrono::seconds kReportFor{5};
 constexpr std::chrono::seconds kLeaveFor{3};
+constexpr std::chrono::seconds kFormingFor{60};
 // After that time the others have noticed the closed links anyway.
 constexpr std::chrono::milliseconds kFarewellFor{1500};
 constexpr std::chrono::milliseconds kLeavePoll{20};
@@ -437,6 +438,11 @@ std::string ClusterNodes::note_waiting() {
     std::string what = waits_for();
     const auto now = clock_.now();
     if (what.empty() || now < waiting_since_ + remind_after_) return what;
+    // The founders of a new cluster start some time apart, which is no cause for a warning.
+    if (remind_after_ < kFormingFor && meta_.view().state->cluster_id() == 0) {
+        remind_after_ = kFormingFor;
+        return what;
+    }
     remind_after_ += std::min<std::chrono::nanoseconds>(remind_after_, kRemindEveryMax);
     log_.warn({"startup_still_waiting",
                "startup is still waiting for other nodes; if a majority of the disks is lost, see "
