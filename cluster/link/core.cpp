@@ -272,7 +272,10 @@ void LinkCore::refresh_metrics() {
         // No refusal, for which there is an alert: a member that starts gives some up, too.
         metrics_.add<Metric::LinkReset>(LinkEnd::Refused, ended.unheard);
         const std::string host = ended.last_unheard.substr(0, ended.last_unheard.rfind(':'));
-        log_at(log_, silent_connections_.note(host, false, std::chrono::steady_clock::now()),
+        const TimePoint now = std::chrono::steady_clock::now();
+        log_at(log_,
+               now < member_starts_until_ ? LogLevel::Debug
+                                          : silent_connections_.note(host, false, now),
                {"link_handshake_incomplete",
                 "connections to the cluster port closed before the handshake: a peer that is "
                 "starting, a TLS failure or another protocol"},

@@ -208,6 +208,7 @@ class LinkCore {
     StreamEpoch last_epoch_;
     std::size_t lookups_ = 0;  // questions whose address is looked up
     TimePoint metrics_at_{};
+    TimePoint member_starts_until_{};  // one has just been named, or has begun a new incarnation
 
     std::atomic<bool> gathered_{false};      // for any line
     std::atomic<bool> peers_wanted_{false};  // own_peers() waits

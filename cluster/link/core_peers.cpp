@@ -103,6 +103,7 @@ void LinkCore::name_member(Member member, TimePoint now) {
     if (peer == nullptr) {
         auto fresh = std::make_unique<Peer>(loop_, options_);
         peer = fresh.get();
+        member_starts_until_ = now + kFailureGrace;
         if (is_numeric(split_address(member.last_address).host))
             peer->addresses.add_hint(member.last_address);
         const auto lock = own_peers();
@@ -144,6 +145,7 @@ void LinkCore::remove_unnamed() {
 void LinkCore::hear(Peer& peer, Incarnation incarnation) {
     if (incarnation <= peer.heard) return;
     peer.heard = incarnation;
+    member_starts_until_ = std::chrono::steady_clock::now() + kFailureGrace;
     peer.contact_streams.store(0);
     peer.contact_at.store(nanoseconds_now());
     for (auto& directions : peer.stream_at) {

@@ -46,7 +46,7 @@ class FirstStart(ClusterLogCase):
         self.assert_quiet_start(self.start_with_defaults(0))
 
     def test_three_nodes_that_start_seconds_apart_log_under_15_lines_each(self):
-        self.assert_quiet_start(self.start_with_defaults(2))
+        self.assert_quiet_start(self.start_with_defaults(3))
 
     def test_a_wrong_seed_is_named(self):
         node, wrong = self.nodes()[0], f"127.0.0.1:{free_port()}"

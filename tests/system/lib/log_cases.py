@@ -27,7 +27,7 @@ class LogCase(OverviewCase):
         let_pass(HELD_BACK_SECONDS)
         for node in nodes:
             self.assertLessEqual(len(node.lines), FIRST_START_LINES_MAX, node.output())
-            self.assertNotRegex(node.output(), "event=(link_(up|down|refused|open_failed)|quorum_)")
+            self.assertNotRegex(node.output(), "event=(link_|quorum_|startup_still_waiting)")
 
     def check_offline_queues(self, nodes):
         """Requires: mqtt.offline_queue_warning is 2s."""
