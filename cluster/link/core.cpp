@@ -273,9 +273,10 @@ void LinkCore::refresh_metrics() {
         metrics_.add<Metric::LinkReset>(LinkEnd::Refused, ended.unheard);
         const std::string host = ended.last_unheard.substr(0, ended.last_unheard.rfind(':'));
         const TimePoint now = std::chrono::steady_clock::now();
-        log_at(log_,
-               now < member_starts_until_ ? LogLevel::Debug
-                                          : silent_connections_.note(host, false, now),
+        std::optional<LogLevel> level = silent_connections_.note(host, false, now);
+        // The warning stays, or a member that restarts in a loop would hide a lasting failure.
+        if (level == LogLevel::Info && now < member_starts_until_) level = LogLevel::Debug;
+        log_at(log_, level,
                {"link_handshake_incomplete",
                 "connections to the cluster port closed before the handshake: a peer that is "
                 "starting, a TLS failure or another protocol"},
