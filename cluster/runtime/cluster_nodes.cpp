@@ -460,8 +460,9 @@ std::string ClusterNodes::unreachable_members() const {
         if (link.traffic != TrafficClass::Consensus || link.up_out) continue;
         const MetaNode* node = view.state->node(link.node);
         if (!out.empty()) out += ", ";
+        // Before `meta` is formed, only the links know the founders' names.
         out += node != nullptr ? node->name + " (" + node->address + ")"
-                               : "node " + std::to_string(link.node.value());
+                               : log_.names().name_of({"node", link.node.value()});
     }
     return out;
 }
