@@ -125,7 +125,7 @@ spreadOverHosts: true
 spreadOverZones: true
 zoneLookup:
   enabled: false
-  image: docker.io/curlimages/curl:8.11.1
+  image: curlimages/curl:8.11.1
 openshift: false
 priorityClassName: ""
 serviceAccountName: ""
