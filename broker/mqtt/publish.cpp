@@ -18,6 +18,13 @@ using mqtt::ReasonCode;
 // Names the queue in a ticket: QoS 1 and 2 have one each.
 constexpr uint32_t kExactlyOnceTicket = 0x80000000;
 
+// A message may have to be stored in every shard, which takes seconds for this much. A further one
+// would use up its mqtt.publish_timeout behind the others, so it waits unread for its turn.
+bool is_too_far_ahead(std::size_t payload_bytes, uint32_t unanswered) {
+    constexpr uint64_t kUnansweredBytesMax = uint64_t{1} << 20U;
+    return unanswered > 0 && (uint64_t{unanswered} + 1) * payload_bytes > kUnansweredBytesMax;
+}
+
 bool payload_is_not_the_text_it_claims(const mqtt::PublishView& publish) {
     const mqtt::PropertyView properties(publish.forward);
     return properties.number(mqtt::PropertyId::PayloadFormatIndicator) == 1U &&
@@ -74,6 +81,8 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
         const bool repeat =
             qos == QoS::ExactlyOnce && received_ && received_->contains(publish.packet_id);
         if (const std::optional<Step> step = check_quota(repeat)) return *step;
+        const uint32_t unanswered = answers_qos1_.size() + answers_qos2_.size();
+        if (is_too_far_ahead(publish.message.payload.size(), unanswered)) return wait();
         if (repeat) ++context_.counters.repeated_publishes;
         if (repeat && !durable_) {
             repeat_received(publish.packet_id);
