@@ -4,6 +4,17 @@
 #include <utility>
 
 namespace quorate::cluster {
+namespace {
+
+// A slow disk or link looks like a stall too, and more commands would only lengthen its queue. So
+// a large fan-out takes the part of a stalled group this much later than a modest one.
+constexpr std::chrono::seconds kPatience{4};
+
+bool is_modest(const LanePacer::Command& command, uint64_t budget) {
+    return command.total_bytes <= budget / 4;
+}
+
+}  // namespace
 
 uint64_t LanePacer::used(Time now) const {
     uint64_t bytes = 0;
@@ -39,8 +50,8 @@ void LanePacer::submit(Command command, uint64_t budget, Time now) {
     const auto fits = [&] {
         if (group.stalled(now)) return false;
         // A modest fan-out does not wait for another publisher's broadcast.
-        if (command.total_bytes <= budget / 4) return used(now) < 2 * budget;
-        return waiting_ == 0 && used(now) < budget;
+        if (is_modest(command, budget)) return used(now) < 2 * budget;
+        return waiting_ == 0 && used(now - kPatience) < budget;
     };
     if (!follows && (command.total_bytes == 0 || fits())) {
         send(group, command, now);
@@ -67,10 +78,14 @@ void LanePacer::answered(GroupId id, uint64_t token, Time now) {
 
 void LanePacer::advance(uint64_t budget, Time now) {
     if (waiting_ == 0) return;
-    for (uint64_t bytes = used(now); bytes < budget;) {
+    uint64_t bytes = used(now);
+    const uint64_t lately_stalled = used(now - kPatience) - bytes;
+    while (bytes < budget) {
+        const bool only_modest = bytes + lately_stalled >= budget;
         Group* oldest = nullptr;
         for (auto& [id, group] : groups_) {
             if (group.waiting.empty() || group.stalled(now)) continue;
+            if (only_modest && !is_modest(group.waiting.front().command, budget)) continue;
             if (oldest == nullptr || group.waiting.front().place < oldest->waiting.front().place)
                 oldest = &group;
         }

@@ -74,6 +74,11 @@ TEST_CASE("Groups that answer nothing do not hold up the others, and get no more
     lanes.submit(1, 10, 400, {7});
     (void)lanes.turn();
     lanes.now += LanePacer::kStalledAfter;
+    // They may only be slow, so the broadcast waits for longer than a modest fan-out.
+    lanes.submit(5, 11, 40, {8});
+    CHECK(lanes.turn() == Tokens{11});
+    lanes.answer(5, 11);
+    lanes.now += 4 * LanePacer::kStalledAfter;
     CHECK(lanes.turn() == Tokens{3, 4});
     lanes.answer(3, 3);
     lanes.answer(4, 4);
