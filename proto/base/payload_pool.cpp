@@ -1,10 +1,23 @@
 #include "proto/base/payload_pool.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proto/base/hash.h"
 
 namespace quorate {
+namespace {
+
+// Most payloads have one receiver, and their ends tell them apart. Only a payload whose ends are
+// those of another block is hashed whole.
+uint64_t hash_of_ends(std::string_view bytes) {
+    constexpr std::size_t kEndBytes = 128;
+    const std::size_t end = std::min(bytes.size(), kEndBytes);
+    return hash64(bytes.substr(0, end)) + 3 * hash64(bytes.substr(bytes.size() - end)) +
+           bytes.size();
+}
+
+}  // namespace
 
 const SharedBytes* PayloadPool::by_address(std::string_view bytes) const {
     const auto found = blocks_.find(bytes.data());
@@ -21,13 +34,20 @@ const SharedBytes* PayloadPool::by_content(std::string_view bytes, uint64_t hash
 
 bool PayloadPool::holds(std::string_view bytes, const SharedBytes* owner) const {
     if (owner != nullptr && aliases_.contains(bytes.data())) return true;
-    return by_address(bytes) != nullptr || by_content(bytes, hash64(bytes)) != nullptr;
+    if (by_address(bytes) != nullptr) return true;
+    const uint64_t ends = hash_of_ends(bytes);
+    return hashes_.contains(ends) &&
+           (by_content(bytes, ends) != nullptr || by_content(bytes, hash64(bytes)) != nullptr);
 }
 
 const SharedBytes& PayloadPool::share(std::string_view bytes) {
     if (const SharedBytes* own = by_address(bytes)) return *own;
-    const uint64_t hash = hash64(bytes);
-    if (const SharedBytes* equal = by_content(bytes, hash)) return *equal;
+    uint64_t hash = hash_of_ends(bytes);
+    if (hashes_.contains(hash)) {
+        if (const SharedBytes* equal = by_content(bytes, hash)) return *equal;
+        hash = hash64(bytes);
+        if (const SharedBytes* equal = by_content(bytes, hash)) return *equal;
+    }
     // Always a copy: two pools that held the same block would each wait for the other.
     SharedBytes copy(as_bytes(bytes));
     const char* const address = copy.text().data();

@@ -16,7 +16,10 @@ TEST_CASE("Equal payloads get one block, and those that differ anywhere get two"
     CHECK(pool.bytes() == 10'000);
     bytes[5'000] = 'b';
     CHECK_FALSE(pool.holds(bytes));
-    CHECK(pool.share(bytes).text() == bytes);
+    const SharedBytes second = pool.share(bytes);
+    CHECK(second.text() == bytes);
+    CHECK(pool.holds(bytes));
+    CHECK(pool.share(bytes).text().data() == second.text().data());
     CHECK(pool.share(first.text().substr(0, 9'000)).size() == 9'000);
     CHECK(pool.bytes() == 29'000);
 }
