@@ -565,6 +565,8 @@ void FrontEnd::on_moved(ShardId shard) {
 
 void FrontEnd::update_metrics() {
     reporter_.report(loop_.metrics, loop_.channels.counters, event_loop_);
+    loop_.metrics.set<Metric::OutputBuffered>(event_loop_.connections().waiting_output() +
+                                              loop_.channels.payloads.bytes());
     loop_.metrics.add<Metric::PublishUnmatched>(publishes_->take_unmatched());
     loop_.metrics.add<Metric::SparkplugEvents>(SparkplugEvent::DeathTimeReplaced,
                                                loop_.status.death_times.take_replaced());

@@ -228,7 +228,6 @@ void LoopReporter::report(MetricsShard& metrics, const ChannelCounters& channels
     report_channel_counters(metrics, channels, channels_);
     metrics.set<Metric::Inflight>(DirectionLabel::Out, channels.in_flight);
     report_net_counters(metrics, loop.connections().counters(), net_);
-    metrics.set<Metric::OutputBuffered>(loop.connections().waiting_output());
     const LoopTimes times = loop.take_times();
     metrics.observe<Metric::EventLoopDelay>(times.longest_turn);
     metrics.add<Metric::EventLoopBusy>(

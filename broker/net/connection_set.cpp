@@ -170,7 +170,7 @@ void ConnectionSet::stop() {
 std::size_t ConnectionSet::waiting_output() const {
     std::size_t bytes = 0;
     for (const Connection* connection : watched_)
-        bytes += connection->pending_output();
+        bytes += connection->pending_output() - connection->shared_output();  // see PayloadPool
     return bytes;
 }
 
