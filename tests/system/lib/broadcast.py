@@ -72,6 +72,9 @@ def stand_by(broker: Broker, number: int, stop: Any) -> list[float]:
     with broker.client(5, "tcp") as client:
         client.connect(f"bystander-{number}", props={"session_expiry": 600 * (number % 2)})
         client.subscribe(topic, qos=1)
+        # It comes when the retained replays of all earlier subscriptions, the readers', are done.
+        client.send(wire.publish(topic, b"ready"))
+        client.read_packet(SILENCE_SECONDS)
         stop.started.release()
         due, sent, delays = time.monotonic(), {}, list[float]()
         while not stop.event.is_set() or len(delays) < 2 * len(sent):

@@ -110,7 +110,7 @@ class Reader:
                 size = min(self.payload_left, len(data))
                 part = self.wanted.parts[self.received]
                 if not part.startswith(data[:size], len(part) - self.payload_left):
-                    self.failure = "got a wrong payload"
+                    self.failure = f"got other bytes in place of part {self.received + 1}"
                 self.payload_left, data = self.payload_left - size, data[size:]
                 if self.payload_left == 0:
                     self.acknowledge()
