@@ -15,6 +15,9 @@ namespace {
 constexpr std::chrono::seconds kNameWithin{5};
 constexpr std::chrono::seconds kAdmissionWithin{2};
 constexpr std::chrono::milliseconds kDoubtEvery{500};
+// Replacing it changes nothing, and the leader answers with the current ID. A member's word for
+// that may be stale, and "replaced already" would then name an ID of an earlier life of this disk.
+constexpr uint32_t kNoReplicaNumber = 0;
 
 }  // namespace
 
@@ -59,10 +62,8 @@ void MetaRenewal::follow(const Admission& admission, const std::string& address)
     // Who answered may not have heard of the new ID yet.
     if (group->health() == GroupHealth::Sound || current < granted_) return;
     // Any other ID may have voted in an earlier life of this disk.
-    if (granted_ == ReplicaId() || admission.replica != granted_) {
-        const ReplicaId first = replica_id(admission.node, kFoundingReplica);
-        return replace(std::max({current, group->self(), first}), address);
-    }
+    if (granted_ == ReplicaId() || admission.replica != granted_)
+        return replace(replica_id(admission.node, kNoReplicaNumber), address);
     const ReplicaId as = std::exchange(granted_, ReplicaId());
     busy_ = true;
     if (!group->rejoin(as, admission.configuration, [this] { busy_ = false; }).ok()) {
@@ -79,6 +80,11 @@ void MetaRenewal::replace(ReplicaId lost, const std::string& address) {
     const auto answered = [this, lost, address](const Result<MetaAnswer>& answer) {
         busy_ = false;
         if (!answer.ok()) return;
+        if (answer->code == MetaCode::Applied && number_of(lost) == kNoReplicaNumber) {
+            const Group* group = context_.host.group(kMetaGroup);
+            if (group != nullptr) replace(std::max(answer->replica, group->self()), address);
+            return;
+        }
         if (answer->code == MetaCode::Applied) {
             granted_ = answer->replica;
             return ask_who_takes_part(address);
@@ -87,9 +93,8 @@ void MetaRenewal::replace(ReplicaId lost, const std::string& address) {
         if (!context_.hopeless) return;
         context_.hopeless(fmt::format(
             "this node cannot rejoin: its replica of the meta group is damaged, and the cluster "
-            "refuses to replace replica {} of node {} ({}); start with an empty data directory to "
-            "join as a new node",
-            number_of(lost), node_of(lost).value(), to_string(answer->code)));
+            "refuses to replace it ({}); start with an empty data directory to join as a new node",
+            to_string(answer->code)));
     };
     context_.asker.ask(ReplaceReplica{kMetaGroup, lost}, kNameWithin, answered);
 }

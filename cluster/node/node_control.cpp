@@ -243,19 +243,17 @@ Result<Incarnation> NodeControl::start_incarnation() {
         if (answer.ok() && answer->code == MetaCode::Gone) return node_was_removed(identity_.node);
         if (answer.ok() && answer->code == MetaCode::TooOld)
             return node_is_too_old(options_.feature_level);
-        const bool unknown = answer.ok() && answer->code == MetaCode::NotFound;
-        if (answer.ok() && !unknown && answer->code != MetaCode::NotFormed) {
+        if (answer.ok() && answer->code == MetaCode::NotFound) return unknown_to_cluster();
+        if (answer.ok() && answer->code != MetaCode::NotFormed) {
             return Error{ErrorCode::Unavailable,
                          std::string("the meta group refused to start this node: ") +
                              to_string(answer->code)};
         }
         wait_on("a leader of the meta group, which needs a quorum of its voters");
         std::unique_lock lock(mutex_);
-        // The others can tell whether an unknown node was removed.
-        changed_.wait_for(lock, unknown ? kStartFor : kStartEvery,
-                          [this] { return waiting_stopped_ || left_; });
+        changed_.wait_for(lock, kStartEvery, [this] { return waiting_stopped_ || left_; });
         if (left_) return node_was_removed(identity_.node);
-        if (unknown) return unknown_to_cluster();
+        if (unknown_) return unknown_to_cluster();
         if (waiting_stopped_) {
             return Error{ErrorCode::Unavailable,
                          "the node was stopped while waiting for a leader of the meta group"};
@@ -263,7 +261,7 @@ Result<Incarnation> NodeControl::start_incarnation() {
     }
 }
 
-// The cluster has forgotten it, or was set back to a time before it joined.
+// As when the other nodes were set back to a time before it joined.
 Error NodeControl::unknown_to_cluster() const {
     return Error{ErrorCode::Corrupt,
                  "node " + std::to_string(identity_.node.value()) +

@@ -168,6 +168,7 @@ class NodeControl {
     const Log log_;
     const NodeFile file_;
     const SystemClock clock_{};
+    const Time made_at_ = clock_.now();
     MetaAsker asker_;
     NameKeeper name_keeper_{options_.bootstrap.name, options_.tls, asker_, log_};
     ZoneKeeper zone_keeper_{options_.zone, asker_, log_};
@@ -207,6 +208,7 @@ class NodeControl {
     std::optional<link::Fencing> ended_;  // as the others say
     bool fenced_ = false;
     bool left_ = false;
+    bool unknown_ = false;  // to a node that serves
     bool asking_standing_ = false;
     StandingReply told_;  // of members, as long as the copy of `meta` here is behind it
     std::map<uint64_t, link::AnswerDoor> newcomers_;  // by token

@@ -17,6 +17,9 @@ constexpr std::chrono::seconds kLostAtStartAfter{1};
 constexpr std::chrono::seconds kJoinFor{2};
 constexpr std::chrono::seconds kWidenFor{10};
 constexpr std::chrono::milliseconds kStandingWithin{2000};
+// A serving node's `meta` is at most a lease behind, so by then it has heard of every join
+// before this start.
+constexpr std::chrono::seconds kUnknownAfter{8};
 
 }  // namespace
 
@@ -193,6 +196,11 @@ void NodeControl::take_reply(const Result<std::string>& reply) {
     auto said = reply.ok() ? decode_standing_reply(*reply) : Result<StandingReply>(reply.error());
     const std::lock_guard lock(mutex_);
     asking_standing_ = false;
+    if (!said.ok() && said.error().code == ErrorCode::Stale &&
+        clock_.now() >= made_at_ + kUnknownAfter) {
+        unknown_ = true;
+        changed_.notify_all();
+    }
     if (!said.ok()) return;
     if (said->left) left_ = true;
     if (said->as_of > told_.as_of) told_ = std::move(*said);
@@ -255,6 +263,9 @@ void NodeControl::on_question(const link::QuestionView& question, link::AnswerDo
         if (!request.ok()) return door.answer(request.error());
         const MetaView view = meta_.view();
         StandingReply reply{has_left(*view.state, *request), {}, {}};
+        // An error, which older versions ignore: told that it has left, a pod clears its volume.
+        if (is_unknown(*view.state, *request) && standing() == NodeStanding::Serving)
+            return door.answer(Error{ErrorCode::Stale, "the cluster has no record of this node"});
         if (question.from.member && !reply.left && view.state->node(request->node) != nullptr) {
             reply.as_of = view.applied;
             reply.members = admission_of(*view.state, request->node);

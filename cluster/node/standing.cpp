@@ -19,6 +19,11 @@ bool has_left(const MetaState& meta, const StandingRequest& request) {
     return request.node.value() != 0 && request.node < meta.cluster().next_node;
 }
 
+bool is_unknown(const MetaState& meta, const StandingRequest& request) {
+    return meta.cluster_id() != 0 && meta.cluster_id() == request.cluster_id &&
+           request.node >= meta.cluster().next_node;
+}
+
 std::string encode(const StandingRequest& request) {
     std::string bytes;
     RecordWriter out(bytes);

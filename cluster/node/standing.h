@@ -29,6 +29,8 @@ struct StandingRequest {
 
 // Of a node that left, forgotten ones included; false for one that this state does not know yet.
 [[nodiscard]] bool has_left(const MetaState& meta, const StandingRequest& request);
+// Its ID was never given out, as far as this state knows.
+[[nodiscard]] bool is_unknown(const MetaState& meta, const StandingRequest& request);
 
 [[nodiscard]] std::string encode(const StandingRequest& request);
 [[nodiscard]] Result<StandingRequest> decode_standing_request(std::string_view bytes);
