@@ -138,8 +138,6 @@ class ReadOnlyEngine::Impl {
         const std::string directory = options_.data_dir + "/log";
         const std::string path = newest_file(directory, ".log");
         if (path.empty()) return FileEnd();
-        struct stat file {};
-        if (::stat(path.c_str(), &file) == 0) written_s = static_cast<uint64_t>(file.st_mtime);
         std::string content;
         const rocksdb::Status read = rocksdb::ReadFileToString(files_.get(), path, &content);
         if (!read.ok()) return rocks_error(path.c_str(), read);
@@ -170,8 +168,12 @@ class ReadOnlyEngine::Impl {
         options.stats_persist_period_sec = 0;
         rocksdb::DB* db = nullptr;
         const rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, path, &db);
-        if (!status.ok()) return rocks_error(path.c_str(), status);
-        return std::unique_ptr<rocksdb::DB>(db);
+        if (status.ok()) return std::unique_ptr<rocksdb::DB>(db);
+        Error error = rocks_error(path.c_str(), status);
+        // RocksDB reports a missing table under LevelDB's name for it, which it tries last.
+        if (const auto at = error.message.find(".ldb:"); at != std::string::npos)
+            error.message.replace(at, 4, ".sst");
+        return error;
     }
 
     Status open_log() {
@@ -223,7 +225,6 @@ class ReadOnlyEngine::Impl {
     std::string cluster_id;
     std::vector<std::string> damage;
     bool log_whole = true;
-    uint64_t written_s = 0;
     std::unique_ptr<LogStore> log;
     std::unique_ptr<StateStore> state;
 };
@@ -252,9 +253,6 @@ const std::vector<std::string>& ReadOnlyEngine::damage() const {
 }
 bool ReadOnlyEngine::log_whole() const {
     return impl_->log_whole;
-}
-uint64_t ReadOnlyEngine::written_s() const {
-    return impl_->written_s;
 }
 UniqueFd ReadOnlyEngine::take_lock() {
     return std::move(impl_->lock);

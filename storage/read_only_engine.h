@@ -47,8 +47,6 @@ class ReadOnlyEngine {
     [[nodiscard]] const std::vector<std::string>& damage() const;
     // The stored log was read to its end, so a group that it lacks was not on this node.
     [[nodiscard]] bool log_whole() const;
-    // When the node last wrote its log, in seconds since 1970; 0: unknown.
-    [[nodiscard]] uint64_t written_s() const;
     // Keeps other processes out of the directory, also after this is destroyed.
     [[nodiscard]] UniqueFd take_lock();
 

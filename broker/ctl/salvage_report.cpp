@@ -31,7 +31,7 @@ Answer<SalvageReport> SalvageReport::parse(std::string_view line) {
         json.at("queued_messages").get_to(out.queued_);
         json.at("retained_messages").get_to(out.retained_);
         if (const auto written = json.at("written_s").get<std::time_t>(); written != 0)
-            out.last_write_ = fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(written));
+            out.last_change_ = fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(written));
     } catch (const std::exception&) {
         return Refusal{ExitCode::Failure,
                        "cannot read the report of `quorate`; is it of the same version?"};
@@ -70,7 +70,7 @@ std::vector<std::string> SalvageReport::warnings() const {
     out.push_back(fmt::format(
         "may be lost: messages and other changes that had not reached the disk when its node "
         "stopped{}, even if they were acknowledged",
-        last_write_.empty() ? "" : " (last write " + last_write_ + ")"));
+        last_change_.empty() ? "" : " (last change " + last_change_ + ")"));
     out.emplace_back(
         "may be repeated: messages that were delivered shortly before that, also at QoS 2");
     out.emplace_back("next: restore the backup as docs/disaster-recovery.md describes");
@@ -79,7 +79,7 @@ std::vector<std::string> SalvageReport::warnings() const {
 
 void SalvageReport::add_to(Json& json, Rows& rows) const {
     rows.rows.push_back({"salvaged", contents()});
-    rows.rows.push_back({"last write", last_write_.empty() ? "unknown" : last_write_});
+    rows.rows.push_back({"last change", last_change_.empty() ? "unknown" : last_change_});
     for (const auto& [key, gaps] :
          {std::pair("missing", &missing_), std::pair("incomplete", &incomplete_)}) {
         std::vector<std::string> names;
@@ -92,7 +92,7 @@ void SalvageReport::add_to(Json& json, Rows& rows) const {
             {key, names.empty() ? "nothing" : fmt::format("{}", fmt::join(names, ", "))});
     }
     json.update({{"damage", damage_},
-                 {"last_write", last_write_},
+                 {"last_change", last_change_},
                  {"unconfirmed_entries", unconfirmed_},
                  {"users", users_},
                  {"acl_lists", acl_lists_},

@@ -34,7 +34,7 @@ class SalvageReport {
     std::vector<Gap> missing_;
     std::vector<Gap> incomplete_;
     std::vector<std::string> damage_;
-    std::string last_write_;  // RFC 3339; empty: unknown
+    std::string last_change_;  // RFC 3339; empty: unknown
     uint64_t unconfirmed_ = 0;
     uint64_t users_ = 0;
     uint64_t acl_lists_ = 0;

@@ -46,6 +46,7 @@ class Salvage {
     }
     SalvagedGroup& find_best(GroupId id);
     void note_gap(GroupId id, const MetaState& meta);
+    void note_age(const SalvagedGroup& group, const ShardState& state);
     Status repair_shard(ShardId shard);
     Status repair_meta();
 
@@ -53,6 +54,7 @@ class Salvage {
     std::vector<std::unique_ptr<storage::ReadOnlyEngine>> engines_;
     DiskName name_;
     std::map<GroupId, SalvagedGroup> groups_;
+    std::map<const storage::ReadOnlyEngine*, uint64_t> changed_s_;  // the newest change of each
     ShardReconciler reconciler_;
     SalvageReport report_;
 };
@@ -73,7 +75,6 @@ Status Salvage::open() {
                              link_cluster_id(name_.cluster_id)};
         }
         name_ = *name;
-        report_.written_s = std::max(report_.written_s, engine.written_s());
         report_.damage.insert(report_.damage.end(), engine.damage().begin(), engine.damage().end());
     }
     return {};
@@ -127,11 +128,25 @@ Status Salvage::gather() {
                      (report_.damage.empty() ? stored.problem : report_.damage.front())};
 }
 
+// By the leaders' clocks in the data: a file's time changes with every start and every copy. A
+// fresh disk must not hide that other shards come from a stale one.
+void Salvage::note_age(const SalvagedGroup& group, const ShardState& state) {
+    const MessageClock& clock = state.clock();
+    if (clock.term == Term()) return;
+    const uint64_t since_ms = std::max(state.now(), clock.at).value() - clock.at.value();
+    uint64_t& newest = changed_s_[group.source];
+    newest = std::max(newest, (clock.wall_ms + since_ms) / 1000);
+    report_.written_s = newest;
+    for (const auto& [source, changed] : changed_s_)
+        report_.written_s = std::min(report_.written_s, changed);
+}
+
 Status Salvage::repair_shard(ShardId shard) {
     SalvagedGroup& group = groups_.at(group_of(shard));
     OfflineMachine machine = machine_of(group_of(shard));
     if (Status loaded = machine.load(*group.state, {}, {}); !loaded.ok()) return loaded;
     ShardState& state = machine.shard();
+    note_age(group, state);
     if (Status repaired = reconciler_.repair(shard, state, *group.state); !repaired.ok())
         return repaired;
     const ShardCounts counts = state.counts();

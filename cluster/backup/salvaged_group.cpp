@@ -48,6 +48,7 @@ SalvagedGroup salvage_group(storage::ReadOnlyEngine& engine, GroupId group,
     const Result<storage::GroupLog> log = engine.log().load(group);
     const Result<storage::GroupMeta> meta = engine.log().meta(group);
     SalvagedGroup out;
+    out.source = &engine;
     out.held = true;
     out.problem = log.ok() ? log->amnesia : log.error().message;
     if (out.problem.empty() && !engine.log_whole()) out.problem = "the Raft log is damaged";

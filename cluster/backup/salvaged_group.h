@@ -24,6 +24,7 @@ struct SalvagedGroup {
     std::unique_ptr<storage::OverlayState> state = std::make_unique<storage::OverlayState>(nullptr);
     EntryId last;       // index 0: nothing was found
     ReplicaId replica;  // 0: unknown
+    const storage::ReadOnlyEngine* source = nullptr;
     uint64_t unconfirmed = 0;
     bool held = false;    // the node had a replica, or may have had one
     std::string problem;  // empty: all that this replica had is here
