@@ -10,6 +10,7 @@
 
 #include "cluster/group/housekeeper.h"
 #include "proto/base/assert.h"
+#include "storage/keys.h"
 
 namespace quorate::cluster {
 
@@ -70,6 +71,7 @@ class GroupHost::Impl {
     void make_workers();
     void make_house();
     Status load_groups();
+    bool log_lost_a_group();
     void report_loaded();
 
     GroupHostOptions options_;
@@ -222,6 +224,7 @@ Status GroupHost::Impl::start() {
 Status GroupHost::Impl::load_groups() {
     std::mutex mutex;
     Status failure;
+    bool all_sound = true;
     const auto count = static_cast<std::ptrdiff_t>(workers_.size());
     std::latch loaded(count);
     std::latch removed(1);
@@ -233,6 +236,7 @@ Status GroupHost::Impl::load_groups() {
             const std::lock_guard lock(mutex);
             if (group) {
                 house_->keep(**group, *workers_[at]);
+                all_sound = all_sound && (*group)->health() == GroupHealth::Sound;
             } else {
                 failure = group.error();
             }
@@ -245,10 +249,28 @@ Status GroupHost::Impl::load_groups() {
         workers_[i]->post_reserved([&load, i] { load(i); });
     }
     loaded.wait();
-    if (failure) failure = engine_->remove_unnamed_generations();
+    // What a damaged log does not name may be the last copy, which a salvage can still read. A
+    // replica that is made over it finds itself unsound, and is rebuilt in a clean generation.
+    if (failure && all_sound && !log_lost_a_group())
+        failure = engine_->remove_unnamed_generations();
     removed.count_down();
     left.wait();
     return failure;
+}
+
+// One that has a state and a durable mark.
+bool GroupHost::Impl::log_lost_a_group() {
+    for (const auto at = engine_->state().cursor("", ""); at->valid();) {
+        const GroupId id(storage::KeyReader(at->key()).u32());
+        if (!plan_.contains(id) && !engine_->log().meta(id)) {
+            const Result<storage::GroupLog> log = engine_->log().load(id);
+            if (!log || !log->amnesia.empty()) return true;
+        }
+        const std::string next = storage::prefix_end(storage::group_prefix(id));
+        if (next.empty()) break;
+        at->seek(next);
+    }
+    return false;
 }
 
 void GroupHost::Impl::report_loaded() {

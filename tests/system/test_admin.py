@@ -38,7 +38,7 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                    "topic publish", "user set-groups", "user set-password")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
-             "role list", "config validate", "cert", "help")
+             "role list", "config validate", "cert", "help", "backup salvage")
 
 
 def ctl(server, *arguments, given="", env=None):

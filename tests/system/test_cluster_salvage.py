@@ -171,6 +171,41 @@ class ThreeNodes(SalvageCase):
         one.kill()
         self.assertIn("belongs to cluster", self.salvage(behind, USAGE, "--also", one.data_dir)[1])
 
+    def test_a_start_without_a_majority_keeps_the_shards_that_its_log_has_lost(self):
+        nodes = self.nodes(3, {"cluster.shards": 8}).start()
+        first, second, third = nodes
+        queued = {name: queue_messages(self, first, name, 2) for name in "abcdefghijkl"}
+
+        def settle():
+            nodes.await_ready()
+            for command in (("cluster", "wait", "--for", "settled"),
+                            ("check", "replicas", "--wait")):
+                self.assertEqual(first.ctl(*command, "--timeout", "60")[0], OK)
+        fourth = nodes.add()
+        settle()
+        # The shards that it gets after this restart are named only in its newest log file.
+        self.assertEqual(fourth.terminate(), 0)
+        fourth.launch()
+        settle()
+        self.assertEqual(first.ctl("node", "remove", "n3", "--wait", "--yes")[0], OK)
+        nodes.drop(third)
+        self.assertEqual(fourth.terminate(), 0)
+        first.kill()
+        second.kill()
+        newest_wal(fourth).write_bytes(b"")
+        fourth.launch()
+        wait_until(lambda: "a leader of the meta group" in fourth.readiness()[1], "it waits")
+        self.assertEqual(fourth.terminate(), 0)
+        report, _ = self.salvage(fourth, PARTIAL)
+        self.assertEqual((report["missing"], report["queued_messages"]), ([], 2 * len(queued)))
+
+        nodes.start()
+        settle()
+        first.kill()  # so that the rebuilt replicas are needed
+        nodes.await_ready([second, fourth])
+        for name, payloads in queued.items():
+            assert_queued(self, fourth, name, payloads)
+
 
 class FiveNodes(SalvageCase):
     options = {"cluster.shards": 16, "node.loops": 1, "node.workers": 1}
