@@ -79,7 +79,10 @@ DiskReading judge_disk(const DiskUse& use, uint64_t claimed, const DiskMarks& ma
         }
         if (before != DiskState::Ample) left -= margin;
         reading.headroom = std::min(reading.headroom, left);
-        stop = stop || reading.room < (before == DiskState::Stop ? margin + margin / 2 : margin);
+        // A burst that was accepted has been paid for, and shall not shut clients out.
+        const uint64_t unapplied = std::min(claimed, plan.reserve - 2 * plan.margin);
+        const int64_t last = available - as_signed(use.bytes_unflushed + unapplied);
+        stop = stop || last < (before == DiskState::Stop ? margin + margin / 2 : margin);
     }
     if (stop || reading.headroom <= 0) {
         reading.state = stop ? DiskState::Stop : DiskState::Full;

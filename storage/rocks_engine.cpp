@@ -166,7 +166,7 @@ rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::
     // On a large volume these are RocksDB's defaults. On a small one they keep a compaction, which
     // needs room for its output, to a small part of it.
     options.target_file_size_base = plan.table_file;
-    options.max_bytes_for_level_base = 4 * plan.unit;
+    options.max_bytes_for_level_base = std::min(plan.flush_log_max / 2, 4 * plan.unit);
     options.max_compaction_bytes = std::min(25 * plan.table_file, plan.flush_log_max);
     options.max_manifest_file_size = plan.unit / 2;
     options.write_buffer_size = memtable_bytes;
@@ -209,6 +209,15 @@ uint64_t property_of(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
     db.GetIntProperty(name, &value);
     return value;
+}
+
+// What the next compaction of level 0 may have to write before it can remove anything.
+uint64_t level_zero_compaction_bytes(rocksdb::DB& db) {
+    rocksdb::ColumnFamilyMetaData files;
+    db.GetColumnFamilyMetaData(&files);
+    const uint64_t base = property_of(db, rocksdb::DB::Properties::kBaseLevel);
+    if (files.levels.empty() || files.levels[0].size == 0) return 0;
+    return files.levels[0].size + (base < files.levels.size() ? files.levels[base].size : 0);
 }
 
 // The last level is rewritten only where a level above it overlaps. Empty bounds: none.
@@ -333,14 +342,15 @@ class RocksEngine::Impl {
         const uint64_t held = reserve_file_->held();
         DiskUse use = disk_use(options_.data_dir);
         use.bytes_reserved = std::min(held, reserve_file_->held());
-        use.bytes_unflushed = unflushed;
+        use.bytes_unflushed = unflushed + compaction_backlog(use, unflushed);
+        // A quota or a lack of inodes does not show in the free space.
+        if (reserve_file_->starved()) use = {use.bytes_total, use.bytes_total, 0, unflushed};
         return use;
     }
     [[nodiscard]] uint64_t reserve_bytes() const { return reserve_file_->held(); }
     void keep_reserve() {
         // The files of a test are not on the volume.
         keeps_reserve_ = !options_.file_system;
-        refill_reserve();
     }
     void refill_reserve() {
         if (keeps_reserve_) reserve_file_->refill();
@@ -348,6 +358,16 @@ class RocksEngine::Impl {
     void set_wait_for_space(bool wait) { wait_for_space_ = wait; }
 
   private:
+    // Growth must end while level 0 can still be compacted, or no removal would ever reach the
+    // levels below. Counted only down to the reserve, so that it refuses growth and stops nothing.
+    [[nodiscard]] uint64_t compaction_backlog(const DiskUse& use, uint64_t unflushed) const {
+        const uint64_t available = use.bytes_total - use.bytes_used + use.bytes_reserved;
+        if (available > 64 * plan_.unit || available <= unflushed + plan_.reserve) return 0;
+        const uint64_t needed = level_zero_compaction_bytes(state_db()) + 2 * plan_.margin;
+        return std::min(needed - std::min(needed, plan_.reserve),
+                        available - unflushed - plan_.reserve);
+    }
+
     void plan_space() {
         plan_ = plan_disk(disk_use(options_.data_dir).bytes_total, options_.log_memtable_bytes,
                           options_.state_memtable_bytes);

@@ -118,9 +118,9 @@ class RocksEngine {
     [[nodiscard]] DiskUse measure_disk();
     [[nodiscard]] StoreSizes sizes() const;
     [[nodiscard]] uint64_t reserve_bytes() const;
-    // From now on the directory has a reserve. Nothing but this call creates or enlarges it.
+    // The directory has been accepted, so it may get a reserve.
     void keep_reserve();
-    // Takes back what the reserve has given. Does nothing before `keep_reserve`.
+    // Creates the reserve, or takes back what it has given. Does nothing before `keep_reserve`.
     void refill_reserve();
     // Whether a write that finds no space waits for it, or fails. At first it fails.
     void set_wait_for_space(bool wait);

@@ -57,7 +57,11 @@ class GroupHost::Impl {
     storage::RocksEngine& engine() { return *engine_; }
     storage::DiskState disk_state() { return disk_->state(clock_.now()); }
     storage::DiskWatch& disk_watch() { return *disk_; }
-    void set_disk_marks(storage::DiskMarks marks) { disk_->set_marks(marks); }
+    void set_disk_marks(storage::DiskMarks marks) {
+        disk_->set_marks(marks);
+        const std::lock_guard lock(marks_mutex_);
+        options_.disk_marks = marks;
+    }
 
   private:
     struct Plan {
@@ -75,6 +79,7 @@ class GroupHost::Impl {
     void report_loaded();
 
     GroupHostOptions options_;
+    std::mutex marks_mutex_;  // guards options_.disk_marks once it runs
     const SystemClock system_clock_{};
     const Clock& clock_;
     FoundDisk found_;
@@ -138,6 +143,11 @@ Result<std::vector<DiskGroup>> groups_on_disk(const storage::LogStore& log) {
 }
 
 void GroupHost::Impl::make_watch() {
+    const uint64_t buffer = engine_->plan().log_buffer;
+    if (buffer < options_.storage.log_memtable_bytes && options_.log != nullptr) {
+        options_.log->info({"write_buffer_lowered", "write buffers are lowered to fit the volume"},
+                           {{"write_buffer", buffer}, {"volume_bytes", engine_->plan().volume}});
+    }
     storage::DiskWatch::Observer observer;
     observer.changed = [this](storage::DiskState before, const storage::DiskReading& now) {
         if (options_.log != nullptr) log_disk_change(*options_.log, before, now);
@@ -180,6 +190,10 @@ void GroupHost::Impl::make_house() {
     if (options_.metrics != nullptr) house.metrics = &options_.metrics->make_shard();
     house.log = options_.log;
     house.disk_short = [this] { return disk_state() == storage::DiskState::Full; };
+    house.refill_reserve = [this] {
+        const std::lock_guard lock(marks_mutex_);
+        refill_reserve(*engine_, options_.disk_marks);
+    };
     house.failed = [this](const Error& error) { failed(error); };
     house_ = std::make_unique<Housekeeper>(*engine_, clock_, std::move(house));
 }

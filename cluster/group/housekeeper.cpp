@@ -212,6 +212,7 @@ void Housekeeper::write_mark() {
 
 void Housekeeper::tend_space(std::chrono::nanoseconds now, bool periodic) {
     if (!space_) return;
+    options_.refill_reserve();
     std::vector<GroupSpace> groups;
     {
         const std::lock_guard lock(groups_mutex_);

@@ -44,7 +44,8 @@ class Housekeeper {
         const Log* log = nullptr;                // null: silent
         // Growth is refused, and a compaction has room yet; empty: never.
         std::function<bool()> disk_short;
-        storage::DiskWatch* disk = nullptr;  // null: no space is reclaimed; outlives it
+        storage::DiskWatch* disk = nullptr;    // null: no space is reclaimed; outlives it
+        std::function<void()> refill_reserve;  // required with `disk`
         std::function<void(const Error&)> failed;
     };
     // Engine and clock outlive it.

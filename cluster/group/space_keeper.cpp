@@ -1,5 +1,6 @@
 #include "cluster/group/space_keeper.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <pthread.h>
@@ -45,6 +46,18 @@ void log_disk_change(const Log& log, storage::DiskState before, const storage::D
         log.info({"disk_recovered", "the disk has space again; accepting durable data"}, fields);
 }
 
+void refill_reserve(storage::RocksEngine& engine, const storage::DiskMarks& marks) {
+    const uint64_t missing =
+        engine.plan().reserve - std::min(engine.plan().reserve, engine.reserve_bytes());
+    const uint32_t percent =
+        std::min(marks.full_set ? marks.full : 100, marks.stop_set ? marks.stop : 100);
+    if (missing != 0 && percent < 100) {
+        const storage::DiskUse use = engine.measure_disk();
+        if (use.bytes_used + 2 * missing > use.bytes_total / 100 * percent) return;
+    }
+    engine.refill_reserve();
+}
+
 void SpaceKeeper::collect(std::chrono::nanoseconds now) {
     if (has_ended(log_compaction_))
         log_compaction_.get().ignore_because("the policy asks again while there is garbage");
@@ -60,7 +73,6 @@ void SpaceKeeper::collect(std::chrono::nanoseconds now) {
 Status SpaceKeeper::tend(std::chrono::nanoseconds now, bool periodic,
                          std::vector<GroupSpace> groups, const std::function<Status()>& flush) {
     collect(now);
-    engine_.refill_reserve();
     watch_.check();
     const storage::StoreSizes sizes = engine_.sizes();
     const ReclaimWork work = policy_.decide({.now = now,

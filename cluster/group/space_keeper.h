@@ -1,5 +1,5 @@
-// Keeps the volume from filling with what is no longer needed: carries out the ReclaimPolicy and
-// refills the reserve. Also logs when the disk's state changes.
+// Keeps the volume from filling with what is no longer needed, by carrying out the
+// ReclaimPolicy.
 //
 // *Thread*: the housekeeper's. Each store is compacted on a thread that lives as long as that
 // takes. *Owner*: the Housekeeper; engine, watch and log outlive it. *Errors*: a compaction without
@@ -22,6 +22,10 @@ namespace quorate::cluster {
 
 // One line for each threshold between `before` and the reading.
 void log_disk_change(const Log& log, storage::DiskState before, const storage::DiskReading& now);
+
+// Refills the reserve, unless that would take more than half of what a threshold that the user has
+// set still allows: the reserve counts as used space.
+void refill_reserve(storage::RocksEngine& engine, const storage::DiskMarks& marks);
 
 class SpaceKeeper {
   public:

@@ -16,6 +16,7 @@
 #include "cluster/backup/salvage.h"
 #include "cluster/exchange/exchange.h"
 #include "cluster/group/group_ids.h"
+#include "cluster/group/space_keeper.h"
 #include "cluster/node/names.h"
 #include "cluster/port/local_port.h"
 #include "cluster/port/node_loop_port.h"
@@ -218,6 +219,7 @@ Status Cluster::Impl::start() {
         report(w);
     });
     host->engine().keep_reserve();
+    refill_reserve(host->engine(), options.host.disk_marks);
     host->disk_watch().set_starting(false);
     host->disk_watch().check();
     return {};

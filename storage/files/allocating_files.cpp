@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds kSpacePoll{50};
 struct SpaceSource {
     ReserveFile& reserve;
     const std::atomic<bool>& may_wait;
-    uint64_t step_max = 0;
+    uint64_t margin = 0;
 };
 
 // The callers that write other files cope with a failure.
@@ -35,7 +35,9 @@ bool is_essential(const std::string& path) {
 bool find_space(const SpaceSource& source, const std::string& path, uint64_t bytes) {
     if (source.reserve.release(std::max(bytes, kReleaseMin))) return true;
     if (!source.may_wait.load() || !is_essential(path)) return false;
+    source.reserve.count_starved(1);
     std::this_thread::sleep_for(kSpacePoll);
+    source.reserve.count_starved(-1);
     return true;
 }
 
@@ -75,7 +77,8 @@ class AllocatedFile final : public rocksdb::FSWritableFileOwnerWrapper {
     bool allocate(uint64_t end) {
         if (end <= allocated_ || !handle_) return true;
         const uint64_t needed = end - allocated_;
-        uint64_t bytes = std::max(needed, std::clamp(end_, kAllocationMin, source_.step_max));
+        uint64_t bytes = std::max(
+            needed, std::clamp(end_, kAllocationMin, std::max(source_.margin / 8, kAllocationMin)));
         source_.reserve.make_room(bytes);
         while (::fallocate(handle_.get(), FALLOC_FL_KEEP_SIZE, static_cast<off_t>(allocated_),
                            static_cast<off_t>(bytes)) != 0) {
@@ -118,6 +121,16 @@ class AllocatingFiles final : public rocksdb::FileSystemWrapper {
             done = target()->RenameFile(from, to, options, debug);
         return done;
     }
+    rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                                 rocksdb::IODebugContext* debug) override {
+        // With so little free, another program is filling the volume.
+        uint64_t bytes = 0;
+        if (source_.reserve.free_bytes() < source_.margin / 4)
+            target()->GetFileSize(path, options, &bytes, debug).PermitUncheckedError();
+        rocksdb::IOStatus done = target()->DeleteFile(path, options, debug);
+        if (done.ok() && bytes != 0) source_.reserve.take_back(bytes);
+        return done;
+    }
     rocksdb::IOStatus GetFreeSpace(const std::string& /*path*/,
                                    const rocksdb::IOOptions& /*options*/, uint64_t* free,
                                    rocksdb::IODebugContext* /*debug*/) override {
@@ -133,8 +146,7 @@ class AllocatingFiles final : public rocksdb::FileSystemWrapper {
 
 std::shared_ptr<rocksdb::FileSystem> allocating_files(ReserveFile& reserve, const DiskPlan& plan,
                                                       const std::atomic<bool>& may_wait) {
-    return std::make_shared<AllocatingFiles>(
-        SpaceSource{reserve, may_wait, std::max(plan.margin / 8, kAllocationMin)});
+    return std::make_shared<AllocatingFiles>(SpaceSource{reserve, may_wait, plan.margin});
 }
 
 }  // namespace quorate::storage

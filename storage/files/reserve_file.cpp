@@ -43,12 +43,21 @@ void ReserveFile::refill() {
     const std::lock_guard lock(mutex_);
     const uint64_t free = free_bytes();
     if (!supported_ || free <= 3 * plan_.margin) return;
-    const uint64_t wanted = std::min(plan_.reserve, held() + free - 3 * plan_.margin);
     if (!*file_) {
         file_.emplace(
             ::open((directory_ + kReserveName).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     }
-    if (!*file_) return;
+    grow(free - 3 * plan_.margin);
+}
+
+void ReserveFile::take_back(uint64_t bytes) {
+    const std::lock_guard lock(mutex_);
+    grow(std::min(bytes, free_bytes()) / kReserveBlock * kReserveBlock);
+}
+
+void ReserveFile::grow(uint64_t bytes) {
+    if (!*file_ || !supported_ || bytes == 0 || held() >= plan_.reserve) return;
+    const uint64_t wanted = std::min(plan_.reserve, held() + bytes);
     const bool done =
         ::fallocate(file_->get(), FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(wanted)) == 0;
     const int error = errno;

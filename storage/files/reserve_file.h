@@ -29,13 +29,20 @@ class ReserveFile {
 
     // Brings it towards the planned size, as far as that leaves three margins free.
     void refill();
+    // Takes up to so many bytes that the node has just freed, before another program does.
+    void take_back(uint64_t bytes);
     // Gives so much back to the file system, or the rest. False: there was nothing.
     bool release(uint64_t bytes);
     // Before so many bytes are written: releases them if less than two margins would stay free.
     void make_room(uint64_t bytes);
 
+    // Whether a write waits because neither the volume nor the reserve has space for it.
+    [[nodiscard]] bool starved() const { return starved_.load() > 0; }
+    void count_starved(int writes) { starved_ += writes; }
+
   private:
     void measure();
+    void grow(uint64_t bytes);
 
     const std::string directory_;
     const DiskPlan plan_;
@@ -43,6 +50,7 @@ class ReserveFile {
     std::optional<UniqueFd> file_;
     bool supported_ = true;
     std::atomic<uint64_t> held_{0};
+    std::atomic<int> starved_{0};
 };
 
 }  // namespace quorate::storage
