@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "cluster/group/append_scheduler.h"
+#include "cluster/group/follower_space.h"
 #include "cluster/group/grace_period.h"
 #include "cluster/group/group_post.h"
 #include "cluster/group/group_reader.h"
@@ -44,6 +45,13 @@ Status Group::propose(std::string_view command, Growth growth) {
         (disk == storage::DiskState::Full && growth == Growth::Grows)) {
         leave_full_disk();
         return refuse(ErrorCode::LimitExceeded, "the disk is full");
+    }
+    const auto is_full = [](const auto& each) {
+        return each.second.priority() == kFullDiskPriority;
+    };
+    if (growth == Growth::Grows && std::ranges::any_of(raft_->progress(), is_full) &&
+        majority_lacks_space(*this)) {
+        return refuse(ErrorCode::LimitExceeded, "the disks of too many followers are full");
     }
     if (!pending_.empty() && pending_.bytes() + command.size() > options_.entry_bytes) {
         sealed_.push_back(std::exchange(pending_, CommandBatch()));

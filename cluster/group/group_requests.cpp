@@ -2,6 +2,7 @@
 #include <utility>
 #include <variant>
 
+#include "cluster/group/follower_space.h"
 #include "cluster/group/group.h"
 #include "cluster/group/group_runner.h"
 #include "proto/base/metrics.h"
@@ -137,7 +138,13 @@ void Group::drop_reads() {
 
 bool Group::refuse_append(const raft::Message& message) {
     const auto* append = std::get_if<raft::AppendEntries>(&message.body);
-    const bool chunk = std::holds_alternative<raft::InstallSnapshot>(message.body);
+    const auto* part = std::get_if<raft::InstallSnapshot>(&message.body);
+    const bool chunk = part != nullptr;
+    // A whole snapshot that is much smaller than the state brings a purge that the log could not.
+    if (chunk && part->offset == 0 && part->done && context_.disk != nullptr) {
+        const uint64_t margin = context_.disk->plan().margin;
+        if (part->data.size() < margin / 4 && stored_bytes() > margin) return false;
+    }
     const bool grows = chunk || (append != nullptr && !append->entries.empty());
     const bool too_soon = chunk && snapshot_patience_ > 0;
     std::size_t bytes = 0;
@@ -156,7 +163,7 @@ void Group::leave_full_disk() {
     if (full != disk_full_) {
         disk_full_ = full;
         disk_patience_ = 0;
-        raft_->set_priority(full ? 0 : priority_);
+        raft_->set_priority(full ? kFullDiskPriority : priority_);
     }
     if (!full || !leading_ || disk_patience_ > 0) return;
     if (raft_->hand_over()) {

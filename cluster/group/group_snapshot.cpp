@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/group/follower_space.h"
 #include "cluster/group/group.h"
 #include "cluster/group/group_reader.h"
 #include "cluster/mutants.h"
@@ -154,7 +155,10 @@ void Group::flush_state(std::function<void()> then) {
 void Group::watch_incoming() {
     if (snapshot_patience_ > 0) --snapshot_patience_;
     if (!incoming_ || incoming_->whole) return;
-    const bool no_room = disk() == storage::DiskState::Stop;
+    // An entry counts three times, so this keeps two thirds of the reserve: a compaction needs room
+    // to remove the part, and a rebuild needs `meta` to be written.
+    const uint64_t spare = context_.disk == nullptr ? 0 : context_.disk->plan().reserve * 2 / 9;
+    const bool no_room = disk(spare) == storage::DiskState::Stop;
     if (!no_room && applied_.index < incoming_->snapshot.last.index) return;
     if (no_room) snapshot_patience_ = 5 * options_.election_ticks;
     raft_->abandon_snapshot();
@@ -163,7 +167,9 @@ void Group::watch_incoming() {
     // A large state would leave no room for the next snapshot either. A rebuild removes it first.
     // A majority has all that this replica holds, or the leader would not have cut its log.
     const uint64_t volume = no_room ? context_.disk->plan().volume : 0;
-    if (volume != 0 && health() == GroupHealth::Sound && stored_bytes() >= volume / 8) {
+    const bool failed_before = last_generation_ > meta_.generation.next();
+    if (volume != 0 && failed_before && health() == GroupHealth::Sound &&
+        stored_bytes() >= volume / 8) {
         fail(GroupHealth::Amnesic,
              "the disk has no room for a snapshot beside the outdated state, which is discarded");
     }
@@ -203,13 +209,20 @@ void Group::count_log_bytes(const std::vector<raft::Entry>& entries) {
 // Whether followers hold back more than this group's share of the disk.
 bool Group::holds_too_much_log(LogIndex synced) const {
     if (log_bytes() > options_.log_bytes_max) return true;
-    if (context_.disk == nullptr || log_bytes() <= context_.disk->held_log_max()) return false;
+    if (context_.disk == nullptr || context_.disk->plan().volume == 0) return false;
     const LogIndex needed = raft_->cut_limit(false);
     uint64_t held = 0;
     for (const LogSpan& span : log_spans_) {
         if (span.last > needed && span.last <= synced) held += span.bytes;
     }
-    return held > context_.disk->held_log_max();
+    // A follower on a full disk may have room for a snapshot that is smaller than what it lacks.
+    const bool prefers_snapshot = std::ranges::any_of(raft_->progress(), [&](const auto& each) {
+        const raft::Progress& follower = each.second;
+        const bool begun = follower.state() == raft::Progress::State::Snapshot;
+        return follower.priority() == kFullDiskPriority && follower.match() < synced &&
+               held > stored_bytes() + (begun ? 0 : context_.disk->plan().margin / 4);
+    });
+    return prefers_snapshot || held > context_.disk->held_log_max();
 }
 
 void Group::cut(LogIndex synced, storage::LogBatch& batch) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/raft/mutants.h"
+#include "cluster/raft/priorities.h"
 #include "proto/base/assert.h"
 
 namespace quorate::raft {
@@ -207,6 +208,13 @@ void RaftNode::cut(EntryId id) {
     if (id.index <= log_.base().index) return;
     log_.cut_to(id);
     configurations_.cut(id.index);
+    // The log no longer continues such a snapshot, so its transfer begins again.
+    for (const auto& [replica, progress] : progress_) {
+        const auto sender = senders_.find(replica);
+        if (sender == senders_.end() || progress.priority() != kFullDiskPriority) continue;
+        const std::optional<SnapshotMeta>& sent = sender->second.snapshot();
+        if (sent && sent->last.index < id.index) end_transfer(replica);
+    }
 }
 
 bool RaftNode::needs_ticks() const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/raft/mutants.h"
+#include "cluster/raft/priorities.h"
 #include "cluster/raft/raft_node.h"
 #include "proto/base/assert.h"
 
@@ -242,6 +243,8 @@ LogIndex RaftNode::cut_limit(bool too_long) const {
     for (const auto& [replica, progress] : progress_) {
         const auto sender = senders_.find(replica);
         if (sender != senders_.end()) {
+            // One that cannot take the snapshot would hold the log for ever; see cut().
+            if (too_long && progress.priority() == kFullDiskPriority) continue;
             const std::optional<SnapshotMeta>& sent = sender->second.snapshot();
             limit = std::min(limit, sent ? sent->last.index : log_.base().index);
         } else if (!too_long && progress.silent_rounds() < options_.hold_log_rounds &&

@@ -1,9 +1,27 @@
 #include "cluster/worker/worker_mode.h"
 
+#include "cluster/group/follower_space.h"
 #include "cluster/worker/leader/user_tally.h"
 #include "proto/mqtt/publisher.h"
 
 namespace quorate::cluster {
+namespace {
+
+bool lacks_space(const ShardRunner& runner) {
+    return runner.disk_full() ||
+           (runner.replica() != nullptr && majority_lacks_space(*runner.replica()));
+}
+
+// At QoS 0 nobody can be told of a refusal, so a value that is about as large may be replaced.
+bool replaces_in_place(const ShardRunner& runner, const mqtt::MessageView& message) {
+    constexpr std::size_t kSlotBytes = 64;
+    if (message.qos != mqtt::QoS::AtMostOnce || runner.disk_stopped()) return false;
+    const auto [topic, bytes] = runner.state().retained_from(message.topic, runner.time());
+    return topic == message.topic &&
+           mqtt::encoded_message_size(message) / kSlotBytes <= bytes / kSlotBytes;
+}
+
+}  // namespace
 
 WorkerMode::WorkerMode(WorkerServices& services, const RunnerTable& runners, Policy given)
     : LeaderMode(given),
@@ -25,7 +43,7 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
     const ShardRunner* runner =
         runners_.leading_shard(shard_of_topic(message.topic, context.layout));
     if (runner == nullptr) return false;  // another node took it for a topic of another shard
-    if (!accepted && runner->disk_full()) {
+    if (!accepted && lacks_space(*runner) && !replaces_in_place(*runner, message)) {
         services_.note_disk_refusal();
         return false;
     }
@@ -40,7 +58,7 @@ bool WorkerMode::may_retain(const mqtt::MessageView& message, bool accepted) {
 
 bool WorkerMode::disk_full(ShardId shard) {
     const ShardRunner* runner = runners_.leading_shard(shard);
-    return runner != nullptr && runner->disk_full();
+    return runner != nullptr && lacks_space(*runner);
 }
 
 // Parcels within a node do not get lost, so its own loops have nothing to filter.

@@ -1,12 +1,55 @@
 #include "cluster/worker/leader/group_runner_base.h"
 
 #include <memory>
+#include <set>
 #include <utility>
+#include <variant>
 
+#include "cluster/group/follower_space.h"
 #include "cluster/group/group_ids.h"
 #include "proto/base/assert.h"
 
 namespace quorate::cluster {
+namespace {
+
+// A message that was accepted before is stored on a full disk too. But every shard may store it, so
+// it waits unless the disk could also take this much: a will needs little, a large one may fan out.
+std::size_t spare_bytes(std::size_t command_bytes) {
+    constexpr std::size_t kSmallBytes = std::size_t{16} << 10U;
+    return std::size_t{command_bytes < kSmallBytes ? 4U : 128U} << 20U;
+}
+
+bool is_short(const Group& group, std::size_t bytes) {
+    return group.disk(bytes) != storage::DiskState::Ample &&
+           group.disk(bytes + spare_bytes(bytes)) == storage::DiskState::Stop;
+}
+
+bool waits_for_space(const Group& group, const Command& command, std::size_t bytes) {
+    const bool stores = std::holds_alternative<Enqueue>(command.body) ||
+                        std::holds_alternative<EnqueueGroup>(command.body);
+    return stores && is_short(group, bytes);
+}
+
+// If the first command waits for space, proposes those of other lanes, which may be what frees it.
+// Each lane keeps its order. True: some were proposed.
+template <typename Propose>
+bool overtake(const Group& group, std::deque<std::string>& waiting, const Propose& propose) {
+    if (group.disk() == storage::DiskState::Stop || !is_short(group, waiting.front().size()))
+        return false;
+    std::set<Lane> blocked;
+    std::deque<std::string> kept;
+    for (std::string& command : waiting) {
+        const auto decoded = decode_command(command);
+        const Lane lane = decoded.ok() ? decoded->header.lane : Lane();
+        if (!kept.empty() && !blocked.contains(lane) && propose(command)) continue;
+        blocked.insert(lane);
+        kept.push_back(std::move(command));
+    }
+    waiting.swap(kept);
+    return waiting.size() < kept.size();
+}
+
+}  // namespace
 
 void GroupRunnerBase::propose(std::string_view command) {
     // Among other nodes whoever asked looks for the leader again; alone there is no other.
@@ -36,7 +79,8 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
     if (proposed.ok()) return true;
     const bool too_large = proposed.error().code == ErrorCode::InvalidArgument;
     // Otherwise it waits: for what is in flight, or until somebody frees the last of the disk.
-    const bool no_room = group_->disk(command.size()) != storage::DiskState::Ample;
+    const bool no_room =
+        group_->disk(command.size()) != storage::DiskState::Ample || majority_lacks_space(*group_);
     if (!too_large && (!no_room || disk_stopped())) return false;
     // Asked late: the hot path does not look at what it proposes.
     const auto decoded = decode_command(command);
@@ -46,6 +90,7 @@ bool GroupRunnerBase::try_propose(std::string_view command) {
         return !decoded.ok() || propose_refusal(decoded->header);
     }
     if (!decoded.ok() || !may_refuse(*decoded)) {
+        if (decoded.ok() && waits_for_space(*group_, *decoded, command.size())) return false;
         return group_->propose(command, Growth::Frees).ok();
     }
     if (!propose_refusal(decoded->header)) return false;
@@ -94,6 +139,9 @@ bool GroupRunnerBase::run_turn() {
         refused_.pop_front();
         proposed_ = true;
     }
+    const auto propose = [this](std::string_view command) { return try_propose(command); };
+    if (!refused_.empty() && group_ != nullptr && overtake(*group_, refused_, propose))
+        proposed_ = true;
     work_due_ = transfer_ || !refused_.empty() || has_work();
     return proposed_;
 }

@@ -185,17 +185,16 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     const bool room = message.payload.empty() || host_.may_retain(message, item.from_outbox);
     const bool lasts = item.source && !item.from_outbox && host_.refusals_last(operation.shard);
     operation.disk_full = !room && !item.from_outbox && host_.disk_full(operation.shard);
+    // Nobody can be told of the refusal, and connected subscribers need no disk. The old value is
+    // removed, or it would follow the newer one (G4, [MQTT-3.3.1-7] of 3.1.1).
+    const bool passes = operation.disk_full && message.qos == mqtt::QoS::AtMostOnce;
     if (operation.disk_full) {
         ++not_retained_disk_;
-        // Nobody can be told of the refusal, and connected subscribers need no disk.
-        if (message.qos == mqtt::QoS::AtMostOnce) {
-            ++not_retained_qos0_;
-            if (!lasts) return start_unstored(token, message);
-        }
+        if (passes) ++not_retained_qos0_;
     } else if (!room && !lasts) {
         ++not_retained_;  // else with the shard's answer
     }
-    if (!room && !lasts && !item.from_outbox) {
+    if (!room && !lasts && !item.from_outbox && !passes) {
         operation.awaited = 1;
         arrived(token, 0, mqtt::ReasonCode::QuotaExceeded);
         return false;
@@ -209,7 +208,7 @@ bool Owner::start(const Waiting& item, const mqtt::MessageView& message) {
     Retain command;
     command.message = operation.message.text();
     command.source = item.source;
-    if (lasts) command.refusal = room ? Retain::Refusal::Lasts : Retain::Refusal::Decided;
+    if (lasts) command.refusal = room || passes ? Retain::Refusal::Lasts : Retain::Refusal::Decided;
     SharedBytes nothing;
     if (!room) {
         // The shard remembers that it had this one: brought again when there is room, it would
@@ -358,8 +357,6 @@ void Owner::on_command(uint64_t token, const Answer& answer) {
         }
         const SharedBytes kept = std::move(operation->message);
         const mqtt::MessageView message = unflatten(kept);
-        if (operation->disk_full && message.qos == mqtt::QoS::AtMostOnce)
-            operation->code = mqtt::ReasonCode::Success;  // as in start()
         // What was written before has been sent on: of QoS 0 it goes to nobody again.
         const bool again =
             answer.code == AnswerCode::Duplicate && message.qos == mqtt::QoS::AtMostOnce;

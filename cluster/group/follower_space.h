@@ -1,0 +1,31 @@
+// What a leader knows of its followers' disks. Their heartbeat replies carry it, as a priority.
+//
+// A full follower stores whatever its leader accepts, out of a reserve that is meant for what frees
+// space. So a leader refuses growth unless a majority has room for it.
+//
+// Thread: the group's worker. Errors: none.
+#pragma once
+
+#include <algorithm>
+#include <vector>
+
+#include "cluster/group/group.h"
+#include "cluster/raft/priorities.h"
+
+namespace quorate::cluster {
+
+using raft::kFullDiskPriority;
+
+// False unless it leads.
+[[nodiscard]] inline bool majority_lacks_space(const Group& group) {
+    const std::vector<GroupFollower> followers = group.followers();
+    if (std::ranges::count(followers, kFullDiskPriority, &GroupFollower::priority) == 0)
+        return false;
+    return !group.configuration().quorum([&](ReplicaId replica) {
+        const auto found = std::ranges::find(followers, replica, &GroupFollower::replica);
+        return found == followers.end() ||
+               (found->priority != kFullDiskPriority && found->recently_active);
+    });
+}
+
+}  // namespace quorate::cluster
