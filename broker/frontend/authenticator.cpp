@@ -80,6 +80,22 @@ std::optional<AuthOutcome> judge_reserved_id(Client& client, std::string_view cl
                    "client IDs that begin with $connector/ are reserved for connectors");
 }
 
+// Whoever the client is.
+std::optional<AuthOutcome> refusal_of_node(LoopContext& loop, const Client& client) {
+    if (const uint8_t away = loop.status.sends_away.load(std::memory_order_relaxed); away != 0) {
+        AuthOutcome outcome = refused(static_cast<mqtt::ReasonCode>(away), "this node is draining");
+        outcome.server_reference = loop.options.server_reference;
+        return outcome;
+    }
+    if (client.policy().has_session && loop.status.disk_stopped()) {
+        loop.metrics.add<Metric::Throttled>(LimitLabel::Disk);
+        AuthOutcome outcome = refused(mqtt::ReasonCode::ServerUnavailable, kDiskIsFull);
+        outcome.reason_string = kDiskIsFull;
+        return outcome;
+    }
+    return std::nullopt;
+}
+
 // Of a refusal by Admission::admit().
 const char* admission_option(mqtt::ReasonCode reason) {
     return reason == mqtt::ReasonCode::QuotaExceeded ? "limits.max_connections_per_address"
@@ -102,11 +118,7 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
         return begin_exchange(client, request);
     }
     if (auto decided = judge_reserved_id(client, request.client_id)) return *decided;
-    if (const uint8_t away = loop_.status.sends_away.load(std::memory_order_relaxed); away != 0) {
-        AuthOutcome outcome = refused(static_cast<mqtt::ReasonCode>(away), "this node is draining");
-        outcome.server_reference = loop_.options.server_reference;
-        return outcome;
-    }
+    if (auto refusal = refusal_of_node(loop_, client)) return *refusal;
     const ClientTransport* const transport = client.transport();
     Attempt attempt = attempt_of(client, request);
     if (transport != nullptr && transport->too_fast()) {
@@ -122,12 +134,6 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     // What it has shown was judged by what held when its socket was accepted.
     if (transport != nullptr && was_withdrawn(*transport))
         return refused(mqtt::ReasonCode::NotAuthorized, "the certificate or PSK was revoked");
-    if (client.policy().has_session && loop_.status.disk_stopped()) {
-        loop_.metrics.add<Metric::Throttled>(LimitLabel::Disk);
-        AuthOutcome outcome = refused(mqtt::ReasonCode::ServerUnavailable, kDiskIsFull);
-        outcome.reason_string = kDiskIsFull;
-        return outcome;
-    }
     if (loop_.overloaded(2)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);
         return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "limits.memory_high_water");
