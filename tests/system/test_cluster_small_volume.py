@@ -5,7 +5,7 @@ import unittest
 
 from lib.case import quorate_only
 from lib.nodes import MOVE_DEADLINE, Nodes
-from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of, payload
+from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of
 from lib.wait import wait_until
 
 
@@ -44,24 +44,55 @@ class SmallVolumes(VolumeCase):
         away.launch()
         self.nodes.await_ready()
 
-        def caught_up():
+        def progress():
             code, out, _ = first.ctl("-o", "json", "raft", "groups")
-            return (code == 0 and all(len(each["voters"]) == 3
-                                      for each in json.loads(out)["groups"])
-                    and away.metric("quorate_raft_snapshots_total", result="ok") > 0
-                    and away.metric("quorate_queue_budget_used_bytes", budget="disk") ==
-                    first.metric("quorate_queue_budget_used_bytes", budget="disk")
-                    and away.metric("quorate_raft_replicas_stopped") == 0)
-        wait_until(caught_up, lambda: "it catches up:\n" + away.output()[-4000:], 120)
+            queued = [node.metric("quorate_queue_budget_used_bytes", budget="disk")
+                      for node in self.nodes]
+            return {"voters": code == 0 and {len(each["voters"])
+                                             for each in json.loads(out)["groups"]},
+                    "rebuilt": "event=replica_rebuilding" in away.output(),
+                    "behind": max(queued) - queued[2]}
+        wait_until(lambda: progress() == {"voters": {3}, "rebuilt": True, "behind": 0},
+                   lambda: "\n".join([str(progress()), *(line for node in self.nodes
+                                                         for line in node.lines[-12:])]), 40)
+        self.assertNotIn("event=disk_stopped", away.output())
         for node in self.nodes:
             self.assert_sound(node)
             node.kill()
         self.nodes.start()
         reader = self.client(away, "archive", durable=True)
-        kept = [number_of(each) for each in reader.until(payload(accepted[-1]))]
-        self.assertEqual(kept[-200:], accepted[-201:-1])
+        # Topics have no common order, and a change of leader may repeat a message.
+        missing = set(accepted[-200:])
+        while missing:
+            missing.discard(number_of(reader.message()))
         reader.disconnect()
         self.purge_and_await_space(first)
+
+    def test_growth_is_refused_when_a_majority_is_full_and_a_purge_works(self):
+        first = self.nodes[0]
+        self.offline_session(first)
+        writer = self.client(first, "writer")
+        self.accept(writer, SIZE // 3 // PAYLOAD_BYTES)
+        for node, disk in list(zip(self.nodes, self.disks))[1:]:
+            wait_until(lambda: disk.fill() or node.metric("quorate_disk_state"), "it is full")
+        self.assertLess(len(self.flood(writer, range(400))), 100)
+        self.client(self.nodes[1], "clean")
+        wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        self.accept(writer, 10)
+        for node in self.nodes:
+            self.assertNotIn("event=disk_stopped", node.output())
+
+    def test_a_stopped_follower_gets_the_purge_and_recovers(self):
+        first, full = self.nodes[0], self.nodes[2]
+        self.offline_session(first)
+        writer = self.client(first, "writer")
+        self.accept(writer, SIZE // 4 // PAYLOAD_BYTES)
+        wait_until(lambda: self.disks[2].fill() or full.metric("quorate_disk_state"), "it is full")
+        self.accept(writer, SIZE // 5 // PAYLOAD_BYTES)
+        self.await_event(full, "disk_stopped")
+        wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        self.await_queued(full, lambda used: used == 0)
+        self.nodes.await_ready()
 
     def test_all_volumes_are_filled_by_another_program(self):
         first = self.nodes[0]

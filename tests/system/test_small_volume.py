@@ -89,6 +89,27 @@ class OwnData(NodeCase):
         self.client(broker.restart_after_kill(), "late")
         self.assertNotIn("event=disk_stopped", broker.output())
 
+    def test_accepted_qos_2_that_does_not_fit_leaves_room_to_free_space(self):
+        broker = self.start(self.volume())
+        names = [f"device-{number}" for number in range(200)]
+        for name in names:
+            self.offline_session(broker, name)
+        writer = self.client(broker, "writer", durable=True)
+        for number in range(4):
+            writer.send(wire.publish("data/x", payload(number, 2_000_000), qos=2,
+                                     packet_id=number + 1))
+        self.await_event(broker, "disk_full")
+        broker.restart_after_kill()
+
+        def session_ends(name):
+            with broker.client() as client:
+                return client.connect(name).code == 0  # its wait for a busy disk may time out
+        for name in names:
+            wait_until(lambda: session_ends(name), broker.output, 90)
+        self.await_state(0)
+        self.assert_sound(broker)
+        self.assertNotIn("event=disk_stopped", broker.output())
+
     def test_purged_space_comes_back_on_a_volume_that_is_not_full(self):
         broker = self.start(self.volume(16 << 30))
         empty = self.disk.used()
@@ -161,12 +182,34 @@ class ForeignFile(NodeCase):
         self.assertEqual(reader.message().payload, b"old")
         self.disk.fill()
         self.await_state(1)
-        writer.publish("state", b"new", retain=True)
-        self.assertEqual(reader.message().payload, b"new")
+        for value, stored in ((b"new", [b"new"]), (b"larger" * 100, [])):
+            writer.publish("state", value, retain=True)
+            self.assertEqual(reader.message().payload, value)
+            with self.client(broker, "late") as late:
+                late.subscribe("state")
+                late.publish("state", b"end")
+                self.assertEqual([each.payload for each in late.until("end")], stored)
+            reader.until("end")
         self.await_event(broker, "retained_not_stored")
         wait_until(lambda: broker.metric("quorate_publish_dropped_total", reason="disk_full") == 1,
                    "it is counted")
         self.assertEqual(broker.metric("quorate_throttled_total", limit="retained_max"), 0)
+
+    def test_a_stopped_node_tells_clients_and_operators_why(self):
+        broker = self.start(self.volume(), {"storage.disk_stop": 97})
+        self.offline_session(broker)
+        self.disk.fill()
+        self.await_state(2)
+        with broker.client() as client:
+            answer = client.connect("clean")
+            self.assertEqual((answer.code, answer.props.get("reason_string")),
+                             (SERVER_UNAVAILABLE, DISK_IS_FULL))
+        self.assertIn("disk", self.ctl("queue", "purge", "archive", "--yes").stderr)
+        problems = json.loads(self.ctl("-o", "json", "cluster", "overview").stdout)["problems"]
+        self.assertEqual([each["code"] for each in problems], ["disk_full"])
+        self.disk.unfill()
+        for event in ("disk_full", "disk_stopped", "disk_writable", "disk_recovered"):
+            self.await_event(broker, event)
 
     def test_without_a_reserve_connect_is_refused_at_once_and_the_node_still_starts(self):
         broker = self.start(self.volume())
@@ -187,19 +230,14 @@ class ForeignFile(NodeCase):
 
         def refusal():
             for _ in range(50):
-                with broker.client() as client:
-                    answer = client.connect("clean", will=will)
-                    if answer.code:
-                        return answer
-                    client.disconnect()
+                client = broker.client()
+                self.addCleanup(client.close)
+                if client.connect("", will=will, keep_alive=0).code:
+                    return client.connack
             return None
         answer = wait_until(refusal, "a refusal", 120)
         self.assertEqual(answer.code, SERVER_UNAVAILABLE)
         self.await_event(broker, "disk_stopped")
-        self.assertEqual(refusal().props.get("reason_string"), DISK_IS_FULL)
-        self.assertIn("disk", self.ctl("queue", "purge", "archive", "--yes").stderr)
-        problems = json.loads(self.ctl("-o", "json", "overview").stdout)["problems"]
-        self.assertEqual([each["code"] for each in problems], ["disk_full"])
         done.set()
         greedy.join()
         self.assert_sound(broker)
@@ -221,6 +259,14 @@ class Thresholds(NodeCase):
             self.assertEqual("at least 256 MiB" in checked.stdout, warns, checked.stdout)
             self.assertEqual(os.listdir(volume.path), [])
             self.assertEqual("at least 256 MiB" in self.start(volume).output(), warns)
+
+    def test_the_reserve_does_not_take_a_volume_over_a_threshold_that_is_set(self):
+        volume = self.volume()
+        volume.fill(leave=volume.size() // 4)
+        broker = self.start(volume, {"storage.disk_high_water": 80, "storage.disk_stop": 85})
+        self.assertEqual(broker.metric("quorate_disk_state"), 0)
+        volume.fill(leave=volume.size() // 6)
+        self.await_state(1)
 
     def test_free_bytes_count_on_a_large_volume_unless_a_threshold_is_set(self):
         volume = self.volume(400 << 30, "ext4")

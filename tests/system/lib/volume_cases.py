@@ -40,7 +40,7 @@ class VolumeCase(unittest.TestCase):
         self.addCleanup(client.close)
         props = {"session_expiry": 3600} if durable and version == 5 else None
         client.connect(name, clean=not durable, props=props, keep_alive=0)
-        self.assertEqual(client.connack.code, 0, client.connack)
+        self.assertEqual(client.connack.code, 0, f"{client.connack}\n{broker.output()[-3000:]}")
         return client
 
     def offline_session(self, broker, name="archive", topic="data/#"):
@@ -78,7 +78,8 @@ class VolumeCase(unittest.TestCase):
         return accepted
 
     def await_event(self, broker, event):
-        wait_until(lambda: any(f"event={event} " in line for line in broker.lines[broker.mark:]),
+        wait_until(lambda: any(f"event={event}" in line.split()
+                               for line in broker.lines[broker.mark:]),
                    lambda: f"{event} is logged:\n{broker.output()[-3000:]}")
 
     def assert_sound(self, broker):
