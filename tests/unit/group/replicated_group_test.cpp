@@ -265,18 +265,18 @@ TEST_CASE("a leader refuses growth unless a majority has room for it") {
     Nodes nodes;
     nodes.propose(3);
     Node& leader = nodes.elect();
-    const auto propose = [&](Growth growth) {
+    const auto propose = [&](cluster::Growth growth) {
         return leader.group->propose(ToyMachine::command(2, 1, "x"), growth).ok();
     };
     for (uint32_t number = 1; number <= 3; ++number) {
         if (&nodes.node(number) != &leader) nodes.node(number).disk_percent = 92;
     }
     nodes.pass(10);
-    CHECK_FALSE(propose(Growth::Grows));
-    CHECK(propose(Growth::Frees));
+    CHECK_FALSE(propose(cluster::Growth::Grows));
+    CHECK(propose(cluster::Growth::Frees));
     nodes.node(nodes.follower()).disk_percent = 50;
     nodes.pass(10);
-    CHECK(propose(Growth::Grows));
+    CHECK(propose(cluster::Growth::Grows));
 }
 
 TEST_CASE("a follower whose disk is full to the stop takes no entries, and catches up later") {
