@@ -27,6 +27,10 @@ class SmallVolumes(VolumeCase):
         wait_until(lambda: condition(used()),
                    lambda: f"not {used()} bytes:\n{node.output()[-3000:]}", 3 * MOVE_DEADLINE)
 
+    def voter_counts(self):
+        code, out, _ = self.nodes[0].ctl("-o", "json", "raft", "groups")
+        return code == 0 and {len(each["voters"]) for each in json.loads(out)["groups"]}
+
     def purge_and_await_space(self, node):
         wait_until(lambda: node.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
         wait_until(lambda: all(disk.used() < self.empty + SIZE // 16 for disk in self.disks),
@@ -45,11 +49,9 @@ class SmallVolumes(VolumeCase):
         self.nodes.await_ready()
 
         def progress():
-            code, out, _ = first.ctl("-o", "json", "raft", "groups")
             queued = [node.metric("quorate_queue_budget_used_bytes", budget="disk")
                       for node in self.nodes]
-            return {"voters": code == 0 and {len(each["voters"])
-                                             for each in json.loads(out)["groups"]},
+            return {"voters": self.voter_counts(),
                     "rebuilt": "event=replica_rebuilding" in away.output(),
                     "behind": max(queued) - queued[2]}
         wait_until(lambda: progress() == {"voters": {3}, "rebuilt": True, "behind": 0},
@@ -82,16 +84,19 @@ class SmallVolumes(VolumeCase):
         for node in self.nodes:
             self.assertNotIn("event=disk_stopped", node.output())
 
-    def test_a_stopped_follower_gets_the_purge_and_recovers(self):
+    def test_a_full_follower_gets_the_purge_and_recovers(self):
         first, full = self.nodes[0], self.nodes[2]
         self.offline_session(first)
         writer = self.client(first, "writer")
         self.accept(writer, SIZE // 4 // PAYLOAD_BYTES)
         wait_until(lambda: self.disks[2].fill() or full.metric("quorate_disk_state"), "it is full")
         self.accept(writer, SIZE // 5 // PAYLOAD_BYTES)
-        self.await_event(full, "disk_stopped")
+        # It takes entries until it stops, unless it falls behind and needs a snapshot first.
+        wait_until(lambda: any(f"event={event}" in full.output()
+                               for event in ("disk_stopped", "replica_rebuilding")), full.output)
         wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
         self.await_queued(full, lambda used: used == 0)
+        wait_until(lambda: self.voter_counts() == {3}, full.output, 2 * MOVE_DEADLINE)
         self.nodes.await_ready()
 
     def test_all_volumes_are_filled_by_another_program(self):
