@@ -89,11 +89,14 @@ class SmallVolumes(VolumeCase):
         self.offline_session(first)
         writer = self.client(first, "writer")
         self.accept(writer, SIZE // 4 // PAYLOAD_BYTES)
-        wait_until(lambda: self.disks[2].fill() or full.metric("quorate_disk_state"), "it is full")
-        self.accept(writer, SIZE // 5 // PAYLOAD_BYTES)
-        # It takes entries until it stops, unless it falls behind and needs a snapshot first.
-        wait_until(lambda: any(f"event={event}" in full.output()
-                               for event in ("disk_stopped", "replica_rebuilding")), full.output)
+
+        def out_of_room():
+            self.disks[2].fill()  # also what it has reclaimed
+            self.flood(writer, range(16))
+            # It takes entries until it stops, unless it falls behind and needs a snapshot first.
+            return any(f"event={event}" in full.output()
+                       for event in ("disk_stopped", "replica_rebuilding"))
+        wait_until(out_of_room, full.output, 2 * MOVE_DEADLINE)
         wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
         self.await_queued(full, lambda used: used == 0)
         wait_until(lambda: self.voter_counts() == {3}, full.output, 2 * MOVE_DEADLINE)
