@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/frontend/limit_events.h"
+#include "proto/mqtt/publish_timeout.h"
 
 namespace quorate::broker {
 namespace {
@@ -170,7 +171,8 @@ void PublishDesk::answer(Waiting& waiting) {
 void PublishDesk::sweep(LoopTime now, LoopTime limit) {
     for (std::size_t i = 0; i < tickets_.size(); ++i) {
         Waiting& waiting = tickets_[i];
-        if (!waiting.in_use || waiting.client.generation == 0 || now - waiting.since < limit) {
+        if (!waiting.in_use || waiting.client.generation == 0 ||
+            now - waiting.since < limit * waiting.timeout_factor) {
             continue;
         }
         Client* const client = loop_.find(waiting.client);
@@ -208,6 +210,7 @@ cluster::Ticket PublishDesk::open(Client* from, const InboundPublish& publish) {
     waiting.hold_ms = 0;
     waiting.code = mqtt::ReasonCode::Success;
     waiting.held = false;
+    waiting.timeout_factor = mqtt::publish_timeout_factor(publish.message.payload.size());
     waiting.since = from == nullptr ? loop_.now : from->waits_since(loop_.now);
     return (static_cast<uint64_t>(waiting.generation) << 32) | (uint64_t{index} + 1);
 }

@@ -76,6 +76,7 @@ class PublishDesk {
         uint16_t hold_ms = 0;  // the longest that a subscriber asked for (G11)
         bool in_use = false;
         bool held = false;  // its topic is held until it is taken
+        uint8_t timeout_factor = 1;
         LoopTime since{0};
         uint64_t own_token = 0;  // of retain_own()
         // The connection whose order counts this publish, also at QoS 0. Generation 0: none.

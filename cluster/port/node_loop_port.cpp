@@ -8,6 +8,7 @@
 #include "cluster/group/group_ids.h"
 #include "cluster/stream/flat_run.h"
 #include "proto/base/assert.h"
+#include "proto/mqtt/publish_timeout.h"
 
 namespace quorate::cluster {
 
@@ -61,7 +62,9 @@ bool NodeLoopPort::publish_to_owner(Ticket ticket, const mqtt::MessageView& mess
     publish.connection = message.publisher;
     publish.ticket = ticket;
     publish.silent = ticket == 0;
-    publish.deadline = others_.clock.now() + context_.publish_timeout;
+    publish.deadline =
+        others_.clock.now() +
+        context_.publish_timeout * mqtt::publish_timeout_factor(message.payload.size());
     publish.message = SharedBytes(as_bytes(flat));
     const bool added = stream.items.add(std::move(publish)).has_value();
     ASSERT(added, "a stream that is not full takes an item");

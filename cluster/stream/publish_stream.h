@@ -64,8 +64,8 @@ class PublishStream {
     bool refused(uint32_t attempt);
     void answered(uint32_t attempt, uint64_t number, mqtt::ReasonCode code, uint32_t receivers,
                   uint16_t hold_ms = 0);
-    // Items whose deadline has passed are settled as timed out and leave the stream. Requires: the
-    // deadlines of what was added never fell.
+    // Items whose deadline has passed are settled as timed out and leave the stream, oldest first:
+    // one with a later deadline keeps those behind it.
     void expire(std::chrono::nanoseconds now);
     // Nobody waits for its answers, which are settled as timed out: what was not sent is dropped,
     // what was sent is awaited and never sent again, since the client may have gone on at another
