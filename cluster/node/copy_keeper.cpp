@@ -23,7 +23,7 @@ void CopyKeeper::step(const MetaState& meta, bool founded) {
     if (const MetaNode* self = meta.node(context_.self); self != nullptr && first_unused_ == 0)
         first_unused_ = self->next_replica;
     for (const KeeperStep& each : keep(meta, {context_.self, founded, replicas, first_unused_})) {
-        if (!begin(group_of_step(each))) continue;
+        if (!is_due(each) || !begin(group_of_step(each))) continue;
         std::visit([&](const auto& what) { carry_out(meta, what); }, each);
     }
 }
@@ -43,6 +43,19 @@ std::vector<DiskReplica> CopyKeeper::on_disk(const MetaState& meta) {
             {report.id, replica, report.health == GroupHealth::Sound, report.configuration_index});
     }
     return out;
+}
+
+// A node whose disk has stopped gets its answer, but does not see it in `meta`.
+bool CopyKeeper::is_due(const KeeperStep& step) {
+    constexpr std::chrono::seconds kAskAgainAfter{2};
+    const auto* const ask = std::get_if<AskReplacement>(&step);
+    if (ask == nullptr) return true;
+    const auto now = context_.host.worker_of(ask->group).clock().now();
+    auto& [replica, again_at] = asked_[ask->group];
+    if (replica == ask->replica && now < again_at) return false;
+    replica = ask->replica;
+    again_at = now + kAskAgainAfter;
+    return true;
 }
 
 bool CopyKeeper::begin(GroupId group) {

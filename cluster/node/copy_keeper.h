@@ -6,10 +6,12 @@
 // Spec: R-8.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <map>
 #include <mutex>
 #include <set>
+#include <utility>
 
 #include "cluster/control/group_keeper.h"
 #include "cluster/group/group_host.h"
@@ -46,6 +48,7 @@ class CopyKeeper {
 
   private:
     [[nodiscard]] std::vector<DiskReplica> on_disk(const MetaState& meta);
+    [[nodiscard]] bool is_due(const KeeperStep& step);
     [[nodiscard]] bool begin(GroupId group);
     void end(GroupId group);
     void carry_out(const MetaState& meta, const CreateReplica& create);
@@ -57,6 +60,8 @@ class CopyKeeper {
     const Log log_;
     // Of copies whose record is damaged: the name they are taken to have.
     std::map<GroupId, ReplicaId> assumed_;
+    // The last request of each group, and when it may be repeated.
+    std::map<GroupId, std::pair<ReplicaId, std::chrono::nanoseconds>> asked_;
     uint32_t first_unused_ = 0;  // see KeptDisk; 0: before the first step
 
     std::mutex mutex_;
