@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
+#include <optional>
 #include <utility>
 
 #include <netinet/in.h>
@@ -29,6 +30,17 @@ std::size_t cut_pieces(iovec* pieces, std::size_t limit) {
         limit -= pieces[last].iov_len;
     pieces[last].iov_len = limit;
     return last + 1;
+}
+
+// A socket that holds megabytes becomes writable long after its peer has begun to read them.
+// Nothing: it is not TCP, or only repeats itself.
+std::optional<std::chrono::milliseconds> time_since_data_left(int socket) {
+    tcp_info info{};
+    socklen_t size = sizeof(info);
+    if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        info.tcpi_retransmits != 0)
+        return std::nullopt;
+    return std::chrono::milliseconds(info.tcpi_last_data_sent);
 }
 
 }  // namespace
@@ -231,6 +243,10 @@ void Connection::check_deadlines(std::chrono::nanoseconds now) {
     } else if (state_ == State::Open && (peer_done_ || broken_)) {
         if (now - phase_started_ > options.last_words_timeout) end(cause_);
     } else if (state_ == State::Open && blocked_) {
+        if (now - write_progress_ > options.write_stall_timeout) {
+            if (const auto idle = time_since_data_left(socket_.get()))
+                write_progress_ = std::max(write_progress_, now - *idle);
+        }
         if (now - write_progress_ > options.write_stall_timeout) {
             write_progress_ = now;  // a handler that lets it live is asked again
             handler_->on_write_stalled(*this);

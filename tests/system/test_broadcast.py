@@ -10,9 +10,10 @@ import unittest
 from typing import Any
 
 from lib import broadcast
-from lib.broker import SANITIZED
+from lib.broker import SANITIZED, Broker
 from lib.case import quorate_only
 from lib.cgroup import CgroupUnavailable
+from lib.wait import let_pass
 
 READERS = int(os.environ.get("QUORATE_READERS", "500"))
 # Above this share of limits.memory_high_water a node pauses its publishers.
@@ -55,6 +56,9 @@ class OneNode(Broadcast):
 
 
 class ThreeNodes(Broadcast):
+    def test_a_large_message_for_every_shard_is_acknowledged(self) -> None:
+        self.reaches_all(nodes=3, durable=True)
+
     def test_durable_sessions_get_it_in_parts(self) -> None:
         self.reaches_all(nodes=3, durable=True, parts=48)
 
@@ -63,6 +67,25 @@ class ThreeNodes(Broadcast):
 
     def test_new_leaders_send_what_a_dead_one_had_not(self) -> None:
         self.reaches_all(nodes=3, durable=True, parts=3, story="failover")
+
+
+@quorate_only
+class SlowReader(unittest.TestCase):
+    def test_it_stays_connected_while_it_empties_the_socket_buffer(self) -> None:
+        broker = Broker({"limits.slow_reader_timeout": "2s"}).start()
+        self.addCleanup(broker.stop)
+        with broker.client(receive_buffer=65_536) as reader, broker.client() as writer:
+            reader.connect("reader")
+            reader.subscribe("firmware", qos=1)
+            writer.connect("writer")
+            for _ in range(4):
+                writer.publish("firmware", bytes(3_000_000), qos=1)
+            # Too slow to make the socket writable within the timeout.
+            for _ in range(80):
+                reader.buffer += reader.stream.sock.recv(10_000)
+                let_pass(0.05)
+            for _ in range(4):
+                self.assertEqual(len(reader.next_publish().payload), 3_000_000)
 
 
 if __name__ == "__main__":
