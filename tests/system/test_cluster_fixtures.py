@@ -69,5 +69,9 @@ class ThreeNodesOfLevel9(EdgeChecks, ConnectorChecks, ThreeNodes):
     release = "level9"
 
 
+class ThreeNodesOfLevel10(EdgeChecks, ConnectorChecks, ThreeNodes):
+    release = "level10"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -100,5 +100,13 @@ class BackupOfLevel9(EdgeChecks, ConnectorChecks, Backup):
     release = "level9"
 
 
+class OneNodeOfLevel10(EdgeChecks, ConnectorChecks, OneNode):
+    release = "level10"
+
+
+class BackupOfLevel10(EdgeChecks, ConnectorChecks, Backup):
+    release = "level10"
+
+
 if __name__ == "__main__":
     unittest.main()
