@@ -54,6 +54,7 @@ class StartSurvey {
     Status judge(NodeId member);
 
   private:
+    bool has_state_without_log(GroupId id);
     // Why a start would stop this replica; empty: it is sound.
     std::string damage_of(GroupId id);
     Status check_only_replicas(const std::vector<GroupId>& groups);
@@ -65,14 +66,17 @@ class StartSurvey {
     const ShardLayout layout_;
 };
 
+// The start would begin an empty replica, and delete this state as left over.
+bool StartSurvey::has_state_without_log(GroupId id) {
+    const auto meta = engine_.log().meta(id);
+    if (meta.ok() || meta.error().code != ErrorCode::NotFound) return false;
+    const std::string prefix = storage::group_prefix(id);
+    return engine_.state().cursor(prefix, storage::prefix_end(prefix))->valid();
+}
+
 std::string StartSurvey::damage_of(GroupId id) {
-    if (const auto meta = engine_.log().meta(id);
-        !meta.ok() && meta.error().code == ErrorCode::NotFound) {
-        // The start would begin an empty replica, and delete this state as left over.
-        const std::string prefix = storage::group_prefix(id);
-        if (engine_.state().cursor(prefix, storage::prefix_end(prefix))->valid())
-            return "the Raft log of the group is missing from the data directory";
-    }
+    if (has_state_without_log(id))
+        return "the Raft log of the group is missing from the data directory";
     const SystemClock clock;
     OfflineMachine machine(id, layout_, options_.shard);
     GroupOptions group;
@@ -145,6 +149,14 @@ Status StartSurvey::judge(NodeId member) {
     const bool lone_voter =
         last && !last->joint() && last->voters == std::vector{log->meta.replica};
     if (member == NodeId() && last && !lone_voter) return lost_node_file();
+    // A node that stopped soon after it was ready has not yet noted that it had this replica.
+    if (member != NodeId() && has_state_without_log(kMetaGroup)) {
+        return Error{ErrorCode::Corrupt,
+                     fmt::format("the data directory belongs to node {}, but its replica of the "
+                                 "meta group is missing; start with an empty data directory to "
+                                 "join as a new node",
+                                 member.value())};
+    }
     if (log.ok() && log->exists) {
         if (Status accepted = check_meta(*log, member); !accepted.ok()) return accepted;
     }
