@@ -68,13 +68,15 @@ std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, b
 
 // Trimmed queues and replaced values leave garbage although nothing shrinks.
 bool ReclaimPolicy::state_has_garbage(const SpaceReading& reading, Pressure pressure) const {
-    if (pressure == Pressure::None) return false;
+    const uint64_t stored = sum_of(reading.groups, &GroupSpace::stored_bytes);
+    // What was removed just before the last stop never shows as a shrinking group.
+    if (pressure == Pressure::None)
+        return !compacted_all_ && reading.state_file_bytes >= 4 * stored + 4 * plan_.unit;
     const uint64_t worthwhile = pressure == Pressure::Full
                                     ? std::max(plan_.margin / 2, reading.state_file_bytes / 32)
                                     : std::max(2 * plan_.unit, reading.state_file_bytes / 8);
     if (compacted_all_ && reading.state_churn_bytes - churn_seen_ < worthwhile) return false;
-    return reading.state_file_bytes >=
-           sum_of(reading.groups, &GroupSpace::stored_bytes) + worthwhile;
+    return reading.state_file_bytes >= stored + worthwhile;
 }
 
 void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work) {

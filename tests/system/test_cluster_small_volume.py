@@ -34,7 +34,8 @@ class SmallVolumes(VolumeCase):
     def purge_and_await_space(self, node):
         wait_until(lambda: node.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
         wait_until(lambda: all(disk.used() < self.empty + SIZE // 16 for disk in self.disks),
-                   lambda: f"space is back: {[disk.used() for disk in self.disks]}")
+                   lambda: f"space is back: {[disk.used() for disk in self.disks]}\n"
+                           + "\n".join(line for each in self.nodes for line in each.lines[-12:]))
 
     def test_a_follower_that_was_away_catches_up_without_room_for_two_states(self):
         first, away = self.nodes[0], self.nodes[2]

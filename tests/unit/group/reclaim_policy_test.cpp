@@ -44,6 +44,19 @@ TEST_CASE("a queue that has stopped shrinking is compacted once, and then the lo
     CHECK_FALSE(scene.next().compact_log);
 }
 
+TEST_CASE("what was purged before a restart is compacted once") {
+    Scene scene;
+    scene.reading.state_file_bytes = 300 * kMib;
+    SECTION("live data is left alone") {
+        CHECK_FALSE(scene.stores(250).compact_state);
+    }
+    SECTION("garbage is not") {
+        CHECK(scene.stores(10).compact_state);
+        scene.policy.state_compacted(scene.reading.now, true);
+        CHECK_FALSE(scene.next().compact_state);
+    }
+}
+
 TEST_CASE("a full disk is compacted for garbage, but not again and again for live data") {
     Scene scene;
     scene.reading.headroom = 0;
