@@ -61,6 +61,7 @@ void OfflineQueueWarning::note(const OfflineQueues& found, std::chrono::nanoseco
     warned_at_ = now;
     warned_of_ = found.sessions;
     std::vector<std::string> largest;
+    largest.reserve(found.largest.size());
     for (const OfflineQueues::Session& each : found.largest) {
         largest.push_back(fmt::format("{} ({} messages)",
                                       each.client_id.substr(0, kClientIdShownMax), each.messages));
