@@ -283,7 +283,7 @@ void add_backup_commands(CommandTable& table) {
         "majority of its disks; the directory is not changed. Exits with 7 if the backup was "
         "written but lacks shards. Runs the `quorate` next to this program. See "
         "docs/disaster-recovery.md.",
-        "--config quorate.yaml --to /var/backups\n--config n1.yaml --also /mnt/n2 --to backups",
+        "--config quorate.yaml --to /var/backups\n--config n1.yaml --also /mnt/n2 --to -",
         table.target, table.directory,
         Flag{"--config", &to.config_file, "FILE", "The configuration of the node"},
         Flag{"--set", &to.words, "KEY=VALUE", "Override an option, as with `quorate --set`"},
