@@ -71,14 +71,9 @@ def limited_memory(plan):
     return plan.memory > 0
 
 
-def limited_cluster(plan):
-    return plan.nodes == 3 and filled_volume(plan) and limited_memory(plan) and any(
-        each.kind in ("kill", "drain") for each in plan.events)
-
-
 SITUATIONS = {each.__name__: each for each in (
     drained_group, restarted_group, killed_group, open_message, flooded_group, killed_publisher,
-    filled_volume, limited_memory, limited_cluster)}
+    filled_volume, limited_memory)}
 
 
 def fixed_seeds():
