@@ -62,6 +62,8 @@ class Image(unittest.TestCase):
                                  check=True).stdout.split()
         called = set()
         for script in Path(ROOT, "helm", "quorate", "files").glob("*.sh"):
+            if script.name == "zone.sh":  # runs in zoneLookup.image
+                continue
             code = re.sub(r"(^|\s)# .*|\\\n", "", script.read_text(encoding="utf-8"))
             called.update(filter(shutil.which, COMMAND.findall(code)))
         self.assertLessEqual({"getent", "sleep", "timeout"}, called)
