@@ -98,6 +98,23 @@ class AllocatedFile final : public rocksdb::FSWritableFileOwnerWrapper {
     uint64_t allocated_ = 0;
 };
 
+// RocksDB 7.8 aborts at the next line after a write of its info log has failed.
+class LossyFile final : public rocksdb::FSWritableFileOwnerWrapper {
+  public:
+    using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+
+    rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                             rocksdb::IODebugContext* debug) override {
+        target()->Append(data, options, debug).PermitUncheckedError();
+        return rocksdb::IOStatus::OK();
+    }
+    rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                             const rocksdb::DataVerificationInfo& /*checksum*/,
+                             rocksdb::IODebugContext* debug) override {
+        return Append(data, options, debug);
+    }
+};
+
 class AllocatingFiles final : public rocksdb::FileSystemWrapper {
   public:
     explicit AllocatingFiles(const SpaceSource& source)
@@ -110,8 +127,19 @@ class AllocatingFiles final : public rocksdb::FileSystemWrapper {
         rocksdb::IOStatus made = target()->NewWritableFile(path, options, file, debug);
         while (made.IsNoSpace() && find_space(source_, path, 0))
             made = target()->NewWritableFile(path, options, file, debug);
-        if (made.ok()) *file = std::make_unique<AllocatedFile>(std::move(*file), path, source_);
+        if (!made.ok()) return made;
+        if (path.ends_with("/LOG")) {
+            *file = std::make_unique<LossyFile>(std::move(*file));
+        } else {
+            *file = std::make_unique<AllocatedFile>(std::move(*file), path, source_);
+        }
         return made;
+    }
+    rocksdb::IOStatus NewLogger(const std::string& path, const rocksdb::IOOptions& options,
+                                std::shared_ptr<rocksdb::Logger>* logger,
+                                rocksdb::IODebugContext* debug) override {
+        // NOLINTNEXTLINE(bugprone-parent-virtual-call): it opens the file through this class.
+        return FileSystem::NewLogger(path, options, logger, debug);
     }
     rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
                                  const rocksdb::IOOptions& options,
