@@ -37,6 +37,7 @@
 #include "storage/files/reserve_file.h"
 #include "storage/files/wal_prefill.h"
 #include "storage/keys.h"
+#include "storage/manual_compaction.h"
 #include "storage/memtable/append_hints.h"
 #include "storage/records.h"
 #include "storage/rocks_log.h"
@@ -176,6 +177,9 @@ rocksdb::Options base_options(rocksdb::Env* env, const std::shared_ptr<rocksdb::
     options.create_if_missing = true;
     options.paranoid_checks = true;
     options.max_background_jobs = 2;
+    // A table goes to the disk in small steps, or a sync of the log would wait behind all of it.
+    options.bytes_per_sync = 1U << 20U;
+    options.strict_bytes_per_sync = true;
     options.max_open_files = 512;
     options.max_write_buffer_number = 3;
     options.keep_log_file_num = 2;
@@ -218,21 +222,6 @@ uint64_t level_zero_compaction_bytes(rocksdb::DB& db) {
     const uint64_t base = property_of(db, rocksdb::DB::Properties::kBaseLevel);
     if (files.levels.empty() || files.levels[0].size == 0) return 0;
     return files.levels[0].size + (base < files.levels.size() ? files.levels[base].size : 0);
-}
-
-// The last level is rewritten only where a level above it overlaps. Empty bounds: none.
-Status compact_range(rocksdb::DB& db, const std::string& from, const std::string& to,
-                     std::atomic<bool>& cancel) {
-    rocksdb::CompactRangeOptions options;
-    options.exclusive_manual_compaction = false;
-    options.allow_write_stall = true;
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kSkip;
-    options.canceled = &cancel;
-    const rocksdb::Slice begin(from);
-    const rocksdb::Slice end(to);
-    const rocksdb::Status status =
-        db.CompactRange(options, from.empty() ? nullptr : &begin, to.empty() ? nullptr : &end);
-    return status.ok() ? Status() : rocks_error("compacting", status);
 }
 
 rocksdb::CompressionType deep_compression() {
@@ -564,6 +553,10 @@ void RocksEngine::set_wait_for_space(bool wait) {
     impl_->set_wait_for_space(wait);
 }
 Status RocksEngine::compact_log(std::atomic<bool>& cancel) {
+    rocksdb::FlushOptions options;
+    options.allow_write_stall = true;
+    const rocksdb::Status flushed = impl_->log_db().Flush(options);
+    if (!flushed.ok()) return rocks_error("flushing the log", flushed);
     return compact_range(impl_->log_db(), "", "", cancel);
 }
 Status RocksEngine::compact_state(const std::vector<GroupId>& groups, std::atomic<bool>& cancel) {

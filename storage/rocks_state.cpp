@@ -122,6 +122,9 @@ Status RocksStateStore::write_through(std::span<const StateChange> changes) {
                 break;
             case StateOp::RemoveRange:
                 out.DeleteRange(change.key, change.value).PermitUncheckedError();
+                // RocksDB 7.8 begins a file only at a key. Without one the range would join a file
+                // far before it, whose compaction then rewrites all that lies between.
+                if (change.key < change.value) out.Delete(change.key).PermitUncheckedError();
                 ++ranges;
                 break;
         }

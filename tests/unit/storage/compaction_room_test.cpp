@@ -2,13 +2,20 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <filesystem>
 #include <future>
 #include <memory>
 #include <thread>
 
-#include <rocksdb/file_system.h>
+#include <sys/resource.h>
 
+#include <rocksdb/db.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/statistics.h>
+
+#include "storage/files/allocating_files.h"
+#include "storage/manual_compaction.h"
 #include "storage/rocks_engine.h"
 #include "tests/sim/faulty_file_system.h"
 #include "tests/unit/catch.h"
@@ -103,6 +110,71 @@ TEST_CASE("a compaction that finds no room is counted, and the state goes on") {
     files->set_space_left(std::nullopt);
     write();
     CHECK(failures == 0);
+}
+
+TEST_CASE("reclaiming the head of a queue does not rewrite the rest") {
+    constexpr uint64_t kMessageBytes = 50'000;
+    const quorate::test::TempDir dir;
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.disable_auto_compactions = true;
+    options.level_compaction_dynamic_level_bytes = true;
+    options.compression = rocksdb::kNoCompression;
+    options.target_file_size_base = 4 * kMessageBytes;
+    options.max_bytes_for_level_base = GENERATE(10U, 40U) * kMessageBytes;  // 3 levels, or 2
+    options.max_compaction_bytes = 20 * kMessageBytes;
+    options.statistics = rocksdb::CreateDBStatistics();
+    rocksdb::DB* opened = nullptr;
+    REQUIRE(rocksdb::DB::Open(options, dir.path(), &opened).ok());
+    const std::unique_ptr<rocksdb::DB> db(opened);
+    const auto put = [&db](int number) {
+        REQUIRE(db->Put({}, std::to_string(number), std::string(kMessageBytes, 'x')).ok());
+    };
+    for (int number = 1000; number < 1200; ++number)
+        put(number);
+    rocksdb::CompactRangeOptions into_files;
+    into_files.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+    for (int round = 0; round < 2; ++round)  // the first one only moves the file
+        REQUIRE(db->CompactRange(into_files, nullptr, nullptr).ok());
+    REQUIRE(db->Put({}, "0", "cursor").ok());
+    REQUIRE(db->DeleteRange({}, db->DefaultColumnFamily(), "1000", "1050").ok());
+    put(1200);
+    REQUIRE(db->Flush({}).ok());
+    REQUIRE(options.statistics->Reset().ok());
+    std::atomic<bool> cancel = false;
+    REQUIRE(compact_range(*db, "", "", cancel).ok());
+    uint64_t bytes = 0;
+    REQUIRE(db->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes));
+    CHECK(bytes < 153 * kMessageBytes);
+    CHECK(options.statistics->getTickerCount(rocksdb::COMPACT_WRITE_BYTES) < 20 * kMessageBytes);
+}
+
+TEST_CASE("RocksDB's info log survives a failed write") {
+    const quorate::test::TempDir dir;
+    const DiskPlan plan = plan_disk(0, 1U << 20U, 1U << 20U);
+    ReserveFile reserve(dir.path(), plan);
+    const std::atomic<bool> may_wait = false;
+    const auto files = allocating_files(reserve, plan, may_wait);
+    const std::string path = dir.path() + "/LOG";
+    std::shared_ptr<rocksdb::Logger> logger;
+    REQUIRE(files->NewLogger(path, {}, &logger, nullptr).ok());
+    const auto log = [&logger] {
+        rocksdb::Error(logger, "a line");
+        logger->Flush();
+    };
+    rlimit before{};
+    REQUIRE(::getrlimit(RLIMIT_FSIZE, &before) == 0);
+    const rlimit nothing{0, before.rlim_max};
+    const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+    const int limited = ::setrlimit(RLIMIT_FSIZE, &nothing);
+    log();
+    log();
+    REQUIRE(::setrlimit(RLIMIT_FSIZE, &before) == 0);
+    (void)std::signal(SIGXFSZ, handler);
+    CHECK(limited == 0);
+    CHECK(std::filesystem::file_size(path) == 0);
+    log();
+    CHECK(std::filesystem::file_size(path) > 0);
 }
 
 TEST_CASE("no compaction is asked for that might fill the disk") {

@@ -284,7 +284,7 @@ TEST_CASE("a memtable is flushed when it has many range deletions") {
         return entries;
     };
     for (uint64_t queue = 0; queue < RocksStateStore::kRangeDeletionsMax; ++queue) {
-        REQUIRE(in_memtable() == queue);
+        REQUIRE(in_memtable() == 2 * queue);  // a range and its first key
         StateBatch batch;
         batch.set_prefix(prefix_of(16));
         batch.remove_range(numbered(queue, 0), numbered(queue, 1000));
