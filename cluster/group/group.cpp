@@ -148,6 +148,7 @@ std::function<void(std::size_t)> Group::pause_notifier() const {
 void Group::tick() {
     if (health() != GroupHealth::Sound) return;
     if (disk_patience_ > 0) --disk_patience_;
+    if (snapshot_patience_ > 0) --snapshot_patience_;
     watch_incoming();
     if (health() != GroupHealth::Sound) return;
     leave_full_disk();

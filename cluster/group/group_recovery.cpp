@@ -2,6 +2,7 @@
 // replay starts.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "cluster/group/group.h"
 #include "cluster/group/group_reader.h"
@@ -36,6 +37,19 @@ Status read_configurations(const storage::GroupLog& log, raft::LogStart& start) 
         start.configurations.push_back({entry.id.index, std::move(*changed)});
     }
     return {};
+}
+
+// In ascending order. A start leaves those that the log does not name while a replica is unsound.
+std::vector<Generation> stored_generations(const storage::StateStore& state, GroupId group) {
+    std::vector<Generation> found;
+    const std::string prefix = storage::group_prefix(group);
+    for (const auto at = state.cursor(prefix, storage::prefix_end(prefix)); at->valid();) {
+        found.emplace_back(storage::KeyReader(at->key().substr(prefix.size())).u32());
+        const std::string next = storage::prefix_end(storage::state_prefix(group, found.back()));
+        if (next.empty()) break;
+        at->seek(next);
+    }
+    return found;
 }
 
 }  // namespace
@@ -161,8 +175,12 @@ Status Group::rejoin(ReplicaId self, const raft::Configuration& configuration,
         return Error{ErrorCode::InvalidArgument,
                      "invalid replica ID or Raft configuration for a rebuild"};
     }
-    last_generation_ = std::max(last_generation_, meta_.generation).next();
     const Generation before = meta_.generation;
+    for (const Generation stored : stored_generations(context_.state, options_.id)) {
+        last_generation_ = std::max(last_generation_, stored);
+        if (stored != before) replaced_.push_back(stored);
+    }
+    last_generation_ = std::max(last_generation_, before).next();
     meta_ = storage::GroupMeta{};
     meta_.generation = last_generation_;
     meta_.replica = self;

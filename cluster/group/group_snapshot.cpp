@@ -85,7 +85,7 @@ void Group::keep_part(const raft::SnapshotPart& part) {
         raft_->abandon_snapshot();
         return;
     }
-    if (!part.done) return;
+    if (!part.done) return watch_incoming();
     incoming_->whole = true;
     flush_state([this, generation = incoming_->generation] { restore(generation); });
 }
@@ -149,11 +149,10 @@ void Group::flush_state(std::function<void()> then) {
     }
 }
 
-// With each tick. A part of a snapshot would stay until the next start when the log has brought
-// this replica as far, or when it has filled the disk: then no group here could write what frees
-// space.
+// With each tick and each chunk. A part of a snapshot would stay until the next start when the log
+// has brought this replica as far, or when it has filled the disk: then no group here could write
+// what frees space.
 void Group::watch_incoming() {
-    if (snapshot_patience_ > 0) --snapshot_patience_;
     if (!incoming_ || incoming_->whole) return;
     // An entry counts three times, so this keeps two thirds of the reserve: a compaction needs room
     // to remove the part, and a rebuild needs `meta` to be written.

@@ -13,6 +13,7 @@ constexpr uint64_t kShrunkParts = 16;
 constexpr std::chrono::seconds kShrinkEvery{3};
 // For so long after that, the log is compacted as soon as its cuts have been written.
 constexpr std::chrono::seconds kEagerFor{5};
+constexpr std::chrono::milliseconds kAfterGrowth{2500};
 constexpr std::chrono::seconds kRetryFirst{1};
 constexpr std::chrono::seconds kRetryMax{300};
 
@@ -48,20 +49,26 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
 }
 
 // While a queue is still being read, its compaction waits, unless the space is needed now.
-std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, bool full) {
+std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, Pressure pressure) {
+    const bool full = pressure == Pressure::Full;
     std::vector<GroupId> shrunk;
     uint64_t freed = 0;
+    uint64_t grown = 0;
     for (const GroupSpace& group : reading.groups) {
         Level& level = levels_[group.id];
         level.peak = std::max(level.peak, group.stored_bytes);
         if (!reading.periodic) continue;
         const uint64_t before = std::exchange(level.last, group.stored_bytes);
+        grown += group.stored_bytes - std::min(before, group.stored_bytes);
         const uint64_t lost = level.peak - group.stored_bytes;
         const bool falling = group.stored_bytes + plan_.margin / 16 < before;
         if (lost == 0 || (!full && (falling || lost < level.peak / kShrunkParts))) continue;
         shrunk.push_back(group.id);
         freed += lost;
     }
+    // While queues grow fast, as in a broadcast, the disk is busy and RocksDB compacts anyway.
+    if (pressure == Pressure::None && grown >= plan_.margin / 4 && freed < kNearUnits * plan_.unit)
+        next_shrink_ = std::max(next_shrink_, reading.now + kAfterGrowth);
     if (freed < plan_.margin / (full ? 16 : 4)) shrunk.clear();
     return shrunk;
 }
@@ -69,18 +76,21 @@ std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, b
 // Trimmed queues and replaced values leave garbage although nothing shrinks.
 bool ReclaimPolicy::state_has_garbage(const SpaceReading& reading, Pressure pressure) const {
     const uint64_t stored = sum_of(reading.groups, &GroupSpace::stored_bytes);
-    // What was removed just before the last stop never shows as a shrinking group.
-    if (pressure == Pressure::None)
-        return !compacted_all_ && reading.state_file_bytes >= 4 * stored + 4 * plan_.unit;
+    const uint64_t churn = reading.state_churn_bytes - churn_seen_;
+    // No group shrinks for what was removed just before the last stop, or with a lost replica.
+    if (pressure == Pressure::None) {
+        return (!compacted_all_ || churn >= reading.state_file_bytes / 2) &&
+               reading.state_file_bytes >= 4 * stored + 4 * plan_.unit;
+    }
     const uint64_t worthwhile = pressure == Pressure::Full
                                     ? std::max(plan_.margin / 2, reading.state_file_bytes / 32)
                                     : std::max(2 * plan_.unit, reading.state_file_bytes / 8);
-    if (compacted_all_ && reading.state_churn_bytes - churn_seen_ < worthwhile) return false;
+    if (compacted_all_ && churn < worthwhile) return false;
     return reading.state_file_bytes >= stored + worthwhile;
 }
 
 void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work) {
-    std::vector<GroupId> shrunk = shrunk_groups(reading, pressure == Pressure::Full);
+    std::vector<GroupId> shrunk = shrunk_groups(reading, pressure);
     if (reading.compacting_state) return;
     if (reading.now < next_shrink_) shrunk.clear();
     const bool failed = retry_delay_.count() != 0;

@@ -59,7 +59,8 @@ class ReclaimPolicy {
         uint64_t last = 0;  // at the last periodic reading
     };
 
-    [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading, bool full);
+    [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading,
+                                                     Pressure pressure);
     [[nodiscard]] bool state_has_garbage(const SpaceReading& reading, Pressure pressure) const;
     void plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
     void plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);

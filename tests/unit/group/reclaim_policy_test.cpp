@@ -44,6 +44,32 @@ TEST_CASE("a queue that has stopped shrinking is compacted once, and then the lo
     CHECK_FALSE(scene.next().compact_log);
 }
 
+TEST_CASE("a compaction waits while another queue grows fast, unless the space is needed") {
+    Scene scene;
+    const auto compacts_during_growth = [&scene](uint64_t purged_mebibytes) {
+        CHECK_FALSE(scene.stores(purged_mebibytes).compact_state);
+        bool compacts = false;
+        for (int second = 0; second < 8; ++second) {
+            scene.reading.groups[1].stored_bytes += 10 * kMib;
+            compacts = scene.stores(0).compact_state || compacts;
+        }
+        return compacts;
+    };
+    SECTION("it follows the growth") {
+        CHECK_FALSE(compacts_during_growth(50));
+        CHECK_FALSE(scene.next().compact_state);
+        CHECK_FALSE(scene.next().compact_state);
+        CHECK(scene.next().compact_state);
+    }
+    SECTION("a quarter of the volume") {
+        CHECK(compacts_during_growth(256));
+    }
+    SECTION("little headroom") {
+        scene.reading.headroom = 100 * kMib;
+        CHECK(compacts_during_growth(50));
+    }
+}
+
 TEST_CASE("what was purged before a restart is compacted once") {
     Scene scene;
     scene.reading.state_file_bytes = 300 * kMib;
@@ -54,6 +80,8 @@ TEST_CASE("what was purged before a restart is compacted once") {
         CHECK(scene.stores(10).compact_state);
         scene.policy.state_compacted(scene.reading.now, true);
         CHECK_FALSE(scene.next().compact_state);
+        scene.reading.state_churn_bytes += 250 * kMib;  // a lost replica's state is dropped
+        CHECK(scene.next().compact_state);
     }
 }
 

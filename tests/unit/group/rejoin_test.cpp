@@ -1,4 +1,5 @@
 // A replica that lost what it had promised begins anew under another name (R6, R-8).
+#include "storage/keys.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/group/replicated_nodes.h"
 
@@ -160,6 +161,11 @@ TEST_CASE("a replica that began anew keeps nothing of before [R-8]") {
     const uint32_t wrong = stopped_follower(nodes);
     Node& one = nodes.node(wrong);
     REQUIRE(one.generations() == 1);
+    // What an interrupted snapshot has left, and a start with an unsound replica has kept.
+    storage::StateBatch leftover;
+    leftover.put(storage::state_prefix(kGroup, Generation(7)) + "key", "value");
+    REQUIRE(one.state.write(leftover).ok());
+    REQUIRE(one.generations() == 2);
     REQUIRE(one.group->rejoin(ReplicaId(4), Nodes::options(1).configuration).ok());
     make_learner(nodes, wrong, ReplicaId(4));
     CHECK(one.machine.number(1) == 30);
