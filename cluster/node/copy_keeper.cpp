@@ -19,11 +19,16 @@ GroupId group_of_step(const KeeperStep& step) {
 }  // namespace
 
 void CopyKeeper::step(const MetaState& meta, bool founded) {
+    // A step that ends after the reports were read would be judged by its half-done state.
+    std::unique_lock lock(mutex_);
+    const auto was_busy = busy_;
+    lock.unlock();
     const std::vector<DiskReplica> replicas = on_disk(meta);
     if (const MetaNode* self = meta.node(context_.self); self != nullptr && first_unused_ == 0)
         first_unused_ = self->next_replica;
     for (const KeeperStep& each : keep(meta, {context_.self, founded, replicas, first_unused_})) {
-        if (!is_due(each) || !begin(group_of_step(each))) continue;
+        const GroupId group = group_of_step(each);
+        if (was_busy.contains(group) || !is_due(each) || !begin(group)) continue;
         std::visit([&](const auto& what) { carry_out(meta, what); }, each);
     }
 }

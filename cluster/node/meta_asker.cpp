@@ -1,8 +1,10 @@
 #include "cluster/node/meta_asker.h"
 
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <utility>
+#include <variant>
 
 #include "cluster/group/group_ids.h"
 #include "cluster/meta/replica_id.h"
@@ -19,6 +21,9 @@ constexpr std::chrono::seconds kProposeEvery{1};
 constexpr std::chrono::milliseconds kQuestionDeadline{2000};
 constexpr std::chrono::seconds kAnswerWithin{5};
 constexpr uint32_t kHopsMax = 3;
+// All groups report at once when their logs are truncated. Each report takes a connection, and the
+// leader answers a limited number of requests at a time.
+constexpr std::ptrdiff_t kReportsUnderWayMax = 8;
 
 }  // namespace
 
@@ -81,11 +86,12 @@ void MetaAsker::ask(uint64_t token, const MetaCommandBody& body, std::chrono::na
                     Done done) {
     std::string command;
     encode_meta_command(command, token, body);
+    const bool report = std::holds_alternative<Configured>(body);
     // Its place is looked for where the requests are; the mailbox itself refuses nothing.
-    worker().post_reserved(
-        [this, token, command = std::move(command), limit, done = std::move(done)]() mutable {
-            add(token, std::move(command), limit, std::move(done));
-        });
+    worker().post_reserved([this, token, command = std::move(command), report, limit,
+                            done = std::move(done)]() mutable {
+        add(token, std::move(command), report, limit, std::move(done));
+    });
 }
 
 Result<MetaAnswer> MetaAsker::ask_and_wait(uint64_t token, const MetaCommandBody& body,
@@ -96,12 +102,13 @@ Result<MetaAnswer> MetaAsker::ask_and_wait(uint64_t token, const MetaCommandBody
     return answered.get_future().get();
 }
 
-void MetaAsker::add(uint64_t token, std::string command, Time limit, Done done) {
+void MetaAsker::add(uint64_t token, std::string command, bool report, Time limit, Done done) {
     if (requests_.size() >= kAsksMax || requests_.contains(token)) {
         return done(Error{ErrorCode::LimitExceeded, "too many meta commands are pending"});
     }
     Request& request = requests_[token];
     request.command = std::move(command);
+    request.report = report;
     request.deadline = worker().clock().now() + limit;
     request.done = std::move(done);
     work();
@@ -176,6 +183,11 @@ void MetaAsker::try_one(uint64_t token, Request& request, Time now) {
 }
 
 void MetaAsker::send(uint64_t token, Request& request, Time now) {
+    const auto is_sent_report = [](const auto& entry) {
+        return entry.second.report && entry.second.under_way;
+    };
+    if (request.report && std::ranges::count_if(requests_, is_sent_report) >= kReportsUnderWayMax)
+        return;
     request.again = now + kAskEvery;
     const std::string address = next_address(request);
     if (address.empty()) return;

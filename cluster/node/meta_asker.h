@@ -72,6 +72,7 @@ class MetaAsker {
         Time again{};            // not before
         bool under_way = false;  // at another node
         bool proposed = false;   // here
+        bool report = false;     // of a group's configuration
         uint32_t tries = 0;
         uint32_t hops = 0;
         std::string redirect;
@@ -82,7 +83,7 @@ class MetaAsker {
     };
 
     [[nodiscard]] Worker& worker();
-    void add(uint64_t token, std::string command, Time limit, Done done);
+    void add(uint64_t token, std::string command, bool report, Time limit, Done done);
     void answer_other(const std::string& command, link::AnswerDoor door);
     void work();
     void try_one(uint64_t token, Request& request, Time now);
