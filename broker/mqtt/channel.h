@@ -294,6 +294,7 @@ class Channel {
     void repeat_received(PacketId id);
     Step on_pubrel(const mqtt::Ack& ack);
     void answer_ready(mqtt::QoS qos);
+    [[nodiscard]] std::optional<AnswerQueue::Answer> take_answer(mqtt::QoS qos);
     void send_held_answers();
     void answer_publish(mqtt::QoS qos, PacketId id, mqtt::ReasonCode reason);
     [[nodiscard]] AnswerQueue& answers(mqtt::QoS qos) {
@@ -370,6 +371,7 @@ class Channel {
     uint16_t window_size_ = 1;
     uint16_t client_alias_max_ = 0;
     uint16_t receive_maximum_ = 1;  // as told in CONNACK
+    uint16_t unanswered_kib_ = 0;   // of the payloads in both AnswerQueues
     State state_ = State::WaitingConnect;
     mqtt::ProtocolVersion version_ = mqtt::ProtocolVersion::V311;
     bool durable_ : 1 = false;

@@ -159,11 +159,12 @@ uint32_t AnswerQueue::next_ticket() const {
     return (first_ticket_ + size_) & kTicketMask;
 }
 
-uint32_t AnswerQueue::push(PacketId packet_id, bool repeat) {
+uint32_t AnswerQueue::push(PacketId packet_id, bool repeat, uint16_t payload_kib) {
     if (size_ == capacity_) grow();
     const uint32_t ticket = next_ticket();
     Answer& answer = at(size_);
-    answer = Answer{.packet_id = packet_id, .ready = false, .repeat = repeat};
+    answer = Answer{
+        .packet_id = packet_id, .ready = false, .repeat = repeat, .payload_kib = payload_kib};
     ++size_;
     return ticket;
 }

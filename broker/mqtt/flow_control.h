@@ -119,9 +119,10 @@ class AnswerQueue {
         bool ready = false;
         bool repeat = false;  // QoS 2: the identifier was already taken; shares the first's fate
         bool held = false;    // ready, but kept back to pace the publisher (G11)
+        uint16_t payload_kib = 0;
     };
 
-    uint32_t push(PacketId packet_id, bool repeat);
+    uint32_t push(PacketId packet_id, bool repeat, uint16_t payload_kib = 0);
     // The ticket that the next push() will give.
     [[nodiscard]] uint32_t next_ticket() const;
     // False when no such ticket is owed an answer.

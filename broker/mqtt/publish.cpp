@@ -5,6 +5,7 @@
 #include "broker/mqtt/received_ids.h"
 #include "broker/mqtt/topic_alias.h"
 #include "proto/mqtt/decoder.h"
+#include "proto/mqtt/publish_timeout.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker {
@@ -20,9 +21,12 @@ constexpr uint32_t kExactlyOnceTicket = 0x80000000;
 
 // A message may have to be stored in every shard, which takes seconds for this much. A further one
 // would use up its mqtt.publish_timeout behind the others, so it waits unread for its turn.
-bool is_too_far_ahead(std::size_t payload_bytes, uint32_t unanswered) {
-    constexpr uint64_t kUnansweredBytesMax = uint64_t{1} << 20U;
-    return unanswered > 0 && (uint64_t{unanswered} + 1) * payload_bytes > kUnansweredBytesMax;
+constexpr uint16_t kUnansweredKibMax = 1024;
+
+// Rounded down, so that only Receive Maximum limits small messages.
+uint16_t counted_kib(std::size_t payload_bytes) {
+    const bool alone = mqtt::publish_timeout_factor(payload_bytes) > 1;
+    return alone ? kUnansweredKibMax + 1 : static_cast<uint16_t>(payload_bytes / 1024);
 }
 
 bool payload_is_not_the_text_it_claims(const mqtt::PublishView& publish) {
@@ -77,12 +81,12 @@ bool Channel::resolve_topic(const mqtt::PublishView& publish, std::string_view& 
 
 Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
     const QoS qos = publish.message.qos;
+    const uint16_t kib = counted_kib(publish.message.payload.size());
     if (qos != QoS::AtMostOnce) {
         const bool repeat =
             qos == QoS::ExactlyOnce && received_ && received_->contains(publish.packet_id);
         if (const std::optional<Step> step = check_quota(repeat)) return *step;
-        const uint32_t unanswered = answers_qos1_.size() + answers_qos2_.size();
-        if (is_too_far_ahead(publish.message.payload.size(), unanswered)) return wait();
+        if (unanswered_kib_ > 0 && unanswered_kib_ + kib > kUnansweredKibMax) return wait();
         if (repeat) ++context_.counters.repeated_publishes;
         if (repeat && !durable_) {
             repeat_received(publish.packet_id);
@@ -107,7 +111,8 @@ Channel::Step Channel::admit(InboundPublish& publish, bool bad_payload) {
         answer_publish(qos, publish.packet_id, verdict.reason);
         return Step::Done;
     }
-    const uint32_t ticket = queue.push(publish.packet_id, false);
+    const uint32_t ticket = queue.push(publish.packet_id, false, kib);
+    unanswered_kib_ += kib;
     if (verdict.kind == PublishVerdict::Kind::Done)
         queue.answer(ticket, verdict.reason, verdict.held);
     return Step::Done;
@@ -176,15 +181,21 @@ void Channel::send_held_answers() {
         AnswerQueue& queue = answers(qos);
         queue.release_all();
         while (queue.next_is_success()) {
-            if (const auto answer = queue.take_ready())
+            if (const auto answer = take_answer(qos))
                 answer_publish(qos, answer->packet_id, answer->reason);
         }
     }
 }
 
+std::optional<AnswerQueue::Answer> Channel::take_answer(QoS qos) {
+    const std::optional<AnswerQueue::Answer> answer = answers(qos).take_ready();
+    if (answer) unanswered_kib_ -= answer->payload_kib;
+    return answer;
+}
+
 // [MQTT-4.6.0-2] [MQTT-4.6.0-3]
 void Channel::answer_ready(QoS qos) {
-    while (const std::optional<AnswerQueue::Answer> answer = answers(qos).take_ready()) {
+    while (const std::optional<AnswerQueue::Answer> answer = take_answer(qos)) {
         if (state_ == State::Connected) answer_publish(qos, answer->packet_id, answer->reason);
     }
 }

@@ -282,6 +282,21 @@ TEST_CASE("A PUBLISH without credit waits unread; acknowledgements behind it pas
     CHECK(bench.input.empty());
 }
 
+TEST_CASE("A publish behind a megabyte of unanswered ones waits for its turn", "[G10]") {
+    Bench bench;
+    bench.connect(kV5);
+    bench.recorder.verdict.kind = PublishVerdict::Kind::Pending;
+    const bool large = GENERATE(true, false);
+    const std::string payload(large ? 1'000'000 : 400'000, 'x');
+    bench.send("PUBLISH a " + payload + " qos=1 id=1");
+    bench.send("PUBLISH a done qos=1 id=2");
+    CHECK(bench.channel->unanswered_publishes() == (large ? 1 : 2));
+    bench.command("published 0");
+    bench.command("resume");
+    CHECK(bench.channel->unanswered_publishes() == 1);
+    CHECK(bench.input.empty());
+}
+
 TEST_CASE("Without looking ahead a client that waits for credit could not acknowledge", "[R-9]") {
     for (const uint32_t bytes : {0U, 1000U}) {
         ChannelLimits limits;
