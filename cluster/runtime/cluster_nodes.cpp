@@ -221,8 +221,14 @@ void ClusterNodes::make_stewards(const ShardLayout& layout) {
     };
     add(kMetaGroup, meta_lease_.get());
     add(kWildcardsGroup, wildcards_lease_.get());
-    for (uint32_t shard = 0; shard < layout.shards; ++shard)
-        add(group_of(ShardId(shard)), nullptr);
+    for (uint32_t shard = 0; shard < layout.shards; ++shard) {
+        const GroupId group = group_of(ShardId(shard));
+        add(group, nullptr);
+        stewards_[group]->set_broadcast_probe([this, group] {
+            const auto* runner = dynamic_cast<const GroupRunnerBase*>(machine_(group));
+            return runner != nullptr && runner->broadcasts();
+        });
+    }
 }
 
 void ClusterNodes::report(const MetaCommandBody& command) {

@@ -76,10 +76,15 @@ void GroupSteward::tick(const MetaState& meta, LogIndex as_of) {
         catch_up_ = CatchUp();
         reported_.reset();
         transfer_due_ = {};
+        transfer_wanted_since_.reset();
         led_since_ = clock_.now();
     }
     catch_up_.sample(group_->committed(), clock_.now());
     const GroupStep step = next_step(meta, view());
+    if (!std::holds_alternative<TransferLeadership>(step) && transfer_wanted_since_ &&
+        !broadcasts_()) {
+        transfer_wanted_since_.reset();
+    }
     std::visit([this](const auto& each) { carry_out(each); }, step);
 }
 
@@ -139,9 +144,19 @@ void GroupSteward::carry_out(const ChangeConfiguration& step) {
                 {"learners", step.to.learners.size()}});
 }
 
+bool GroupSteward::waits_for_broadcast() {
+    if (!broadcasts_ || !broadcasts_()) return false;
+    NodeCondition condition = condition_;
+    condition.disk_delay = std::max(condition.disk_delay, group_->disk_delay());
+    if (fitness(condition, {.disk_unfit = options_.broadcast_disk_unfit}) >= Fitness::Unfit)
+        return false;
+    if (!transfer_wanted_since_) transfer_wanted_since_ = clock_.now();
+    return clock_.now() < *transfer_wanted_since_ + options_.broadcast_wait;
+}
+
 void GroupSteward::carry_out(const TransferLeadership& step) {
     const std::chrono::nanoseconds now = clock_.now();
-    if (now < transfer_due_) return;
+    if (now < transfer_due_ || waits_for_broadcast()) return;
     const bool unfit = fitness_ >= Fitness::Unfit;
     transfer_due_ = now + (unfit ? options_.unfit_again : options_.transfer_again);
     // An unfit leader cannot pass messages on, so a drain would only delay its successor.

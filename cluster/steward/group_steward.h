@@ -23,6 +23,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "cluster/control/catch_up.h"
@@ -53,6 +54,10 @@ class GroupSteward {
         std::chrono::milliseconds doubtful{5000};
         // A new leader is not asked to lead elsewhere before.
         std::chrono::milliseconds fresh{3000};
+        // A successor would begin a broadcast again, and the broadcast itself slows the disk. So
+        // a transfer waits this long for its end, unless a write of the log takes this long.
+        std::chrono::milliseconds broadcast_wait{60'000};
+        std::chrono::milliseconds broadcast_disk_unfit{3000};
     };
 
     // `lease`: of a table's group; null for others. Clock and lease outlive this.
@@ -65,6 +70,8 @@ class GroupSteward {
     void set_group(Group* group);
     // These take part too, as other nodes say, whose `meta` is further; empty: nobody any more.
     void introduce(std::vector<ReplicaId> replicas);
+    // Asked before a transfer: whether the leader is distributing a broadcast.
+    void set_broadcast_probe(std::function<bool()> probe) { broadcasts_ = std::move(probe); }
     // Of the disk the group may know more.
     void judge(const NodeCondition& condition) { condition_ = condition; }
     void tick(const MetaState& meta, LogIndex as_of);
@@ -76,6 +83,7 @@ class GroupSteward {
     void take_fitness();
     [[nodiscard]] bool accepts(const GroupFollower& follower) const;
     [[nodiscard]] LedGroupView view() const;
+    [[nodiscard]] bool waits_for_broadcast();
     void carry_out(const NothingToDo& step);
     void carry_out(const ChangeConfiguration& step);
     void carry_out(const TransferLeadership& step);
@@ -90,6 +98,7 @@ class GroupSteward {
     const Options options_;
     Group* group_ = nullptr;
     std::vector<ReplicaId> introduced_;
+    std::function<bool()> broadcasts_;
     NodeCondition condition_;
     Fitness fitness_ = Fitness::Doubtful;
     std::chrono::nanoseconds doubtful_until_{};
@@ -101,6 +110,7 @@ class GroupSteward {
     std::optional<LogIndex> reported_;
     std::chrono::nanoseconds report_due_{};
     std::chrono::nanoseconds transfer_due_{};
+    std::optional<std::chrono::nanoseconds> transfer_wanted_since_;
 };
 
 }  // namespace quorate::cluster

@@ -13,6 +13,9 @@ namespace {
 
 // Retained messages in one page: the worker turns to others between pages.
 constexpr uint32_t kRetainedPage = 256;
+// Of large pages on their way into queues. Behind more, a page would be answered after its loop has
+// given it up, and would be written again and again.
+constexpr uint64_t kPacedBytesMax = uint64_t{32} << 20U;
 
 }  // namespace
 
@@ -20,20 +23,21 @@ constexpr uint32_t kRetainedPage = 256;
 void RetainedReplayer::make_room(RetainedQuery query) {
     if (runners_.leading_shard(query.durable->shard) == nullptr) return;  // it is asked for again
     query.room = runners_.shard_runner(query.durable->shard)->replay_room(query.durable->session);
-    if (query.room == 0) {
-        RetainedPage page;
-        page.token = query.token;
-        page.worker = services_.id();
-        page.next = query.at;
-        page.full = true;
-        services_.outbound().pages(query.from).push_back(std::move(page));
-        return;
-    }
+    if (query.room == 0) return ask_later(query);
     const GroupId group = group_of(query.at.shard);
     if (!services_.outbound().elsewhere(group) &&
         services_.exchange().worker_of(group) == services_.id())
         return host_.read_retained(query);
     services_.outbound().leader(group).retained.push_back(std::move(query));
+}
+
+void RetainedReplayer::ask_later(const RetainedQuery& query) {
+    RetainedPage page;
+    page.token = query.token;
+    page.worker = services_.id();
+    page.next = query.at;
+    page.full = true;
+    services_.outbound().pages(query.from).push_back(std::move(page));
 }
 
 void RetainedReplayer::receive(const RetainedQuery& query) {
@@ -76,6 +80,13 @@ bool RetainedReplayer::cut_page(const RetainedQuery& query, RetainedPage& page) 
 }
 
 void RetainedReplayer::read_page(const RetainedQuery& query) {
+    const auto is_same_large_page = [&query](const auto& each) {
+        return each.second.paced_bytes != 0 && each.second.filter == query.filter;
+    };
+    if (query.durable && paced_bytes_ >= kPacedBytesMax &&
+        std::ranges::any_of(replays_, is_same_large_page)) {
+        return ask_later(query);  // without reading it
+    }
     const uint32_t room = std::min(kRetainedPage, query.room);
     RetainedPage page;
     page.token = query.token;
@@ -104,10 +115,9 @@ void RetainedReplayer::read_page(const RetainedQuery& query) {
 }
 
 void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
-    const uint64_t id = next_replay_++;
     LanePacer::Command paced;
     paced.group = group_of(query.durable->shard);
-    paced.token = lane_token(LaneUser::Replay, id);
+    paced.owner = query.at.shard;
     Outbound& outbound = services_.outbound();
     for (SharedBytes& flat : page.messages) {
         // The pages of many new subscribers may wait here, with the same message.
@@ -116,6 +126,11 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
         paced.bytes += flat.size();
     }
     if (paced.bytes >= services_.exchange().fan_out().paced_from) paced.total_bytes = paced.bytes;
+    const uint64_t paced_bytes = paced.total_bytes;
+    if (paced_bytes != 0 && paced_bytes_ >= kPacedBytesMax) return ask_later(query);
+    paced_bytes_ += paced_bytes;
+    const uint64_t id = next_replay_++;
+    paced.token = lane_token(LaneUser::Replay, id);
     paced.send = [&lanes = services_.lanes(), token = paced.token, asked = *query.durable,
                   fence = host_.page_fence(query.at.shard), messages = page.messages,
                   next = page.next] {
@@ -130,8 +145,13 @@ void RetainedReplayer::replay(const RetainedQuery& query, RetainedPage&& page) {
         lanes.submit(group_of(asked.shard), LaneClass::Publish, token, fence, command);
     };
     services_.lanes().pace(std::move(paced));
-    replays_.emplace(
-        id, ReplayUnderWay{query.from, query.at, std::move(page), query.durable->shard, {}});
+    replays_.emplace(id, ReplayUnderWay{query.from,
+                                        query.at,
+                                        std::move(page),
+                                        query.durable->shard,
+                                        {},
+                                        query.filter,
+                                        paced_bytes});
 }
 
 RetainedReplayer::ReplayUnderWay* RetainedReplayer::replay_to(ShardId shard) {
@@ -156,6 +176,12 @@ bool RetainedReplayer::wait_for(ReplayUnderWay& replay, uint64_t token, Term own
     return true;
 }
 
+void RetainedReplayer::on_withdrawn(uint64_t id) {
+    Answer stale;
+    stale.code = AnswerCode::StaleSource;
+    on_replayed(id, stale);
+}
+
 void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
     const auto found = replays_.find(id);
     ASSERT(found != replays_.end(), "a replay is answered once");
@@ -172,6 +198,7 @@ void RetainedReplayer::on_replayed(uint64_t id, const Answer& answer) {
     if (earlier != replays_.rend()) {
         std::ranges::move(std::exchange(behind, {}), std::back_inserter(earlier->second.behind));
     }
+    paced_bytes_ -= found->second.paced_bytes;
     replays_.erase(found);
     for (const ReplayUnderWay::Live& live : behind) {
         if (live.message.empty()) {

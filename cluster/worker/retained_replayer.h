@@ -45,6 +45,8 @@ class RetainedReplayer {
         RetainedPage page;
         ShardId to;
         std::vector<Live> behind;
+        std::string filter;
+        uint64_t paced_bytes = 0;
     };
 
     RetainedReplayer(ReplayHost& host, WorkerServices& services, const RunnerTable& runners,
@@ -57,6 +59,8 @@ class RetainedReplayer {
     // True when it has added to the parcels.
     [[nodiscard]] bool after_flush();
     void on_replayed(uint64_t id, const Answer& answer);
+    // Its command was never sent.
+    void on_withdrawn(uint64_t id);
 
     // The newest that has messages for sessions of the shard, or null.
     [[nodiscard]] ReplayUnderWay* replay_to(ShardId shard);
@@ -82,6 +86,7 @@ class RetainedReplayer {
     // the query waits.
     [[nodiscard]] bool cut_page(const RetainedQuery& query, RetainedPage& page);
     void make_room(RetainedQuery query);
+    void ask_later(const RetainedQuery& query);
     void replay(const RetainedQuery& query, RetainedPage&& page);
 
     ReplayHost& host_;
@@ -92,6 +97,7 @@ class RetainedReplayer {
     std::vector<Scan> scans_;                     // bounded by the pages that loops wait for
     std::map<uint64_t, ReplayUnderWay> replays_;  // bounded by the pages its askers wait for
     uint64_t behind_replays_ = 0;                 // bytes
+    uint64_t paced_bytes_ = 0;                    // of replays_
 };
 
 }  // namespace quorate::cluster

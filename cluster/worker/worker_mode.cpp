@@ -98,7 +98,8 @@ void WorkerMode::enqueue_paced(ShardId shard, uint64_t token, const Enqueue& bod
                 fan_out.flat.size(),
                 fan_out.total_bytes,
                 {message->publisher, WorkerLanes::topic_key(message->topic)},
-                std::move(send)});
+                std::move(send),
+                of});
     if (lanes.waiting(group).commands == waited) sent_to_leader(shard);
 }
 

@@ -50,6 +50,15 @@ void WorkerNodes::follow(GroupId group) {
         streams_.follow(*shard);
         drain_.forget(*shard);
         owner_.follow(*shard);
+        // The next owner sends them again, so these would be stored only to be rejected.
+        // Its pages of retained messages go too, or they would overtake older values (G4).
+        for (const uint64_t token : services_.lanes().withdraw(*shard)) {
+            if (user_of(token) == LaneUser::Replay) {
+                replayer_.on_withdrawn(without_user(token));
+            } else {
+                owner_.abandon(without_user(token));
+            }
+        }
     }
 }
 

@@ -107,9 +107,9 @@ void WorkerRouter::on_answer(const GroupAnswer& routed) {
     const Answer& answer = routed.answer;
     const auto token = lanes().on_answer(routed);
     if (!token) return;
-    const uint64_t rest = *token & ((uint64_t{1} << 56) - 1);
+    const uint64_t rest = without_user(*token);
     const ShardId shard(static_cast<uint32_t>(rest >> 32));
-    switch (static_cast<LaneUser>(*token >> 56)) {
+    switch (user_of(*token)) {
         case LaneUser::Owner:
             strategy_->owner().on_command(rest, answer);
             return;

@@ -23,9 +23,9 @@ RESIDENT_BYTES_MAX = broadcast.POD_BYTES * 0.75 * 0.7
 @quorate_only
 @unittest.skipIf(SANITIZED, "a sanitizer fills the memory limit by itself")
 class Broadcast(unittest.TestCase):
-    def reaches_all(self, rate: int = 2_000_000, **load: Any) -> None:
+    def reaches_all(self, rate: int = 2_000_000, readers: int = READERS, **load: Any) -> None:
         try:
-            outcome = broadcast.run(broadcast.Load(readers=READERS, rate=rate, **load))
+            outcome = broadcast.run(broadcast.Load(readers=readers, rate=rate, **load))
         except CgroupUnavailable as error:
             self.skipTest(str(error))
         self.assertEqual(outcome.findings, [], outcome)
@@ -64,6 +64,9 @@ class ThreeNodes(Broadcast):
 
     def test_durable_sessions_get_it_in_parts_at_qos_0(self) -> None:
         self.reaches_all(nodes=3, durable=True, parts=48, qos=0)
+
+    def test_new_durable_sessions_get_it_as_a_retained_message(self) -> None:
+        self.reaches_all(nodes=3, durable=True, story="retained", readers=60)
 
     def test_new_leaders_send_what_a_dead_one_had_not(self) -> None:
         self.reaches_all(nodes=3, durable=True, parts=3, story="failover")

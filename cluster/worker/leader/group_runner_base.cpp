@@ -173,6 +173,11 @@ bool GroupRunnerBase::prepare_transfer(ReplicaId to) {
     return true;
 }
 
+bool GroupRunnerBase::broadcasts() const {
+    const auto shard = shard_of_group(group_id_);
+    return shard && services_.lanes().broadcasts(*shard);
+}
+
 void GroupRunnerBase::continue_transfer() {
     if (group_ == nullptr) return transfer_.reset();
     if (!transfer_->begun) {

@@ -50,6 +50,8 @@ class GroupRunnerBase : public StateMachine {
     }
     // A shard among other nodes drains its QoS 0 first; see TransferDrain.
     bool prepare_transfer(ReplicaId to) final;
+    // As the owner of a topic it is distributing a large message to many shards.
+    [[nodiscard]] bool broadcasts() const;
     // From here on it may act for the outside: the node's incarnation is known, and the tables of
     // all groups are shown. An outbox driven earlier would match its messages against nothing.
     void start_serving();

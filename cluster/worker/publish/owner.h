@@ -174,6 +174,8 @@ class Owner {
     // Another node owns the shard's topics, or nobody: what is under way for them is answered by
     // nobody, and what is held goes nowhere. Loops and outboxes come to the next owner.
     void follow(ShardId shard);
+    // In place of one answer. The publish is then answered by nobody.
+    void abandon(uint64_t token);
 
     [[nodiscard]] std::size_t in_progress() const { return operations_.size() - free_.size(); }
     [[nodiscard]] std::size_t held() const { return held_count_; }
@@ -247,7 +249,6 @@ class Owner {
     [[nodiscard]] bool match(const mqtt::MessageView& message, bool from_outbox);
     void to_sessions(uint64_t token, const mqtt::MessageView& message, bool committed);
     void arrived(uint64_t token, uint32_t receivers, mqtt::ReasonCode code);
-    void abandon(uint64_t token);
     void finish(Operation& operation);
     void release_topic(std::string_view topic);
     [[nodiscard]] static uint64_t count_unanswered(const std::deque<Waiting>& items);

@@ -14,32 +14,45 @@ bool is_modest(const LanePacer::Command& command, uint64_t budget) {
     return command.total_bytes <= budget / 4;
 }
 
-}  // namespace
-
-uint64_t LanePacer::used(Time now) const {
-    uint64_t bytes = 0;
-    for (const auto& [id, group] : groups_)
-        bytes += group.stalled(now) ? 0 : group.unanswered_bytes;
-    return bytes;
+// Every other commit waits behind these commands on the disk, and more of them end no sooner.
+uint64_t large_budget(uint64_t budget) {
+    return budget / 3;
 }
 
-void LanePacer::send(Group& group, Command& command, Time now) {
+}  // namespace
+
+LanePacer::Usage LanePacer::used(Time now) const {
+    Usage sum;
+    for (const auto& [id, group] : groups_) {
+        if (group.stalled(now)) continue;
+        sum.modest += group.usage.modest;
+        sum.large += group.usage.large;
+    }
+    return sum;
+}
+
+void LanePacer::send(Group& group, Command& command, uint64_t budget, Time now) {
     if (command.total_bytes != 0) {
         if (group.unanswered.empty()) group.progress_at = now;
-        group.unanswered[command.token] += command.bytes;
-        group.unanswered_bytes += command.bytes;
+        const bool large = !is_modest(command, budget);
+        group.unanswered[command.token] = {command.bytes, large, command.owner};
+        (large ? group.usage.large : group.usage.modest) += command.bytes;
     }
     command.send();
 }
 
-void LanePacer::send_first(Group& group, Time now) {
-    Command command = std::move(group.waiting.front().command);
-    group.waiting.pop_front();
-    group.waiting_bytes -= command.bytes;
-    for (const uint64_t key : command.keys) {
+void LanePacer::uncount(Group& group, const Command& waiting) {
+    group.waiting_bytes -= waiting.bytes;
+    for (const uint64_t key : waiting.keys) {
         if (--group.keys.at(key) == 0) group.keys.erase(key);
     }
-    send(group, command, now);
+}
+
+void LanePacer::send_first(Group& group, uint64_t budget, Time now) {
+    Command command = std::move(group.waiting.front().command);
+    group.waiting.pop_front();
+    uncount(group, command);
+    send(group, command, budget, now);
 }
 
 void LanePacer::submit(Command command, uint64_t budget, Time now) {
@@ -50,11 +63,11 @@ void LanePacer::submit(Command command, uint64_t budget, Time now) {
     const auto fits = [&] {
         if (group.stalled(now)) return false;
         // A modest fan-out does not wait for another publisher's broadcast.
-        if (is_modest(command, budget)) return used(now) < 2 * budget;
-        return waiting_ == 0 && used(now - kPatience) < budget;
+        if (is_modest(command, budget)) return used(now).modest < 2 * budget;
+        return waiting_ == 0 && used(now - kPatience).large < large_budget(budget);
     };
     if (!follows && (command.total_bytes == 0 || fits())) {
-        send(group, command, now);
+        send(group, command, budget, now);
         if (group.waiting.empty() && group.unanswered.empty()) groups_.erase(found);
         return;
     }
@@ -71,32 +84,71 @@ void LanePacer::answered(GroupId id, uint64_t token, Time now) {
     Group& group = found->second;
     const auto paced = group.unanswered.extract(token);
     if (!paced) return;
-    group.unanswered_bytes -= paced.mapped();
+    (paced.mapped().large ? group.usage.large : group.usage.modest) -= paced.mapped().bytes;
     group.progress_at = now;
     if (group.waiting.empty() && group.unanswered.empty()) groups_.erase(found);
 }
 
 void LanePacer::advance(uint64_t budget, Time now) {
     if (waiting_ == 0) return;
-    uint64_t bytes = used(now);
-    const uint64_t lately_stalled = used(now - kPatience) - bytes;
-    while (bytes < budget) {
-        const bool only_modest = bytes + lately_stalled >= budget;
+    uint64_t modest = used(now).modest;
+    uint64_t large = used(now - kPatience).large;
+    const auto fits = [&](const Command& command) {
+        return is_modest(command, budget) ? modest < budget : large < large_budget(budget);
+    };
+    while (true) {
         Group* oldest = nullptr;
         for (auto& [id, group] : groups_) {
             if (group.waiting.empty() || group.stalled(now)) continue;
-            if (only_modest && !is_modest(group.waiting.front().command, budget)) continue;
+            if (!fits(group.waiting.front().command)) continue;
             if (oldest == nullptr || group.waiting.front().place < oldest->waiting.front().place)
                 oldest = &group;
         }
         if (oldest == nullptr) break;
+        const Command& next = oldest->waiting.front().command;
+        (is_modest(next, budget) ? modest : large) += next.bytes;
         // With it go those that only waited for their order.
-        bytes += oldest->waiting.front().command.bytes;
         do {
-            send_first(*oldest, now);
+            send_first(*oldest, budget, now);
             --waiting_;
         } while (!oldest->waiting.empty() && oldest->waiting.front().command.total_bytes == 0);
     }
+    // An unpaced command that was first after a withdrawal leaves nothing to be answered.
+    forget_idle_groups();
+}
+
+std::vector<uint64_t> LanePacer::withdraw(ShardId owner) {
+    std::vector<uint64_t> tokens;
+    for (auto& [id, group] : groups_) {
+        const auto owned = [owner](const Waiting& each) { return each.command.owner == owner; };
+        for (const Waiting& each : group.waiting) {
+            if (!owned(each)) continue;
+            uncount(group, each.command);
+            tokens.push_back(each.command.token);
+        }
+        waiting_ -= std::erase_if(group.waiting, owned);
+    }
+    forget_idle_groups();
+    return tokens;
+}
+
+void LanePacer::forget_idle_groups() {
+    std::erase_if(groups_, [](const auto& entry) {
+        return entry.second.waiting.empty() && entry.second.unanswered.empty();
+    });
+}
+
+bool LanePacer::broadcasts(ShardId owner, uint64_t budget) const {
+    const auto waits = [&](const Waiting& each) {
+        return each.command.owner == owner && !is_modest(each.command, budget);
+    };
+    const auto is_unanswered = [owner](const auto& each) {
+        return each.second.owner == owner && each.second.large;
+    };
+    return std::ranges::any_of(groups_, [&](const auto& entry) {
+        return std::ranges::any_of(entry.second.waiting, waits) ||
+               std::ranges::any_of(entry.second.unanswered, is_unanswered);
+    });
 }
 
 LanePacer::Backlog LanePacer::waiting(GroupId group) const {

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "proto/base/ids.h"
@@ -36,6 +37,7 @@ class LanePacer {
         uint64_t total_bytes = 0;
         std::vector<uint64_t> keys;
         Task send;
+        std::optional<ShardId> owner;  // of its topic, if the next owner would send it again
     };
     struct Backlog {
         std::size_t commands = 0;
@@ -47,24 +49,38 @@ class LanePacer {
     void answered(GroupId group, uint64_t token, Time now);
     // Sends what has become due.
     void advance(uint64_t budget, Time now);
+    // Drops the waiting commands of a deposed owner, and returns their tokens.
+    [[nodiscard]] std::vector<uint64_t> withdraw(ShardId owner);
 
     // Nothing waits, and no paced command is unanswered.
     [[nodiscard]] bool idle() const { return groups_.empty(); }
     [[nodiscard]] Backlog waiting(GroupId group) const;
     // Whether a command with this key waits for any group.
     [[nodiscard]] bool waits(uint64_t key) const;
+    // Whether a large fan-out of this owner has commands that wait or are unanswered.
+    [[nodiscard]] bool broadcasts(ShardId owner, uint64_t budget) const;
 
   private:
     struct Waiting {
         uint64_t place = 0;  // among those of all groups
         Command command;
     };
+    struct Sent {
+        uint64_t bytes = 0;
+        bool large = false;
+        std::optional<ShardId> owner;
+    };
+    // Unanswered bytes. Each size of fan-out has a budget of its own.
+    struct Usage {
+        uint64_t modest = 0;
+        uint64_t large = 0;
+    };
     struct Group {
         std::deque<Waiting> waiting;
         uint64_t waiting_bytes = 0;
-        std::map<uint64_t, uint32_t> keys;        // of those, with their counts
-        std::map<uint64_t, uint64_t> unanswered;  // bytes by token
-        uint64_t unanswered_bytes = 0;
+        std::map<uint64_t, uint32_t> keys;    // of those, with their counts
+        std::map<uint64_t, Sent> unanswered;  // by token
+        Usage usage;
         Time progress_at{0};
 
         [[nodiscard]] bool stalled(Time now) const {
@@ -72,9 +88,11 @@ class LanePacer {
         }
     };
 
-    [[nodiscard]] uint64_t used(Time now) const;
-    static void send(Group& group, Command& command, Time now);
-    static void send_first(Group& group, Time now);
+    [[nodiscard]] Usage used(Time now) const;
+    static void send(Group& group, Command& command, uint64_t budget, Time now);
+    static void uncount(Group& group, const Command& waiting);
+    static void send_first(Group& group, uint64_t budget, Time now);
+    void forget_idle_groups();
 
     std::map<GroupId, Group> groups_;
     std::size_t waiting_ = 0;

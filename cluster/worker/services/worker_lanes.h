@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "cluster/exchange/exchange.h"
 #include "cluster/exchange/lane_client.h"
@@ -31,6 +32,12 @@ enum class LaneUser : uint8_t {
 [[nodiscard]] constexpr uint64_t lane_token(LaneUser user, uint64_t rest) {
     return (static_cast<uint64_t>(user) << 56) | rest;
 }
+[[nodiscard]] constexpr LaneUser user_of(uint64_t token) {
+    return static_cast<LaneUser>(token >> 56);
+}
+[[nodiscard]] constexpr uint64_t without_user(uint64_t token) {
+    return token & ((uint64_t{1} << 56) - 1);
+}
 // For a part of the shard's leader, which numbers its own commands.
 [[nodiscard]] constexpr uint64_t lane_token(LaneUser user, ShardId shard, uint32_t number) {
     return lane_token(user, (uint64_t{shard.value()} << 32) | number);
@@ -51,6 +58,10 @@ class WorkerLanes {
     [[nodiscard]] static uint64_t topic_key(std::string_view topic) { return hash64(topic); }
     [[nodiscard]] bool topic_waits(std::string_view topic) const {
         return !pacer_.idle() && pacer_.waits(topic_key(topic));
+    }
+    [[nodiscard]] std::vector<uint64_t> withdraw(ShardId owner) { return pacer_.withdraw(owner); }
+    [[nodiscard]] bool broadcasts(ShardId owner) const {
+        return pacer_.broadcasts(owner, outbound_.exchange().fan_out().command_bytes);
     }
     // Before the turn's parcels leave.
     void end_turn() {

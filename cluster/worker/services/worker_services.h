@@ -130,7 +130,7 @@ class WorkerServices {
     Outbound outbound_;
     Directory::Tables::Reader reader_;
     WorkerLanes lanes_{outbound_, incarnation_, clock()};
-    FeedBudget feed_budget_{outbound_};
+    FeedBudget feed_budget_{outbound_, clock()};
     BodyCache bodies_{outbound_.payloads()};
     uint64_t disk_refusals_ = 0;
 };

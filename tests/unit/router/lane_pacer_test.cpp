@@ -12,11 +12,11 @@ namespace {
 using Tokens = std::vector<uint64_t>;
 
 struct PacedLanes {
-    static constexpr uint64_t kBudget = 200;
+    static constexpr uint64_t kBudget = 600;  // a third of it for large fan-outs
 
     void submit(uint32_t group, uint64_t token, uint64_t total, std::vector<uint64_t> keys) {
         pacer.submit({GroupId(group), token, total == 0 ? 1U : std::min<uint64_t>(total, 100),
-                      total, std::move(keys), [this, token] { sent.push_back(token); }},
+                      total, std::move(keys), [this, token] { sent.push_back(token); }, owner},
                      kBudget, now);
     }
     // 100 bytes for each of the groups 1 to 4, with their numbers as tokens and the key 7.
@@ -32,6 +32,7 @@ struct PacedLanes {
 
     LanePacer pacer;
     LanePacer::Time now{0};
+    ShardId owner{1};
     Tokens sent;
 };
 
@@ -50,6 +51,48 @@ TEST_CASE("The commands of a large fan-out leave as earlier ones are answered", 
     lanes.answer(3, 3);
     lanes.answer(4, 4);
     CHECK(lanes.pacer.idle());
+}
+
+TEST_CASE("A deposed owner's waiting commands are withdrawn, and those of others go on", "[R-1]") {
+    PacedLanes lanes;
+    lanes.broadcast();
+    CHECK(lanes.turn() == Tokens{1, 2});
+    lanes.owner = ShardId(2);
+    lanes.submit(4, 10, 0, {7});
+    CHECK(lanes.pacer.withdraw(ShardId(1)) == Tokens{3, 4});
+    CHECK(lanes.pacer.waiting(GroupId(4)).bytes == 1);
+    lanes.answer(1, 1);
+    CHECK(lanes.turn() == Tokens{10});
+    lanes.answer(2, 2);
+    CHECK(lanes.pacer.idle());
+}
+
+TEST_CASE("A modest fan-out passes a command that is larger than the whole budget", "[G10]") {
+    PacedLanes lanes;
+    for (uint32_t group = 1; group <= 2; ++group) {
+        lanes.pacer.submit({GroupId(group), group, 5'000, 10'000, {7}, [] {}, lanes.owner},
+                           PacedLanes::kBudget, lanes.now);
+    }
+    REQUIRE(lanes.pacer.waiting(GroupId(2)).commands == 1);
+    lanes.submit(2, 10, 40, {8});
+    CHECK(lanes.turn() == Tokens{10});
+}
+
+TEST_CASE("An owner broadcasts until the last command of a large fan-out is answered") {
+    PacedLanes lanes;
+    const auto broadcasts = [&lanes](uint32_t shard) {
+        return lanes.pacer.broadcasts(ShardId(shard), PacedLanes::kBudget);
+    };
+    lanes.submit(5, 5, 40, {9});
+    CHECK_FALSE(broadcasts(1));
+    lanes.broadcast();
+    CHECK_FALSE(broadcasts(2));
+    for (uint32_t group = 1; group <= 4; ++group) {
+        (void)lanes.turn();
+        CHECK(broadcasts(1));
+        lanes.answer(group, group);
+    }
+    CHECK_FALSE(broadcasts(1));
 }
 
 TEST_CASE("Only messages of the same publisher or topic wait behind a fan-out", "[G4][G5]") {

@@ -176,6 +176,27 @@ TEST_CASE("A message that many queues share is in their batch once", "[R-6][R-9]
     CHECK(sessions.delivered == FedSessions::kSessions);
 }
 
+TEST_CASE("A loop that stays congested still gets some megabytes a second", "[G11]") {
+    struct SetClock final : Clock {
+        [[nodiscard]] std::chrono::nanoseconds now() const override { return time; }
+        [[nodiscard]] std::chrono::milliseconds wall() const override { return {}; }
+        std::chrono::nanoseconds time{std::chrono::seconds(100)};
+    } clock;
+    FedSessions sessions(true);
+    for (int turn = 0; turn < 10; ++turn)
+        (void)sessions.turn();
+    REQUIRE(sessions.node.router.outbound().congested(Node::connection(0)));
+    FeedBudget budget(sessions.node.router.outbound(), &clock);
+    int megabytes = 0;
+    for (int turn = 0; turn < 1'000; ++turn) {
+        for (; budget.admit(Node::connection(0)); ++megabytes)
+            budget.spend(1'000'000);
+        (void)budget.end_turn();
+        clock.time += std::chrono::milliseconds(10);
+    }
+    CHECK(megabytes == 41);
+}
+
 TEST_CASE("Sessions with large messages of their own take turns", "[R-6][R-9]") {
     FedSessions sessions(true);
     const uint64_t turn_bytes = FanOutLimits().turn_bytes;

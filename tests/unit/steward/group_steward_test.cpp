@@ -212,3 +212,34 @@ TEST_CASE(
     CHECK_FALSE(slow.group->leading());
     CHECK(world.pass_until([&] { return slow.group->leading(); }));
 }
+
+TEST_CASE("a leader that distributes a broadcast hands over later") {
+    StewardWorld world(group_of(ShardId(0)));
+    world.leader();
+    world.stewards = true;
+    REQUIRE(world.pass_until([&] { return world.node(1).group->leading(); }));
+    world.pass(20);
+    StewardNode& owner = world.node(1);
+    bool broadcasts = true;
+    owner.steward.set_broadcast_probe([&broadcasts] { return broadcasts; });
+    const auto hands_over_within = [&](int ticks) {
+        return world.pass_until([&] { return world.leader().id != owner.id; }, ticks);
+    };
+    SECTION("when its disk takes three seconds") {
+        owner.stalled = true;
+        REQUIRE(owner.group->propose(sim::ToyMachine::command(1, ++world.proposed, "x")).ok());
+        CHECK_FALSE(hands_over_within(28));
+        CHECK(hands_over_within(10));
+    }
+    SECTION("when the broadcast has ended, or after a minute") {
+        owner.steward.judge({.disk_delay = std::chrono::milliseconds(1500), .silent_peers = {}});
+        CHECK_FALSE(hands_over_within(100));
+        broadcasts = GENERATE(false, true);
+        CHECK(hands_over_within(10) == !broadcasts);
+        CHECK(hands_over_within(520));
+    }
+    SECTION("but at once when it leaves") {
+        owner.steward.judge({.leaving = true, .silent_peers = {}});
+        CHECK(hands_over_within(10));
+    }
+}

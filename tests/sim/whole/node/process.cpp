@@ -178,6 +178,8 @@ void Process::make_machines() {
         router_of(group).add_runner(group, *shards_.back());
         enforcers_[router_of(group).id().value()]->add_shard(*shards_.back());
         steward(group, nullptr);
+        stewards_[group]->set_broadcast_probe(
+            [runner = shards_.back().get()] { return runner->broadcasts(); });
     }
 }
 
