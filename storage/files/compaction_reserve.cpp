@@ -155,6 +155,7 @@ class CompactionReserve::Events final : public rocksdb::EventListener {
            const rocksdb::Options& options)
         : files_(std::move(files)),
           switch_(std::move(stalls)),
+          few_files_(options.level0_file_num_compaction_trigger),
           write_stalls_(stall_options(options.level0_slowdown_writes_trigger,
                                       options.level0_stop_writes_trigger,
                                       options.soft_pending_compaction_bytes_limit,
@@ -167,14 +168,24 @@ class CompactionReserve::Events final : public rocksdb::EventListener {
     void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& info) override {
         if (info.status.IsNoSpace() && !stalls_off_.exchange(true)) {
             switch_->set(db, no_write_stalls());
-        } else if (info.status.ok() && stalls_off_.exchange(false)) {
+        } else if (info.status.ok() && stalls_off_ && has_few_files(*db) &&
+                   stalls_off_.exchange(false)) {
             switch_->set(db, write_stalls_);
         }
     }
 
   private:
+    // Otherwise a writer would stall at once, and the switch would wait behind it. If level 0 then
+    // finds no room, nobody could end the stall.
+    [[nodiscard]] bool has_few_files(rocksdb::DB& db) const {
+        rocksdb::ColumnFamilyMetaData files;
+        db.GetColumnFamilyMetaData(&files);
+        return std::cmp_less(files.levels.front().files.size(), few_files_);
+    }
+
     const std::shared_ptr<Files> files_;
     const std::shared_ptr<StallSwitch> switch_;
+    const int few_files_;
     const OptionValues write_stalls_;
     std::atomic<bool> stalls_off_{false};
 };

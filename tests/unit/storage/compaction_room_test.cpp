@@ -12,9 +12,11 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/statistics.h>
 
 #include "storage/files/allocating_files.h"
+#include "storage/files/compaction_reserve.h"
 #include "storage/manual_compaction.h"
 #include "storage/rocks_engine.h"
 #include "tests/sim/faulty_file_system.h"
@@ -147,6 +149,36 @@ TEST_CASE("reclaiming the head of a queue does not rewrite the rest") {
     REQUIRE(db->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes));
     CHECK(bytes < 153 * kMessageBytes);
     CHECK(options.statistics->getTickerCount(rocksdb::COMPACT_WRITE_BYTES) < 20 * kMessageBytes);
+}
+
+TEST_CASE("write stalls stay off until level 0 has been compacted") {
+    const quorate::test::TempDir dir;
+    const std::atomic<uint64_t> kept = 0;
+    CompactionReserve reserve(rocksdb::FileSystem::Default(), kept);
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.disable_auto_compactions = true;
+    options.listeners.push_back(reserve.make_listener(options));
+    rocksdb::DB* opened = nullptr;
+    REQUIRE(rocksdb::DB::Open(options, dir.path(), &opened).ok());
+    const std::unique_ptr<rocksdb::DB> db(opened);
+    const auto stalls = [&] {
+        return db->GetOptions().level0_stop_writes_trigger == options.level0_stop_writes_trigger;
+    };
+    for (int file = 0; file < 5; ++file) {
+        REQUIRE(db->Put({}, "key", "value").ok());
+        REQUIRE(db->Flush({}).ok());
+    }
+    rocksdb::CompactionJobInfo ended;
+    for (const rocksdb::Status& status : {rocksdb::Status::NoSpace(), rocksdb::Status::OK()}) {
+        ended.status = status;
+        options.listeners.front()->OnCompactionCompleted(db.get(), ended);
+    }
+    reserve.start();
+    CHECK(comes_true([&] { return !stalls(); }));
+    CHECK(db->CompactRange({}, nullptr, nullptr).ok());
+    CHECK(comes_true(stalls));
+    reserve.stop();
 }
 
 TEST_CASE("RocksDB's info log survives a failed write") {
