@@ -217,7 +217,8 @@ def with_limits(plan, dice, homes, victims):
     volume = dice.weighted(VOLUMES)
     memory = MEMORY_LIMIT * dice.chance(1 / 3)
     flows = [draw_hoard(dice, plan.nodes, homes, volume)] if volume else []
-    flows += [draw_broadcast(dice, plan.nodes, homes)] if memory else []
+    # Stored once in each shard, the message would exceed the queue budget of a small volume.
+    flows += [draw_broadcast(dice, plan.nodes, homes)] if memory and not volume else []
     fills = (Event("fill", (dice.choice(victims),)),) if volume and dice.chance(0.5) else ()
     events = sorted(plan.events + fills, key=lambda each: each.kind == "resize")
     return dataclasses.replace(

@@ -24,6 +24,7 @@ class Publisher(MqttActor):
         self.open = {}  # messages by packet identifier, in the order sent
         self.will, self.window = None, spec.window
         self.last_tries = 0
+        self.small_volumes = bool(site.plan.volume)  # which refuse at once
         self.crest, self.surging = 0, threading.Event()
 
     def completed(self):
@@ -90,7 +91,7 @@ class Publisher(MqttActor):
         overdue = unanswered and time.monotonic() - unanswered[0].sent >= PUBLISH_TIMEOUT
         for message in unanswered:
             # If the first copy expires, the repeat looks like a late first delivery.
-            if overdue or (message.expiry and message.qos == 1):
+            if overdue or self.small_volumes or (message.expiry and message.qos == 1):
                 message.ordered = False
         if not self.spec.durable:
             self.open.clear()
