@@ -5,7 +5,6 @@ import datetime
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 import tempfile
 import time
@@ -157,7 +156,7 @@ class ThreeNodes(SalvageCase):
         behind, ahead, _ = old
         early = queue_messages(self, ahead, "early", 10)
         queue_messages(self, behind, "later", 40)
-        behind.process.send_signal(signal.SIGSTOP)
+        behind.freeze()
         late = queue_messages(self, ahead, "late", 10)
         for node in old:
             node.kill()

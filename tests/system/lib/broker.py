@@ -179,6 +179,11 @@ class Broker:
             self.process.send_signal(signal.SIGKILL)
         self.join()
 
+    def freeze(self):
+        """SIGSTOP, and every thread has stopped when this returns."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+
     def terminate(self, timeout=45):
         """SIGTERM; returns the exit status."""
         self.process.send_signal(signal.SIGTERM)
