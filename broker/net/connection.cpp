@@ -132,6 +132,8 @@ void Connection::set_send_buffer(std::size_t bytes) {
 
 void Connection::on_events(unsigned events) {
     bool failed = (events & PollHandle::kError) != 0;
+    // With 1,024 events libuv polls again at once, up to 48 times, and no flush comes between.
+    const bool reported_again = (events & PollHandle::kWritable) != 0 && !blocked_;
     if ((events & PollHandle::kWritable) != 0 && blocked_) {
         blocked_ = false;
         mark_dirty();
@@ -146,7 +148,8 @@ void Connection::on_events(unsigned events) {
             on_reset();
         }
     }
-    if (!dirty_) update_watch();  // else flush() does it, when it knows whether output still waits
+    // Else flush() does it, when it knows whether output still waits.
+    if (!dirty_ || reported_again) update_watch();
 }
 
 void Connection::read_socket() {

@@ -55,6 +55,7 @@ void Connection::flush() {
     if (state_ == State::Closed || state_ == State::Lingering) return;
     if ((transport_ || output_.shared_size() != 0) && state_ == State::Open && !blocked_ &&
         shared_output() != 0) {
+        update_watch();  // or each poll would report all that stand in the line as writable
         return set_.join_line(*this);
     }
     if (transport_) {
