@@ -113,11 +113,19 @@ class SmallVolumes(VolumeCase):
         self.nodes.start()
         reader, writer = self.client(self.nodes[1], "reader"), self.client(first, "writer")
         reader.subscribe("state")
-        writer.publish("state", b"live", retain=True)
-        self.assertEqual(reader.message().payload, b"live")
-        wait_until(lambda: any("event=retained_not_stored" in node.output() for node in self.nodes),
-                   "it is logged")
-        self.assertEqual(self.flood(writer, range(10)), [])
+
+        def fill_again():
+            """A start frees space, and reclaims more afterwards."""
+            for disk in self.disks:
+                disk.fill()
+            return all(node.metric("quorate_disk_state") for node in self.nodes)
+
+        def retain():
+            writer.publish("state", b"live", retain=True)
+            self.assertEqual(reader.message().payload, b"live")
+            return any("event=retained_not_stored" in node.output() for node in self.nodes)
+        wait_until(lambda: fill_again() and retain(), "it is logged")
+        wait_until(lambda: fill_again() and not self.flood(writer, range(10)), "all is refused")
         wait_until(lambda: first.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
         for node in self.nodes:
             self.await_event(node, "disk_recovered")
