@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import tempfile
 
@@ -17,6 +18,7 @@ from lib.broker import BINARY
 BUILD = os.path.join(ROOT, os.environ.get("QUORATE_BUILD_DIR", "build"))
 LOGS = os.path.join(BUILD, "test-logs", "kubernetes")
 PROGRAMS = os.path.dirname(os.path.abspath(BINARY))
+CURL = "curl:lab"
 PREVIOUS = "cdd5ea1"
 PREVIOUS_TREE = os.path.join(BUILD, "previous", PREVIOUS)
 PREVIOUS_PROGRAMS = os.path.abspath(os.environ.get("QUORATE_PREVIOUS_BIN_DIR")
@@ -71,6 +73,21 @@ def install(lab, tree, programs, name):
         subprocess.run(["bash", "-ec", command], check=True, cwd=tree)
         subprocess.run([os.path.join(HERE, "lab", "import.sh"), lab, root, name,
                         json.dumps(image_config(final))], check=True)
+
+
+def install_tools(lab, name, programs):
+    """Gives every node of the lab an image with these programs of this machine, in /bin."""
+    with tempfile.TemporaryDirectory(dir=lab) as root:
+        os.chmod(root, 0o755)
+        for program in map(shutil.which, programs):
+            needs = subprocess.run(["ldd", program], capture_output=True, text=True, check=True)
+            files = {path: path for path in re.findall(r"/\S+", needs.stdout)}
+            files[f"/bin/{os.path.basename(program)}"] = program
+            for target, source in files.items():
+                os.makedirs(os.path.dirname(root + target), exist_ok=True)
+                shutil.copy(source, root + target)
+        subprocess.run([os.path.join(HERE, "lab", "import.sh"), lab, root, name,
+                        json.dumps({"Env": ["PATH=/bin"]})], check=True)
 
 
 def prepare_previous():

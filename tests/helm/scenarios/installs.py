@@ -11,6 +11,7 @@ import time
 import yaml
 
 import chart
+import images
 from lib.certs import make_authority, make_leaf
 from lib.client import Client
 from lib.transport import WebSocket, open_tls
@@ -91,6 +92,22 @@ def tainted_control_plane(testbed):
             assert hosts.keys() == {"node2", "node3"}, hosts
     finally:
         release.kubectl("taint", "node", "node1", taint + "-")
+
+
+def zones(testbed):
+    """The init container reads the zone from the pod's host."""
+    release = testbed.fresh()
+    label, hosts = "topology.kubernetes.io/zone", ("node1", "node2", "node3")
+    try:
+        for host in hosts:
+            release.kubectl("label", "node", host, f"{label}=zone-{host}")
+        release.install("zoneLookup.enabled=true", f"zoneLookup.image={images.CURL}")
+        release.await_settled()
+        found = {each["name"]: each.get("zone") for each in release.nodes()}
+        assert found == {f"{NAME}-{n}": f"zone-{release.pod(n).host}" for n in range(3)}, found
+        assert "any one zone may fail" in release.ctl("check", "quorum")[1]
+    finally:
+        release.kubectl("label", "node", *hosts, label + "-")
 
 
 def dual_stack(testbed):

@@ -101,8 +101,8 @@ class Release:
         return pod
 
     def ctl(self, *arguments, on=0, check=True):
-        return run(["kubectl", "--namespace", self.namespace, "exec", f"{NAME}-{on}", "--",
-                    "quoratectl", *arguments], check=check)
+        return run(["kubectl", "--namespace", self.namespace, "exec", "--quiet", f"{NAME}-{on}",
+                    "--", "quoratectl", *arguments], check=check)
 
     def delete_pods(self, *ordinals, flags=()):
         """Returns the pods that were there. Does not wait."""

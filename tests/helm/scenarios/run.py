@@ -33,7 +33,7 @@ SCENARIOS = {each.__name__.replace("_", "-"): each for each in (
     restarts.rollout, restarts.all_deleted, restarts.no_majority, restarts.upgrade_with_pod_down,
     scaling.scale, scaling.rollback, scaling.atomic, scaling.dead_member, installs.prometheus,
     state.passwords, state.reinstall, state.restore, installs.tainted_control_plane,
-    scaling.single_node, installs.dual_stack, installs.tls, installs.strict_acl,
+    scaling.single_node, installs.zones, installs.dual_stack, installs.tls, installs.strict_acl,
     web_console.console, installs.argo_sync, state.upgrade_from_previous)}
 
 
@@ -69,6 +69,8 @@ def run_inside(names, lab):
 
 def run_in(lab, names):
     images.install(lab, ROOT, images.PROGRAMS, images.default_name())
+    if "zones" in names:
+        images.install_tools(lab, images.CURL, ("sh", "sed", "head", "cat", "curl"))
     if "upgrade-from-previous" in names and os.path.exists(images.PREVIOUS_TREE):
         images.install(lab, images.PREVIOUS_TREE, images.PREVIOUS_PROGRAMS,
                        f"quorate:{images.PREVIOUS}")
