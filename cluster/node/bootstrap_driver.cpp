@@ -138,8 +138,9 @@ Status BootstrapDriver::lost_meta() const {
     if (options_.has_meta || !record_.founded) return {};
     return Error{ErrorCode::Corrupt, "the data directory belongs to node " +
                                          std::to_string(record_.bootstrap.node.value()) +
-                                         ", but its replica of the meta group is missing; start "
-                                         "with an empty data directory to join as a new node"};
+                                         ", but its replica of the meta group is missing: log/ is "
+                                         "damaged or was deleted; start with an empty data "
+                                         "directory to join as a new node"};
 }
 
 void BootstrapDriver::resolve() {

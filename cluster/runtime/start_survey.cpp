@@ -153,8 +153,8 @@ Status StartSurvey::judge(NodeId member) {
     if (member != NodeId() && has_state_without_log(kMetaGroup)) {
         return Error{ErrorCode::Corrupt,
                      fmt::format("the data directory belongs to node {}, but its replica of the "
-                                 "meta group is missing; start with an empty data directory to "
-                                 "join as a new node",
+                                 "meta group is missing: log/ is damaged or was deleted; start "
+                                 "with an empty data directory to join as a new node",
                                  member.value())};
     }
     if (log.ok() && log->exists) {
