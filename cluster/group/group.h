@@ -171,6 +171,7 @@ class Group {
     }
     // The machine's. From any thread.
     [[nodiscard]] uint64_t stored_bytes() const { return machine_.stored_bytes(); }
+    [[nodiscard]] uint64_t purged() const { return machine_.purged(); }
     // How long the disk lets writes of the log wait.
     [[nodiscard]] std::chrono::nanoseconds disk_delay() const {
         return context_.pace == nullptr ? std::chrono::nanoseconds(0)

@@ -14,6 +14,8 @@ constexpr std::chrono::seconds kShrinkEvery{3};
 // For so long after that, the log is compacted as soon as its cuts have been written.
 constexpr std::chrono::seconds kEagerFor{5};
 constexpr std::chrono::milliseconds kAfterGrowth{2500};
+constexpr std::chrono::seconds kFollowUpFirst{5};
+constexpr std::chrono::seconds kFollowUpLast{40};
 constexpr std::chrono::seconds kRetryFirst{1};
 constexpr std::chrono::seconds kRetryMax{300};
 
@@ -44,6 +46,7 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
     if (reading.headroom == 0) pressure = Pressure::Full;
     ReclaimWork work;
     plan_state(reading, pressure, work);
+    if (!work.compact_state) follow_up(reading, work);
     plan_log(reading, pressure, work);
     return work;
 }
@@ -52,7 +55,9 @@ ReclaimWork ReclaimPolicy::decide(const SpaceReading& reading) {
 std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, Pressure pressure) {
     const bool full = pressure == Pressure::Full;
     std::vector<GroupId> shrunk;
+    std::vector<GroupId> purged;
     uint64_t freed = 0;
+    uint64_t freed_by_purges = 0;
     uint64_t grown = 0;
     for (const GroupSpace& group : reading.groups) {
         Level& level = levels_[group.id];
@@ -65,10 +70,18 @@ std::vector<GroupId> ReclaimPolicy::shrunk_groups(const SpaceReading& reading, P
         if (lost == 0 || (!full && (falling || lost < level.peak / kShrunkParts))) continue;
         shrunk.push_back(group.id);
         freed += lost;
+        if (group.purged == level.purged) continue;
+        purged.push_back(group.id);
+        freed_by_purges += lost;
     }
+    if (grown >= plan_.margin / 4) growing_until_ = reading.now + kAfterGrowth;
     // While queues grow fast, as in a broadcast, the disk is busy and RocksDB compacts anyway.
-    if (pressure == Pressure::None && grown >= plan_.margin / 4 && freed < kNearUnits * plan_.unit)
-        next_shrink_ = std::max(next_shrink_, reading.now + kAfterGrowth);
+    // Only a purge has someone who waits for the space.
+    if (pressure == Pressure::None && reading.now < growing_until_ &&
+        freed < kNearUnits * plan_.unit) {
+        shrunk = std::move(purged);
+        freed = freed_by_purges;
+    }
     if (freed < plan_.margin / (full ? 16 : 4)) shrunk.clear();
     return shrunk;
 }
@@ -107,8 +120,9 @@ void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, R
         }
     }
     for (const GroupSpace& group : reading.groups) {
-        if (all || std::ranges::count(shrunk, group.id) != 0)
-            levels_[group.id].peak = group.stored_bytes;
+        if (!all && std::ranges::count(shrunk, group.id) == 0) continue;
+        levels_[group.id].peak = group.stored_bytes;
+        levels_[group.id].purged = group.purged;
     }
     if (all) {
         churn_seen_ = reading.state_churn_bytes;
@@ -119,6 +133,27 @@ void ReclaimPolicy::plan_state(const SpaceReading& reading, Pressure pressure, R
     work.compact_state = true;
     work.groups = shrunk;
     last_groups_ = std::move(shrunk);
+    compacted_at_ = reading.now;
+    follow_up_after_ = kFollowUpFirst;
+}
+
+// A pass can come too early: a follower holds the log back, or removals are not written yet. An
+// idle node would keep that garbage for good, so it looks again a few times.
+void ReclaimPolicy::follow_up(const SpaceReading& reading, ReclaimWork& work) {
+    if (follow_up_after_.count() == 0 || !reading.periodic || reading.compacting_state) return;
+    if (reading.now < std::max(compacted_at_ + follow_up_after_, growing_until_)) return;
+    follow_up_after_ *= follow_up_after_ < kFollowUpLast ? 2 : 0;
+    if (reading.log_file_bytes >= plan_.margin / 4) {
+        work.flush = true;
+        eager_until_ = reading.now + kEagerFor;
+    }
+    const uint64_t stored = sum_of(reading.groups, &GroupSpace::stored_bytes);
+    if (retry_delay_.count() != 0 || reading.state_file_bytes < 2 * stored + plan_.margin) return;
+    // A large state may consist of sessions, which another pass would only rewrite.
+    if (last_groups_.empty() && reading.state_file_bytes > kNearUnits * plan_.unit) return;
+    work.flush = true;
+    work.compact_state = true;
+    work.groups = last_groups_;
 }
 
 void ReclaimPolicy::plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work) {

@@ -21,6 +21,7 @@ struct GroupSpace {
     GroupId id;
     uint64_t log_bytes = 0;
     uint64_t stored_bytes = 0;  // see StateMachine::stored_bytes
+    uint64_t purged = 0;        // see StateMachine::purged
 };
 
 struct SpaceReading {
@@ -55,14 +56,16 @@ class ReclaimPolicy {
   private:
     enum class Pressure : uint8_t { None, Near, Full };
     struct Level {
-        uint64_t peak = 0;  // since the group was last compacted
-        uint64_t last = 0;  // at the last periodic reading
+        uint64_t peak = 0;    // since the group was last compacted
+        uint64_t last = 0;    // at the last periodic reading
+        uint64_t purged = 0;  // when the group was last compacted
     };
 
     [[nodiscard]] std::vector<GroupId> shrunk_groups(const SpaceReading& reading,
                                                      Pressure pressure);
     [[nodiscard]] bool state_has_garbage(const SpaceReading& reading, Pressure pressure) const;
     void plan_state(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
+    void follow_up(const SpaceReading& reading, ReclaimWork& work);
     void plan_log(const SpaceReading& reading, Pressure pressure, ReclaimWork& work);
 
     const storage::DiskPlan plan_;
@@ -73,7 +76,10 @@ class ReclaimPolicy {
     uint64_t churn_seen_ = 0;
     bool compacted_all_ = false;
     std::chrono::nanoseconds next_shrink_{};  // no shrunk group is compacted before
+    std::chrono::nanoseconds growing_until_{};
     std::chrono::nanoseconds eager_until_{};
+    std::chrono::nanoseconds compacted_at_{};
+    std::chrono::nanoseconds follow_up_after_{};  // from compacted_at_; 0: none is due
     std::vector<GroupId> last_groups_;
     std::chrono::nanoseconds retry_delay_{};  // 0: the last compaction did not fail
     std::chrono::nanoseconds retry_at_{};

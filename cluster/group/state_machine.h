@@ -66,13 +66,22 @@ class StateMachine {
         return std::atomic_ref(stored_bytes_).load(std::memory_order_relaxed);
     }
 
+    // It changes when an operator has removed messages, and waits for their space. *Thread*: any.
+    [[nodiscard]] uint64_t purged() const {
+        return std::atomic_ref(purged_).load(std::memory_order_relaxed);
+    }
+
   protected:
     void set_stored_bytes(uint64_t bytes) {
         std::atomic_ref(stored_bytes_).store(bytes, std::memory_order_relaxed);
     }
+    void set_purged(uint64_t messages) {
+        std::atomic_ref(purged_).store(messages, std::memory_order_relaxed);
+    }
 
   private:
     alignas(8) mutable uint64_t stored_bytes_ = 0;  // no std::atomic: machines may be copied
+    alignas(8) mutable uint64_t purged_ = 0;
 };
 
 }  // namespace quorate::cluster

@@ -6,7 +6,7 @@ import unittest
 from lib.case import quorate_only
 from lib.nodes import MOVE_DEADLINE, Nodes
 from lib.volume_cases import PAYLOAD_BYTES, SIZE, VolumeCase, number_of
-from lib.wait import wait_until
+from lib.wait import DEADLINE, wait_until
 
 
 @quorate_only
@@ -32,10 +32,16 @@ class SmallVolumes(VolumeCase):
         return code == 0 and {len(each["voters"]) for each in json.loads(out)["groups"]}
 
     def purge_and_await_space(self, node):
-        wait_until(lambda: node.ctl("queue", "purge", "archive", "--yes")[0] == 0, "the purge")
+        def emptied():
+            # A purge keeps what is in flight to a reader whose DISCONNECT is not yet committed.
+            node.ctl("queue", "purge", "archive", "--yes")
+            return not any(each.metric("quorate_queue_budget_used_bytes", budget="disk")
+                           for each in self.nodes)
+        wait_until(emptied, "the purge")
         wait_until(lambda: all(disk.used() < self.empty + SIZE // 16 for disk in self.disks),
                    lambda: f"space is back: {[disk.used() for disk in self.disks]}\n"
-                           + "\n".join(line for each in self.nodes for line in each.lines[-12:]))
+                           + "\n".join(line for each in self.nodes for line in each.lines[-12:]),
+                   2 * DEADLINE)
 
     def test_a_follower_that_was_away_catches_up_without_room_for_two_states(self):
         first, away = self.nodes[0], self.nodes[2]

@@ -751,6 +751,7 @@ void ShardRunner::set_clock() {
 }
 
 void ShardRunner::report_usage(const QueueUsage& now) {
+    if (state_) set_purged(state_->counters().purged);
     set_stored_bytes(now.disk + now.retained);
     if (services_.budgets() == nullptr || now == usage_) return;
     services_.budgets()->change(std::exchange(usage_, now), now);

@@ -39,9 +39,37 @@ TEST_CASE("a queue that has stopped shrinking is compacted once, and then the lo
     CHECK(work.groups == std::vector{GroupId(16)});
     scene.reading.log_file_bytes = 40 * kMib;
     CHECK(scene.next().compact_log);
+    scene.reading.log_file_bytes = 0;
     for (int second = 0; second < 10; ++second)
         CHECK_FALSE(scene.next().compact_state);
     CHECK_FALSE(scene.next().compact_log);
+}
+
+TEST_CASE("what a first pass leaves behind is reclaimed on an idle node, a few times") {
+    Scene scene;
+    CHECK_FALSE(scene.stores(200).compact_state);
+    CHECK_FALSE(scene.stores(0).compact_state);
+    REQUIRE(scene.next().compact_state);
+    scene.policy.state_compacted(scene.reading.now, true);
+    const auto count = [&scene](int seconds, bool ReclaimWork::*step) {
+        int found = 0;
+        for (int second = 0; second < seconds; ++second)
+            found += scene.next().*step ? 1 : 0;
+        return found;
+    };
+    SECTION("a follower holds the log back") {
+        scene.reading.log_file_bytes = 40 * kMib;
+        scene.reading.groups[0].log_bytes = 40 * kMib;
+        CHECK(count(15, &ReclaimWork::compact_log) == 0);
+        scene.reading.groups[0].log_bytes = 0;
+        CHECK(count(10, &ReclaimWork::compact_log) > 0);
+        count(30, &ReclaimWork::compact_log);
+        CHECK(count(100, &ReclaimWork::flush) == 0);
+    }
+    SECTION("the state has not shrunk") {
+        scene.reading.state_file_bytes = 40 * kMib;
+        CHECK(count(200, &ReclaimWork::compact_state) == 4);
+    }
 }
 
 TEST_CASE("a compaction waits while another queue grows fast, unless the space is needed") {
@@ -60,6 +88,11 @@ TEST_CASE("a compaction waits while another queue grows fast, unless the space i
         CHECK_FALSE(scene.next().compact_state);
         CHECK_FALSE(scene.next().compact_state);
         CHECK(scene.next().compact_state);
+    }
+    SECTION("a purge does not wait") {
+        scene.reading.groups[0].purged = 250;
+        CHECK(compacts_during_growth(50));
+        CHECK_FALSE(compacts_during_growth(50));
     }
     SECTION("a quarter of the volume") {
         CHECK(compacts_during_growth(256));
