@@ -26,6 +26,8 @@ struct Message {
     // Set by `decode`. Each document makes one record, and all of them are written together.
     std::vector<std::string> documents{};
     std::string decode_error{};
+    // Counts the messages that a sink has taken, also at QoS 0. The same in each of its repeats.
+    uint64_t ordinal = 0;
 
     [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
     // What templates see as the payload. A dead letter has the original.

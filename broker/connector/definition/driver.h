@@ -84,10 +84,19 @@ class Driver {
     // An earlier return makes the connector attach again.
     virtual void run(const RunContext& context) const = 0;
     // Checks the far side without sending data or disturbing a running holder, and says what it
-    // found. Returns within a second of the interrupt.
+    // found. It fails for every fault that can be seen so, and names the others with
+    // with_unchecked(). Returns within a second of the interrupt.
     [[nodiscard]] virtual Result<std::string> test(const Secrets& secrets,
                                                    const Interrupt& interrupt) const = 0;
 };
+
+// The result of Driver::test. `unchecked` is what only a delivery would show, such as "triggers".
+[[nodiscard]] inline std::string with_unchecked(std::string found,
+                                                const std::vector<std::string>& unchecked) {
+    for (const std::string& each : unchecked)
+        found.append(&each == unchecked.data() ? "; not checked: " : ", ").append(each);
+    return found;
+}
 
 // What waits while the far side is down. For data, a definition must state queue.bytes.
 enum class Queues : uint8_t { Data, DataIfOut, Commands };  // `out` is a key of the definition

@@ -5,6 +5,7 @@
 
 #include <poll.h>
 
+#include "broker/connector/sink/sink_pump.h"
 #include "proto/base/environment.h"
 #include "proto/base/hash.h"
 #include "proto/mqtt/topic.h"

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "broker/connector/definition/driver.h"
-#include "broker/connector/sink/sink_pump.h"
+#include "broker/connector/sink/batch_settings.h"
+#include "broker/connector/sink/write_result.h"
+#include "broker/connector/template/sparkplug_decoder.h"
 
 namespace quorate::broker::connector {
 
@@ -18,12 +20,19 @@ class Sink {
   public:
     virtual ~Sink() = default;
 
-    // Before the first write and after each WriteResult::Kind::Retry. Returns the highest number
-    // that the far side has stored of this stream, or 0 if it keeps no cursor. Stale: the far side
-    // knows a later epoch.
+    // Before the first write, after Failed, TimedOut and Retry, and after every pause, so also
+    // while a connection is open. Returns the highest number that the far side has stored of this
+    // stream, or 0 if it keeps no cursor. Stale: the far side knows a later epoch.
     [[nodiscard]] virtual Result<uint64_t> connect() = 0;
-    // Not empty. Numbers rise, but for the 0 of QoS 0.
+    // Not empty. Numbers rise within a batch, but for the 0 of QoS 0. It returns at the first
+    // failure: the pump splits and repeats.
     [[nodiscard]] virtual WriteResult write(std::span<const Message> batch) = 0;
+
+    // To learn whether a refusal is a message's fault, the pump tries one from further back in the
+    // queue. That must not move a cursor, so a sink with one overrides both of these: probe()
+    // answers as write() would, but stores nothing.
+    [[nodiscard]] virtual bool probes_store() const { return true; }
+    [[nodiscard]] virtual WriteResult probe(std::span<const Message> batch) { return write(batch); }
 };
 
 // The keys `from`, `batch`, `retained` and `decode` of a connector.

@@ -23,39 +23,13 @@
 #include "broker/connector/api/backoff.h"
 #include "broker/connector/api/reporter.h"
 #include "broker/connector/api/session.h"
+#include "broker/connector/sink/batch_settings.h"
+#include "broker/connector/sink/write_result.h"
 #include "broker/connector/template/condition.h"
 #include "broker/connector/template/sparkplug_decoder.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker::connector {
-
-struct BatchSettings {
-    std::size_t messages = 1000;
-    std::size_t bytes = std::size_t{1} << 20U;  // a larger message travels alone
-    std::chrono::milliseconds delay{0};         // that a batch may wait to become full
-};
-
-struct WriteResult {
-    enum class Kind : uint8_t {
-        Confirmed,   // all is stored, except `rejected`
-        Rejected,    // nothing counts as stored; `rejected` is at fault, or an unknown message
-        Retry,       // the outcome is unknown, or the fault is not the messages'
-        Superseded,  // the far side knows a later epoch
-    };
-    struct Rejection {
-        std::size_t index = 0;  // in the batch
-        std::string cause;
-    };
-
-    Kind kind = Kind::Confirmed;
-    std::string cause{};
-    // A sink with a cursor never sets it with Confirmed.
-    std::vector<Rejection> rejected{};
-    std::chrono::milliseconds retry_after{0};  // the least wait that the far side asked for
-    // With Retry, from a sink that never repeats a message: the batch may be stored, so its QoS 0
-    // messages, which no cursor covers, are dropped.
-    bool drop_qos0 = false;
-};
 
 class SinkPump {
   public:
