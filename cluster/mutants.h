@@ -64,6 +64,9 @@ enum class RuleMutant : uint8_t {
     ReleaseAllIgnored,     // a Release of packet ID 0 frees nothing
     StaleAckApplied,       // an Ack of an earlier epoch is answered Applied
     OlderWriterRetained,   // an older connection replaces the certificate of a newer one
+    LetterRedelivered,     // the next holder gets a message that has a dead letter
+    RedriveBesideQueued,   // a dead letter is redriven while its message is still queued
+    RedriveByRejection,    // a redrive follows the order of the rejections
     TopicIdsNotLoaded,     // topic IDs are lost in a snapshot
     TopicIdReused,         // an ID that names another topic is answered as stored
     RefusedTopicRepeated,  // a repeat of a refused registration is answered as stored

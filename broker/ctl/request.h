@@ -136,6 +136,8 @@ struct Request {
     std::string value;         // that is given to it: a role, a level, a Topic Filter, JSON
     uint64_t number = 0;       // of a message in its queue
     uint32_t lines = 50;       // of a log
+    uint32_t count = 1;        // of messages to skip
+    std::string partition;     // of a connector, as a number; empty: not said
     uint32_t depth = 1;        // levels of topics; 0: all
     bool no_payloads = false;  // of those
     MqttRequest mqtt;

@@ -64,6 +64,8 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     // Gives the message an origin if a connector needs one; it is valid until the next call.
     // Requires: FrontEndOptions::origin_filters.
     void stamp_origin(const Client& client, mqtt::MessageView& message);
+    // Whether it is on a connector's dead-letter topic, and has properties of a dead letter.
+    [[nodiscard]] bool reads_as_dead_letter(std::string_view topic, std::string_view forward) const;
     // Returns how many bytes were consumed; the transport presents the rest again. Not empty.
     [[nodiscard]] std::size_t on_input(Client& client, ByteView bytes);
     // Answers ClientTransport::await_drain().

@@ -85,6 +85,7 @@ struct FrontEndOptions {
     // Messages of these topics carry their origin, for connectors, and where the value is
     // true also the names of their Sparkplug metrics. Null: none does.
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters;
+    std::vector<std::string> dead_letter_topics;  // of all connectors, sorted
     TraceOptions traces;
     bool stamps = false;  // messages may be given the time of day; not in simulations
     std::vector<std::string> listener_urls;  // by listener

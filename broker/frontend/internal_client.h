@@ -34,13 +34,15 @@ class InternalClient : public ClientTransport, public TurnTask {
     InternalClient* internal() final { return this; }
     [[nodiscard]] virtual const std::string& user() const = 0;
     [[nodiscard]] virtual cluster::QueueLimits queue_limits() const = 0;
-    // Whether content rules apply to the PUBLISH that is being read.
+    // Whether content rules apply to the PUBLISH that is being read. If not, it is a dead letter.
     [[nodiscard]] virtual bool obeys_content_rules() const = 0;
 
     virtual void on_attached(ShardId shard, const cluster::AttachResult& result) = 0;
     virtual void on_message(const DirectMessage& message) = 0;
     // Answers SessionDesk::fence().
     virtual void on_fenced(uint64_t token, FenceResult result) = 0;
+    // Answers SessionDesk::store().
+    virtual void on_stored(uint64_t /*token*/, cluster::AnswerCode /*code*/) {}
 };
 
 }  // namespace quorate::broker

@@ -36,8 +36,8 @@ class SessionDesk {
     // Commits the acknowledgements of a client, even none. With a token other than 0 it answers by
     // InternalClient::on_fenced(). False: the lane is full.
     [[nodiscard]] bool fence(Client& client, uint64_t token);
-    // Sends a command of GatewayDesk and returns the number by which it is answered there.
-    // Nothing: the lane is full.
+    // Sends a command of GatewayDesk or of an InternalClient, and returns the number by which it is
+    // answered there. Nothing: the lane is full.
     [[nodiscard]] std::optional<uint64_t> store(Client& client, const cluster::CommandBody& body);
     // Applies the ACL and the content rules to a will, and encodes it with its author. `flat` stays
     // empty if the client goes on without the will.

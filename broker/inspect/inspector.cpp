@@ -170,6 +170,7 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kTopicTail:
             return tail_part(parts_.status.traces, question.topic_tail());
         case v1::NodeQuestion::kConnectorTest:  // see dispatch()
+        case v1::NodeQuestion::kConnectorSkip:
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }

@@ -359,6 +359,7 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
         case v1::ShardQuestion::kRemoveRetained:
             if (!mqtt::valid_topic_name(question.remove_retained().name())) return no_topic();
             return remove(look, &ShardLook::remove_retained, question.remove_retained());
+        case v1::ShardQuestion::kDeadLetters:
         case v1::ShardQuestion::ABOUT_NOT_SET:
             break;
     }

@@ -57,8 +57,8 @@ DeliverResult Channel::deliver(const Delivery& delivery) {
     if (answered) fields.packet_id = id;
     fields.subscription_ids = delivery.subscription_ids;
     if (context_.direct) [[unlikely]] {
-        host_.on_direct(
-            {delivery.message, fields.qos, fields.retain, delivery.number, id, delivery.dup});
+        host_.on_direct({delivery.message, fields.qos, fields.retain, delivery.number, id,
+                         delivery.dup, delivery.subscription_ids});
     } else if (!write(fields)) {
         return withhold(delivery, AckKind::TooLarge);  // [MQTT-3.1.2-25]
     }

@@ -200,6 +200,7 @@ struct DirectMessage {
     MessageNumber number{};  // 0 at QoS 0
     PacketId packet_id{};
     bool dup = false;
+    std::span<const uint32_t> subscription_ids{};
 };
 
 class ChannelHost {

@@ -35,10 +35,12 @@ enum class Feature : uint32_t {
     AdaptiveWindow = 9,   // a connection tells its session's shard a window that changes, on links
     Zones = 10,           // a command of `meta`, a node's record, and placement by zone and load
     SharedPayloads = 10,  // a large payload crosses a link once for many sessions
+    DeadLetters = 11,     // their commands and records in shards; the newer keys of connectors
+    GatewayNotes = 11,    // MQTT-SN: what a client knows and ignores, and who keeps its association
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 10;  // of this build
+inline constexpr uint32_t kFeatureLevel = 11;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);

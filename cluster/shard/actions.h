@@ -225,12 +225,13 @@ enum class QueueLimit : uint8_t {
     Outbox,
     Qos0,
     Promotion,
-    ReplayStall
+    ReplayStall,
+    DeadLetters
 };
 
 // What a limit did to a session or a shared group, for the log.
 struct LimitAction {
-    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped, Reordered };
+    enum class Kind : uint8_t { Dropped, Refused, Evicted, Capped, Reordered, LettersDropped };
     Kind kind = Kind::Dropped;
     QueueLimit limit = QueueLimit::Messages;
     SessionId session;

@@ -41,6 +41,8 @@ enum class Kind : uint8_t {
     RegisterTopic = 26,
     SetWill = 27,
     SetClock = 28,
+    KeepDeadLetter = 29,
+    TakeDeadLetters = 30,
 };
 
 template <typename Enum>
@@ -271,6 +273,27 @@ void write(RecordWriter& out, const SetWill& body) {
 
 void write(RecordWriter& out, const SetClock& body) {
     body.clock.write(out);
+}
+
+void write(RecordWriter& out, const KeepDeadLetter& body) {
+    out.id(body.session);
+    out.id(body.epoch);
+    out.u8(static_cast<uint8_t>(body.kind));
+    out.id(body.number);
+    out.u32(body.messages_max);
+    out.u64(body.bytes_max);
+    out.u64(body.at_ms);
+    out.text(body.cause);
+    out.text(body.message);
+}
+
+void write(RecordWriter& out, const TakeDeadLetters& body) {
+    out.id(body.session);
+    out.u8(static_cast<uint8_t>(body.fate));
+    out.u64(body.before);
+    out.u32(static_cast<uint32_t>(body.numbers.size()));
+    for (const uint64_t number : body.numbers)
+        out.u64(number);
 }
 
 void write(RecordWriter& out, const GroupPick& body) {
@@ -525,6 +548,33 @@ Replay read_replay(RecordReader& in) {
     return body;
 }
 
+KeepDeadLetter read_keep_dead_letter(RecordReader& in) {
+    KeepDeadLetter body;
+    body.session = in.id<SessionId>();
+    body.epoch = in.id<Epoch>();
+    body.kind = read_enum<DeadLetterKind>(in, static_cast<uint8_t>(DeadLetterKind::Partial));
+    body.number = in.id<MessageNumber>();
+    body.messages_max = in.u32();
+    body.bytes_max = in.u64();
+    body.at_ms = in.u64();
+    body.cause = in.text();
+    body.message = in.text();
+    return body;
+}
+
+TakeDeadLetters read_take_dead_letters(RecordReader& in) {
+    TakeDeadLetters body;
+    body.session = in.id<SessionId>();
+    body.fate =
+        read_enum<DeadLetterFate>(in, static_cast<uint8_t>(DeadLetterFate::OverIndexBudget));
+    body.before = in.u64();
+    const uint32_t count = read_count(in, 8);
+    body.numbers.reserve(count);
+    for (uint32_t i = 0; i < count && !in.failed(); ++i)
+        body.numbers.push_back(in.u64());
+    return body;
+}
+
 QueueBudget read_budget(RecordReader& in) {
     return read_enum<QueueBudget>(in, static_cast<uint8_t>(QueueBudget::Index));
 }
@@ -609,6 +659,10 @@ CommandBody read_body(RecordReader& in, Kind kind) {
             return CapQueue{in.id<SessionId>(), in.text(), in.u32(), read_budget(in)};
         case Kind::RegisterTopic:
             return RegisterTopic{in.id<SessionId>(), in.id<Epoch>(), in.u16(), in.text()};
+        case Kind::KeepDeadLetter:
+            return read_keep_dead_letter(in);
+        case Kind::TakeDeadLetters:
+            return read_take_dead_letters(in);
         case Kind::SetClock:
             return SetClock{MessageClock::read(in)};
         case Kind::SetWill:
@@ -694,12 +748,16 @@ std::optional<DeferrableAck> deferrable_ack(std::string_view in) {
 
 const char* command_name(const CommandBody& body) {
     static constexpr const char* kNames[] = {
-        "attach",         "detached",    "subscribe",  "unsubscribe",   "enqueue",
-        "enqueue-group",  "ack",         "outbox-put", "release",       "retain",
-        "outbox-done",    "route",       "made",       "node-down",     "tick",
-        "void",           "end-session", "group-pick", "outbox-return", "replay",
-        "purge-queue",    "set-limits",  "trim-queue", "evict",         "cap-queue",
-        "register-topic", "set-will",    "set-clock"};
+        "attach",        "detached",         "subscribe",
+        "unsubscribe",   "enqueue",          "enqueue-group",
+        "ack",           "outbox-put",       "release",
+        "retain",        "outbox-done",      "route",
+        "made",          "node-down",        "tick",
+        "void",          "end-session",      "group-pick",
+        "outbox-return", "replay",           "purge-queue",
+        "set-limits",    "trim-queue",       "evict",
+        "cap-queue",     "register-topic",   "set-will",
+        "set-clock",     "keep-dead-letter", "take-dead-letters"};
     static_assert(std::size(kNames) == std::variant_size_v<CommandBody>);
     return kNames[body.index()];
 }

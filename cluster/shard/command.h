@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/sessions/dead_letter_kind.h"
 #include "cluster/sessions/gateway_request.h"
 #include "cluster/sessions/outbox_source.h"
 #include "cluster/shard/message_clock.h"
@@ -362,11 +363,40 @@ struct SetClock {
     MessageClock clock;
 };
 
+// The next two need Feature::DeadLetters.
+
+// By a connector. A queued message has one dead letter at most. The oldest make room for it.
+struct KeepDeadLetter {
+    SessionId session;
+    Epoch epoch;
+    DeadLetterKind kind = DeadLetterKind::Queued;
+    MessageNumber number;  // of a Queued one, in the session's queue
+    uint32_t messages_max = 0;
+    uint64_t bytes_max = 0;
+    uint64_t at_ms = 0;  // since the Unix epoch
+    std::string_view cause;
+    std::string_view message;  // flat, as the connector got it
+};
+
+// Stored format. The last two are proposed by a node whose queues exceed that budget.
+enum class DeadLetterFate : uint8_t { Redrive, Purge, OverDiskBudget, OverIndexBudget };
+
+// Takes kStep dead letters at most. A redrive appends them to the session's queue in their first
+// order, and stops at one for which that has no room.
+struct TakeDeadLetters {
+    static constexpr uint32_t kStep = 4096;  // part of the stored format
+
+    SessionId session;
+    DeadLetterFate fate = DeadLetterFate::Purge;
+    uint64_t before = 0;              // only those with lower numbers
+    std::vector<uint64_t> numbers{};  // and of those only these; empty: all
+};
+
 using CommandBody =
     std::variant<Attach, Detached, Subscribe, Unsubscribe, Enqueue, EnqueueGroup, Ack, OutboxPut,
                  Release, Retain, OutboxDone, Route, Made, NodeDown, Tick, Void, EndSession,
                  GroupPick, OutboxReturn, Replay, PurgeQueue, SetLimits, TrimQueue, Evict, CapQueue,
-                 RegisterTopic, SetWill, SetClock>;
+                 RegisterTopic, SetWill, SetClock, KeepDeadLetter, TakeDeadLetters>;
 
 struct Command {
     CommandHeader header;

@@ -204,6 +204,7 @@ void ShardState::Impl::detach(Session& session, DetachHow how, std::optional<uin
     if (session.durable && (how == DetachHow::Normal || how == DetachHow::Asleep))
         session.durable->flow.confirm_report();
     if (session.durable) detach_queue(session, highest_written);
+    if (session.durable) settle_dead_letters(session);
     release_held(session);  // limits, budgets and administrators see only the queue
     if ((how == DetachHow::Normal || cancelled) && session.will) remove_will(session);
     const auto waiting = std::move(session.waiting);
@@ -270,6 +271,7 @@ void ShardState::Impl::end_session(Session& session, SessionEndCause cause) {
         DurableState& durable = *session.durable;
         release_held(session);
         holds_.erase(session.id, *batch_);
+        dead_letters_.erase(session.id, bodies_, *batch_);
         return_shared(session, 0);
         counters_.session_ended += durable.queue.messages();
         queued_messages_ -= durable.queue.messages();

@@ -366,6 +366,7 @@ QueueUsage ShardState::usage() const {
     used.disk = impl.inline_bytes_ + impl.bodies_.bytes();
     used.index = impl.sessions_.queue_slots() * QueueUsage::kIndexBytes +
                  impl.bodies_.size() * QueueUsage::kBodyIndexBytes +
+                 impl.dead_letters_.size() * QueueUsage::kLetterIndexBytes +
                  impl.groups_.messages() * QueueUsage::kGroupIndexBytes +
                  (impl.holds_.held() + impl.holds_.marks()) * QueueUsage::kHoldIndexBytes;
     // Sessions that share a body each count all of it.

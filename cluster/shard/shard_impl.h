@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/sessions/dead_letters.h"
 #include "cluster/sessions/message_store.h"
 #include "cluster/sessions/outbox.h"
 #include "cluster/sessions/repeat_filter.h"
@@ -73,6 +74,7 @@ class ShardState::Impl {
     QueueAges offline_ages_;
     ClusterTime flow_control_since_;
     ReplayHolds holds_;
+    DeadLetters dead_letters_;
     MessageClock clock_;
     uint64_t expected_downtime_ms_ = 0;  // for reads only
 
@@ -100,6 +102,9 @@ class ShardState::Impl {
     [[nodiscard]] QueueLimits limits_of(const SharedGroup& group) const;
     [[nodiscard]] QueueStatus status_of(const Session& session) const;
     [[nodiscard]] std::optional<ClusterTime> offline_since(const Session& session) const;
+
+    // In shard_dead_letters.cpp.
+    [[nodiscard]] DeadLetterCounts dead_letter_counts(SessionId session) const;
 
   private:
     // One session that an Enqueue reaches; its subscription ids are ids_[first_id, +id_count).
@@ -176,6 +181,8 @@ class ShardState::Impl {
     void on(const RegisterTopic& body);
     void on(const SetWill& body);
     void on(const SetClock& body);
+    void on(const KeepDeadLetter& body);
+    void on(const TakeDeadLetters& body);
 
     // In shard_attach.cpp.
     [[nodiscard]] Session* bring_up_to_now(Session* session);
@@ -294,6 +301,15 @@ class ShardState::Impl {
     void count_offline(const Session& session, bool enters);
     void note_member_room(const Session& session);
     [[nodiscard]] bool is_long(const Session& session, const QueueLimits& limits) const;
+
+    // In shard_dead_letters.cpp.
+    void count_dropped_letters(const Session& session, uint32_t letters, QueueLimit limit);
+    [[nodiscard]] bool may_redrive(const Session& session, const DeadLetters::Letter& letter) const;
+    // Requires: may_redrive().
+    void redrive(Session& session, const DeadLetters::Letter& letter);
+    // When a connection has ended: takes the messages that have a dead letter out of the queue.
+    void settle_dead_letters(Session& session);
+    void duplicate_keep(const KeepDeadLetter& body);
 
     // In shard_outbox.cpp.
     void put_outbox(const OutboxTarget& target, OutboxEntry entry);

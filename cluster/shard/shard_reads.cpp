@@ -89,6 +89,7 @@ SessionView view_of(const Session& session, const State& state) {
         }
         view.queue_limits = state.limits_of(session);
         view.dropped = session.durable->flow.dropped;
+        view.dead_letters = state.dead_letter_counts(session.id);
         view.evicted = session.durable->flow.evicted;
         view.offline_since = state.offline_since(session);
         queue.for_each(MessageNumber(), [&view](MessageNumber, const QueuedMessage& entry) {
@@ -192,6 +193,9 @@ bool ShardState::may_refuse(const Command& command) const {
     if (const auto* put = std::get_if<OutboxPut>(&body)) {
         return !has_received(put->session, put->packet_id);
     }
+    // That of a queued message frees as much as it takes.
+    if (const auto* keep = std::get_if<KeepDeadLetter>(&body))
+        return keep->kind != DeadLetterKind::Queued;
     return std::holds_alternative<Subscribe>(body);
 }
 

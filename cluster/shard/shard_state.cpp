@@ -144,6 +144,7 @@ void ShardState::Impl::duplicate(const CommandBody& body) {
         if (gateway_session(will->session, will->epoch) != nullptr) answer(AnswerCode::Duplicate);
         return;
     }
+    if (const auto* keep = std::get_if<KeepDeadLetter>(&body)) return duplicate_keep(*keep);
     // A refusal in the place of what was applied meanwhile: what that was, and so what it is
     // answered, only the command itself can say, when it is sent again.
     if (const auto* empty = std::get_if<Void>(&body); empty != nullptr && empty->refused) return;
@@ -453,6 +454,7 @@ Status ShardState::Impl::load(const storage::StateStore& store) {
     if (status.ok()) status = sessions_.load(store, bodies_, subscriptions_, timers_);
     if (status.ok()) status = outbox_.load(store, bodies_);
     if (status.ok()) status = holds_.load(store, bodies_);
+    if (status.ok()) status = dead_letters_.load(store, bodies_);
     if (status.ok()) status = repeats_.load(store);
     if (status.ok()) status = groups_.load(store, bodies_, timers_);
     if (status.ok()) status = load_routes(store, routes_);
@@ -479,6 +481,7 @@ uint64_t ShardState::Impl::digest() const {
     out.u64(groups_.digest());
     out.u64(retained_.digest());
     if (!holds_.empty()) out.u64(holds_.digest());
+    if (!dead_letters_.all().empty()) out.u64(dead_letters_.digest());
     if (clock_.term != Term()) clock_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {
         out.text(filter);

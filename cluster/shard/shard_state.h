@@ -73,9 +73,10 @@ struct ShardCounters {
     uint64_t offline_qos0 = 0;
     uint64_t too_large = 0;
     uint64_t denied = 0;
-    uint64_t session_ended = 0;  // messages that died with their session
-    uint64_t purged = 0;         // messages, by administrators
-    uint64_t over_budget = 0;    // messages, by a node's budget
+    uint64_t session_ended = 0;       // messages that died with their session
+    uint64_t purged = 0;              // messages, by administrators
+    uint64_t over_budget = 0;         // messages, by a node's budget
+    uint64_t dead_letters_taken = 0;  // redriven or purged
     uint64_t evictions = 0;
     uint64_t sessions_created = 0;
     uint64_t sessions_expired = 0;
@@ -114,9 +115,10 @@ struct ShardCounts {
 
 // What the queues of a shard take of a node's budgets, in bytes.
 struct QueueUsage {
-    static constexpr uint64_t kIndexBytes = 40;       // of a session's queue entry
-    static constexpr uint64_t kBodyIndexBytes = 48;   // of a body that entries share
-    static constexpr uint64_t kGroupIndexBytes = 80;  // of a shared group's queue entry
+    static constexpr uint64_t kIndexBytes = 40;         // of a session's queue entry
+    static constexpr uint64_t kBodyIndexBytes = 48;     // of a body that entries share
+    static constexpr uint64_t kGroupIndexBytes = 80;    // of a shared group's queue entry
+    static constexpr uint64_t kLetterIndexBytes = 144;  // of a dead letter, without its body
     static constexpr uint64_t kHoldIndexBytes =
         160;  // of a held message or a mark; see ReplayHolds
 
@@ -163,6 +165,32 @@ struct QueueEntryView {
     std::string_view share_filter;  // "$share/..." it came by, or empty
 };
 
+struct DeadLetterCounts {
+    uint64_t messages = 0;
+    uint64_t bytes = 0;    // with their causes
+    uint64_t dropped = 0;  // by limits and budgets, since the session began
+    uint64_t next = 1;     // the number of the next one
+};
+
+// Views live during the callback.
+struct DeadLetterView {
+    uint64_t number = 0;
+    DeadLetterKind kind = DeadLetterKind::Queued;
+    MessageNumber queued_as;  // 0 unless it is Queued
+    uint64_t at_ms = 0;       // since the Unix epoch
+    std::string_view cause;
+    mqtt::MessageView message;
+};
+
+// The first messages of a queue that their receiver has not confirmed.
+struct QueueHead {
+    uint32_t messages = 0;
+    MessageNumber first;
+    MessageNumber last;
+    uint32_t window = 0;  // a Receive Maximum that reaches all of them
+    bool more = false;    // the count has left some out
+};
+
 struct SessionView {
     SessionId id;
     std::string client_id;
@@ -189,6 +217,7 @@ struct SessionView {
     std::optional<ClusterTime> offline_since;    // none: connected, or not known
     std::optional<uint32_t> oldest_queued_at_s;  // cluster time; none: the queue is empty
     std::optional<ClusterTime> sleep_until;      // of an MQTT-SN client that is asleep
+    DeadLetterCounts dead_letters;               // of a connector
 };
 
 struct SubscriptionView {
@@ -368,6 +397,24 @@ class ShardState {
     // All durable sessions with a non-shared match, connected or not, in order of id; for
     // administration.
     [[nodiscard]] std::vector<SessionId> subscribers(std::string_view topic) const;
+
+    // Dead letters.
+    // By number from `from` on, until `visit` answers false.
+    [[nodiscard]] Status read_dead_letters(
+        SessionId session, uint64_t from,
+        const std::function<bool(const DeadLetterView&)>& visit) const;
+    // The number of the dead letter of a queued message; 0: it has none.
+    [[nodiscard]] uint64_t dead_letter_of(SessionId session, MessageNumber message) const;
+    // How many the command and its repeats would take, given room.
+    [[nodiscard]] uint64_t takeable(const TakeDeadLetters& command) const;
+    // Every session that has some, in order of id.
+    void for_each_dead_letter_queue(
+        const std::function<void(SessionId, const DeadLetterCounts&)>& visit) const;
+    // The number below which the oldest `drop` of them are.
+    [[nodiscard]] uint64_t dead_letter_trim_point(SessionId session, uint64_t drop) const;
+    // At most `count` messages, with numbers up to `through`.
+    [[nodiscard]] QueueHead queue_head(SessionId session, uint32_t count,
+                                       MessageNumber through) const;
 
     // Topics.
     [[nodiscard]] const RouteTable& routes() const;

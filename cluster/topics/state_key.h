@@ -29,6 +29,7 @@ enum class Family : uint8_t {
     Replay = 28,         // session, filter -> retained messages that are not in the queue yet
     TopicId = 29,        // session, MQTT-SN topic ID -> topic name
     ReplayHold = 30,     // session, part, body or topic -> see replay_holds.h
+    DeadLetter = 31,     // session, number; with number 0 -> the next one, and those dropped
     OwedRoute = 21,      // filter, member (0 but for "$share") -> wanted, made
     Body = 22,           // body -> message
     OutboxEntry = 23,    // target, number

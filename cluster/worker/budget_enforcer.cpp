@@ -56,6 +56,12 @@ void BudgetEnforcer::for_each_queue(const ShardState& state, QueueBudget budget,
                    name,
                    group.cap});
     }
+    state.for_each_dead_letter_queue([&](SessionId session, const DeadLetterCounts& kept) {
+        const uint64_t entry = QueueUsage::kLetterIndexBytes + QueueUsage::kBodyIndexBytes;
+        const uint64_t cost = disk ? kept.bytes : kept.messages * entry;
+        const uint64_t floor = floor_of(cost, kept.messages, kept.bytes);
+        visit({{cost, floor}, kept.messages, nullptr, {}, 0, session});
+    });
 }
 
 void BudgetEnforcer::enforce(std::chrono::milliseconds now) {
@@ -127,6 +133,13 @@ uint64_t BudgetEnforcer::cut(const ShardRunner& shard, const Queue& queue, uint6
                          option_of(budget),
                          queue.messages - keep});
         return 1;
+    }
+    if (const SessionId session = queue.dead_letters_of; session != SessionId()) {
+        const uint64_t drop = std::min<uint64_t>(queue.messages - keep, TakeDeadLetters::kStep);
+        return send(TakeDeadLetters{session,
+                                    budget == QueueBudget::Disk ? DeadLetterFate::OverDiskBudget
+                                                                : DeadLetterFate::OverIndexBudget,
+                                    state.dead_letter_trim_point(session, drop)});
     }
     const auto cap = static_cast<uint32_t>(std::max<uint64_t>(keep, 1));
     if (queue.session == nullptr) {

@@ -40,9 +40,10 @@ class BudgetEnforcer {
     struct Queue {
         QueueCost cost;
         uint64_t messages = 0;
-        const QueueStatus* session = nullptr;  // null: of a shared group
+        const QueueStatus* session = nullptr;  // null: of a shared group, or dead letters
         std::string_view group;
         uint32_t group_cap = 0;
+        SessionId dead_letters_of{};
     };
 
     static void for_each_queue(const ShardState& state, QueueBudget budget,

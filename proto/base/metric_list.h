@@ -170,7 +170,8 @@
     EACH(VALUE, ConnectorRemove) EACH(VALUE, TopicTree) EACH(VALUE, TopicWatch) \
     EACH(VALUE, ClusterOverview) EACH(VALUE, ClusterHistory) EACH(VALUE, ClientSearch) \
     EACH(VALUE, ClientHistory) EACH(VALUE, DeliveryExplain) EACH(VALUE, TopicPublish) \
-    EACH(VALUE, TopicSearch)
+    EACH(VALUE, TopicSearch) EACH(VALUE, ConnectorSkip) EACH(VALUE, DeadLetterList) \
+    EACH(VALUE, DeadLetterShow) EACH(VALUE, DeadLetterRedrive) EACH(VALUE, DeadLetterPurge)
 #define QUORATE_ADMIN_CODES(VALUE, method) \
     VALUE(method##Ok, #method ",ok") VALUE(method##Refused, #method ",refused") \
     VALUE(method##Denied, #method ",denied") VALUE(method##Failed, #method ",failed")

@@ -28,6 +28,7 @@ struct Message {
     std::string decode_error{};
     // Counts the messages that a sink has taken, also at QoS 0. The same in each of its repeats.
     uint64_t ordinal = 0;
+    bool outbound = false;  // the session delivered it; otherwise it came from the far side
 
     [[nodiscard]] std::size_t records() const { return documents.empty() ? 1 : documents.size(); }
     // What templates see as the payload. A dead letter has the original.

@@ -13,7 +13,7 @@ enum class Counter : uint8_t {
     Sent,          // confirmed by the far side
     Received,      // from the far side, and accepted by the broker
     Filtered,      // by `where`, or by loop prevention
-    DeadLettered,  // rejected, and published to the dead-letter topic
+    DeadLettered,  // rejected or skipped, and its dead letter is committed
     Dropped,       // QoS 0 without room or a connection; what the broker refused for good
     Retries,       // failed attempts
     SessionsLost,  // the remote broker had lost the bridge's session

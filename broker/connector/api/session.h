@@ -60,6 +60,16 @@ using SessionEvent = std::variant<Delivered, Releasable, Fenced, Published, Rele
            reason == PayloadFormatInvalid;
 }
 
+// What a dead letter stands for. It has the dead letter's payload.
+struct Original {
+    mqtt::Message message;  // without the payload
+    uint64_t number = 0;    // see Message
+    bool outbound = false;
+    bool partial = false;  // the rest of the message goes on, so a redrive would repeat it
+    bool skipped = false;  // by an operator, so it is kept even if the broker refuses to publish it
+    std::string cause;
+};
+
 struct Outgoing {
     mqtt::Message message;
     uint64_t token = 0;  // the caller's
@@ -67,7 +77,10 @@ struct Outgoing {
     // message with a held ID for a repeat.
     uint16_t packet_id = 0;
     bool dup = false;
-    bool dead_letter = false;  // content rules do not apply
+    // Content rules do not apply. The session also keeps `original`, and then never delivers it to
+    // a later holder. Published says that both are done.
+    bool dead_letter = false;
+    Original original{};
 };
 
 // Commands take effect in the order of the calls, except that acknowledgements and fences pass

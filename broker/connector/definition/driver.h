@@ -19,6 +19,11 @@
 
 namespace quorate::broker::connector {
 
+struct DeadLetterLimits {
+    uint32_t messages = 100'000;
+    uint64_t bytes = uint64_t{64} << 20U;
+};
+
 // The keys that every kind has.
 struct Settings {
     std::string name;
@@ -29,6 +34,7 @@ struct Settings {
     std::string dead_letter;  // a topic
     Condition where;
     RetrySettings retry;
+    DeadLetterLimits dead_letter_queue{};  // shared like `queue`
 };
 
 // No Local and Retain As Published are always set.

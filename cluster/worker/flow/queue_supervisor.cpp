@@ -28,6 +28,8 @@ LogMessage text_of(LimitAction::Kind kind) {
         case LimitAction::Kind::Reordered:
             return {"retained_order_abandoned",
                     "live messages sent before retained messages: a limit was reached"};
+        case LimitAction::Kind::LettersDropped:
+            return {"dead_letters_dropped", "oldest dead letters dropped: a limit was reached"};
         case LimitAction::Kind::Capped:
             break;
     }
@@ -54,6 +56,8 @@ std::string_view option_of(QueueLimit limit) {
             return "QoS 0 messages that wait to be stored for a connector (not configurable)";
         case QueueLimit::ReplayStall:
             return "10 s without a retained message (not configurable)";
+        case QueueLimit::DeadLetters:
+            return "dead_letter_queue of the connector";
         case QueueLimit::Qos0:
             break;
     }

@@ -23,6 +23,10 @@ Error undecided() {
             "disks is lost, see docs/disaster-recovery.md"};
 }
 
+uint64_t taken_by_orders(const ShardRunner& shard) {
+    return shard.state().counters().purged + shard.state().counters().dead_letters_taken;
+}
+
 bool is_true_by(const std::shared_future<bool>& answer,
                 std::chrono::steady_clock::time_point until) {
     return answer.valid() && answer.wait_until(until) == std::future_status::ready && answer.get();
@@ -95,10 +99,10 @@ Result<uint64_t> ShardLook::commit(const CommandBody& body) const {
                          "other files from its volume or enlarge it"};
         }
         // Orders go one at a time, so what the counter gains is this one's.
-        const uint64_t before = shard_.state().counters().purged;
+        const uint64_t before = taken_by_orders(shard_);
         const auto done = [applied, before, &shard = shard_](std::optional<AnswerCode> code) {
             if (code == AnswerCode::Applied) {
-                applied->set_value(shard.state().counters().purged - before);
+                applied->set_value(taken_by_orders(shard) - before);
             } else if (code == AnswerCode::NotFound) {
                 applied->set_value(Error{ErrorCode::NotFound, "the session has just ended"});
             } else if (code == AnswerCode::StaleEpoch) {
@@ -195,6 +199,23 @@ Result<Removal> ShardLook::purge_queue(std::string_view client_id, Effect effect
         return Status();
     }).ignore_because("what a leader keeps of QoS 0 ends with it");
     return out;
+}
+
+Result<Removal> ShardLook::take_dead_letters(std::string_view client_id, TakeDeadLetters command,
+                                             Effect effect) const {
+    uint64_t chosen = 0;
+    const Status found = read([&](const ShardRunner& shard) -> Status {
+        const auto session = find_durable(shard.state(), client_id);
+        if (!session.ok()) return session.error();
+        command.session = session->id;
+        chosen = shard.state().takeable(command);
+        return {};
+    });
+    if (!found.ok()) return found.error();
+    if (effect == Effect::DryRun || chosen == 0) return Removal{0, chosen};
+    const auto taken = commit(command);
+    if (!taken.ok()) return taken.error();
+    return Removal{*taken, chosen - std::min(chosen, *taken)};
 }
 
 Result<Removal> ShardLook::remove_retained(std::string_view topic, Effect effect) const {

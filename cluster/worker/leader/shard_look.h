@@ -50,6 +50,10 @@ class ShardLook {
                                                    std::chrono::seconds away, Effect effect) const;
     // Of what waits at the time of the call.
     [[nodiscard]] Result<Removal> purge_queue(std::string_view client_id, Effect effect) const;
+    // Takes one step: `removed` are those of this step, and `kept` those that the command would
+    // still take. It ignores `command.session`. Requires: Feature::DeadLetters.
+    [[nodiscard]] Result<Removal> take_dead_letters(std::string_view client_id,
+                                                    TakeDeadLetters command, Effect effect) const;
     // Subscribers are not told.
     [[nodiscard]] Result<Removal> remove_retained(std::string_view topic, Effect effect) const;
 
@@ -57,7 +61,7 @@ class ShardLook {
     // Not valid: the shard is not led here.
     [[nodiscard]] std::shared_future<bool> confirm() const;
     [[nodiscard]] Status on_leader(const std::function<Status()>& work) const;
-    // Answers how many messages it has purged.
+    // Answers how many messages it has purged or redriven.
     [[nodiscard]] Result<uint64_t> commit(const CommandBody& body) const;
 
     Worker& worker_;
