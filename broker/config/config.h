@@ -140,6 +140,7 @@ struct ListenerAuth {
     std::string password_file{};
     std::string acl{};
     CertificateNameOption certificate_name = CertificateNameOption::None;
+    bool allow_empty_client_id = true;  // applies in addition to the option of `auth`
     bool operator==(const ListenerAuth&) const = default;
 };
 
@@ -366,6 +367,7 @@ struct AuthConfig {
     HookConfig hook;
     std::string ban_file;
     std::string client_ids;
+    bool allow_empty_client_id = true;
 
     // All whose options are set.
     [[nodiscard]] std::vector<AuthMethodOption> configured() const;

@@ -424,6 +424,9 @@ constexpr auto kRows = std::to_array<OptionRow>({
         "File of bans, one per line: `user NAME`, `client ID` or `address 10.0.0.0/8`, optionally "
         "followed by `until 2027-01-31T12:00:00Z`. Banned clients are refused with 0x8A (Banned). "
         "SIGHUP reloads the file and disconnects them with 0x98 (Administrative action)."),
+    OPTION(auth.allow_empty_client_id, 0, 0, Live,
+           "Assign a client ID to a client that sends an empty one. If false, such a client is "
+           "refused with 0x85 (Client Identifier not valid)."),
     OPTION(auth.client_ids, 0, 0, Restart,
            "Pattern that binds client IDs to users, so that no user can take another's ID: "
            "`${username}` allows one client per user, `${username}:*` any number. Other IDs are "

@@ -182,6 +182,9 @@ constexpr std::array<ListenerKey, 35> kListenerKeys = {{
     {"`auth.certificate_name`", "as `auth.certificate_name`", "`none`",
      "Field of a client certificate to use as the user name on this listener. `none`: use "
      "`auth.certificate_name`."},
+    {"`auth.allow_empty_client_id`", "true or false", "true",
+     "`false` refuses empty client IDs on this listener, whatever `auth.allow_empty_client_id` "
+     "is."},
     {"`socket_mode`", "octal", "`0700`", "Permissions of the socket file of a `unix` listener."},
     {"`proxy_protocol`", "true or false", "false",
      "Require a PROXY protocol header (version 1 or 2) on every connection. An IPv4-mapped "

@@ -581,7 +581,8 @@ class Reader {
 
     void read_auth(const YAML::Node& node, const std::string& option, ListenerAuth& out) {
         each_key(node, option,
-                 {"chain", "allow_anonymous", "password_file", "acl", "certificate_name"},
+                 {"chain", "allow_anonymous", "password_file", "acl", "certificate_name",
+                  "allow_empty_client_id"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
                      if (key == "chain") {
                          read_methods(value, here, out.chain);
@@ -591,6 +592,8 @@ class Reader {
                          set_key(value, here, &out.acl);
                      } else if (key == "certificate_name") {
                          set_key(value, here, certificate_name_ref(out.certificate_name));
+                     } else if (key == "allow_empty_client_id") {
+                         set_key(value, here, &out.allow_empty_client_id);
                      } else {
                          set_key(value, here, anonymous_ref(out.allow_anonymous));
                      }

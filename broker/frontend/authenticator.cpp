@@ -96,6 +96,10 @@ std::optional<AuthOutcome> refusal_of_node(LoopContext& loop, const Client& clie
     return std::nullopt;
 }
 
+bool needs_client_id(const FrontEndOptions& options, uint16_t listener) {
+    return listener < options.client_id_needed_at.size() && options.client_id_needed_at[listener];
+}
+
 // Of a refusal by Admission::admit().
 const char* admission_option(mqtt::ReasonCode reason) {
     return reason == mqtt::ReasonCode::QuotaExceeded ? "limits.max_connections_per_address"
@@ -137,6 +141,12 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     if (loop_.overloaded(2)) {
         loop_.metrics.add<Metric::Throttled>(LimitLabel::Memory);
         return over_limit(attempt, mqtt::ReasonCode::ServerBusy, "limits.memory_high_water");
+    }
+    if (request.client_id.empty() && needs_client_id(loop_.options, attempt.listener)) {
+        loop_.metrics.add<Metric::Auth>(AuthResult::Refused);
+        const char* text = "the client ID is empty; see auth.allow_empty_client_id";
+        log_refusal(attempt, text);
+        return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
     }
     if (!request.method.empty()) return begin_exchange(client, request);
     if (on_ban_list(attempt, attempt.username))

@@ -71,6 +71,7 @@ struct FrontEndOptions {
     ChannelLimits limits;
     SubscriptionLimits subscriptions;
     std::vector<bool> anonymous_at;         // by listener: clients need no credentials
+    std::vector<bool> client_id_needed_at;  // by listener: no ID is assigned
     ClientIdRule client_ids;                // which of them are whose
     std::shared_ptr<const AuthChain> auth;  // null: no method is configured
     WorkPool* passwords = nullptr;          // where they are checked; not null when `auth` has some

@@ -235,6 +235,10 @@ FrontEndOptions front_end_options(const Config& config, uint16_t loops) {
     options.subscriptions.scans_max = std::max<uint32_t>(1, mqtt.retained_scans / loops);
     for (const ListenerConfig& listener : config.listeners)
         options.anonymous_at.push_back(config.allow_anonymous(listener));
+    for (const ListenerConfig& listener : config.listeners) {
+        options.client_id_needed_at.push_back(!config.auth.allow_empty_client_id ||
+                                              !listener.auth.allow_empty_client_id);
+    }
     auto client_ids = ClientIdRule::parse(config.auth.client_ids);
     ASSERT(client_ids.ok(), "the configuration was checked");
     options.client_ids = std::move(client_ids).value();
