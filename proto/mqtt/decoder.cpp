@@ -191,7 +191,7 @@ DecodeResult decode_ack(ProtocolVersion version, const Frame& frame, const Decod
         return malformed("unexpected bytes after the packet identifier");
     uint8_t reason = 0;
     if (!reader.u8(reason)) return malformed("reason code is missing");
-    if (!reason_allowed(frame.type, reason))
+    if (limits.check_reason_codes && !reason_allowed(frame.type, reason))
         return protocol_error("invalid reason code for this packet type");
     out.reason = static_cast<ReasonCode>(reason);
     if (reader.empty()) return {};

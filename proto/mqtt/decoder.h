@@ -31,6 +31,9 @@ struct DecodeLimits {
     // that is forwarded. See has_control_character().
     bool allow_control_characters = true;
     Sender sender = Sender::Client;  // who wrote the packets
+    // If not, an acknowledgement, CONNACK or DISCONNECT may carry a code that §2.4 does not give
+    // it.
+    bool check_reason_codes = true;
 };
 
 // One whole packet: its type, the lower four bits of its first byte, and what follows the header.

@@ -213,7 +213,7 @@ DecodeResult decode_connack(ProtocolVersion version, const Frame& frame, const D
     }
     out.session_present = version != ProtocolVersion::V31 && flags != 0;
     if (version == ProtocolVersion::V5) {
-        if (!reason_allowed(PacketType::Connack, code)) {
+        if (limits.check_reason_codes && !reason_allowed(PacketType::Connack, code)) {
             return protocol_error("invalid CONNACK reason code");
         }
         out.reason = static_cast<ReasonCode>(code);
@@ -239,7 +239,7 @@ DecodeResult decode_disconnect(ProtocolVersion version, const Frame& frame,
     if (!reader.u8(reason)) return {};
     if (version != ProtocolVersion::V5)
         return malformed("DISCONNECT must have no body before MQTT 5");
-    if (!reason_allowed(PacketType::Disconnect, reason)) {
+    if (limits.check_reason_codes && !reason_allowed(PacketType::Disconnect, reason)) {
         return protocol_error("invalid DISCONNECT reason code");
     }
     out.reason = static_cast<ReasonCode>(reason);

@@ -70,13 +70,14 @@ DecodeResult read_options(ProtocolVersion version, uint8_t options, Subscription
 }
 
 template <typename Packet>
-DecodeResult read_reasons(WireReader& reader, PacketType type, Packet& out) {
+DecodeResult read_reasons(WireReader& reader, PacketType type, const DecodeLimits& limits,
+                          Packet& out) {
     out.reasons.clear();
     if (reader.empty()) return protocol_error("reason code is missing");
     out.reasons.reserve(reader.size());
     uint8_t code = 0;
     while (reader.u8(code)) {
-        if (!reason_allowed(type, code))
+        if (limits.check_reason_codes && !reason_allowed(type, code))
             return protocol_error("invalid reason code for this packet type");
         out.reasons.push_back(static_cast<ReasonCode>(code));
     }
@@ -142,8 +143,8 @@ DecodeResult decode_suback(ProtocolVersion version, const Frame& frame, const De
     const DecodeResult head =
         read_head(reader, version, frame, limits.properties, out.packet_id, out.properties);
     if (!head.ok()) return head;
-    const DecodeResult result = read_reasons(reader, PacketType::Suback, out);
-    if (!result.ok() || version == ProtocolVersion::V5) return result;
+    const DecodeResult result = read_reasons(reader, PacketType::Suback, limits, out);
+    if (!result.ok() || version == ProtocolVersion::V5 || !limits.check_reason_codes) return result;
     for (const ReasonCode code : out.reasons) {
         if (is_failure(code) && code != ReasonCode::UnspecifiedError) {
             return protocol_error("invalid SUBACK return code");
@@ -158,7 +159,8 @@ DecodeResult decode_unsuback(ProtocolVersion version, const Frame& frame,
     const DecodeResult head =
         read_head(reader, version, frame, limits.properties, out.packet_id, out.properties);
     if (!head.ok()) return head;
-    if (version == ProtocolVersion::V5) return read_reasons(reader, PacketType::Unsuback, out);
+    if (version == ProtocolVersion::V5)
+        return read_reasons(reader, PacketType::Unsuback, limits, out);
     out.reasons.clear();
     if (!reader.empty()) return malformed("UNSUBACK must have no payload before MQTT 5");
     return {};
