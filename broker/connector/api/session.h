@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "broker/connector/api/message.h"
 #include "proto/mqtt/types.h"
@@ -20,6 +21,9 @@ struct SessionInfo {
     std::string stream;
     uint64_t epoch = 0;            // rises with each attachment of this stream
     uint32_t max_packet_size = 0;  // of what publish() takes
+    uint64_t publisher = 0;        // of its own messages, see mqtt::publisher_of()
+    bool is_new = false;           // it had no subscription before this attachment
+    bool marked = false;           // see Session::mark()
 };
 
 enum class Ack : uint8_t {
@@ -83,6 +87,12 @@ struct Outgoing {
     Original original{};
 };
 
+struct Resubscription {
+    std::string filter;
+    bool retained = false;  // they are delivered again
+    bool own = false;       // without No Local, until the next request or attachment
+};
+
 // Commands take effect in the order of the calls, except that acknowledgements and fences pass
 // publishes that wait for room.
 class Session {
@@ -102,6 +112,16 @@ class Session {
     virtual void release(uint16_t packet_id) = 0;
     // Bytes given to publish() that the broker has not taken yet.
     [[nodiscard]] virtual std::size_t publish_backlog() const = 0;
+
+    // The rest is for a driver that keeps the retained messages of its far side up to date.
+    // Subscribes again to a filter of the plan. Retained messages follow what is queued, as there
+    // is room, and a later holder gets those that are left.
+    virtual void resubscribe(const Resubscription& /*request*/) {}
+    // One bit for later holders: the far side may lack retained messages.
+    virtual void mark(bool /*marked*/) {}
+    // Bytes of QoS 0 that the driver holds. They count as unacknowledged, so that retained
+    // messages of QoS 0 come no faster than they leave.
+    virtual void hold_live(std::size_t /*bytes*/) {}
 };
 
 }  // namespace quorate::broker::connector

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "proto/mqtt/origin.h"
+#include "proto/mqtt/publisher.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -23,6 +24,9 @@ constexpr std::size_t kPacketsPerTurn = 1024;
 constexpr uint32_t kDeadLetterRoom = 128U << 10U;  // for its properties
 constexpr uint64_t kReleaseAllFence = UINT64_MAX;
 constexpr LoopTime kFenceRetry{20};
+// Session::mark() is this subscription, which every release can store and an older one removes.
+constexpr std::string_view kMarkFilter = "$connector/resend-retained";
+constexpr uint16_t kOpeningRequests = 2;  // they have the first packet IDs
 
 std::string connect_packet(const AttachPlan& plan) {
     std::string properties;
@@ -51,6 +55,21 @@ mqtt::DecodeLimits own_packet_limits() {
     limits.sender = mqtt::Sender::Server;
     limits.filters_per_packet_max = UINT16_MAX;
     return limits;
+}
+
+void encode_mark(std::string& out, PacketId id, bool marked) {
+    if (marked) {
+        mqtt::Subscribe subscribe;
+        subscribe.packet_id = id;
+        subscribe.requests.push_back(
+            {kMarkFilter, 0, QoS::AtMostOnce, true, true, mqtt::RetainHandling::DoNotSend});
+        mqtt::append_subscribe(out, kVersion, subscribe);
+    } else {
+        mqtt::Unsubscribe unsubscribe;
+        unsubscribe.packet_id = id;
+        unsubscribe.filters.emplace_back(kMarkFilter);
+        mqtt::append_unsubscribe(out, kVersion, unsubscribe);
+    }
 }
 
 // The channel would end the session for such a packet, and the next holder would send it again.
@@ -127,8 +146,11 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
         subscribe.requests.push_back({each.filter, 0, each.qos, true, true, each.retained});
     mqtt::Unsubscribe unsubscribe;
     unsubscribe.packet_id = PacketId(2);
+    bool marked = false;
     for (const cluster::HeldSubscription& held : result.subscriptions) {
-        if (std::ranges::find(wanted, held.filter, &Subscription::filter) == wanted.end())
+        if (held.filter == kMarkFilter) {
+            marked = true;
+        } else if (std::ranges::find(wanted, held.filter, &Subscription::filter) == wanted.end())
             unsubscribe.filters.emplace_back(held.filter);
     }
     if (!wanted.empty()) mqtt::append_subscribe(opening_.emplace_back(), kVersion, subscribe);
@@ -140,11 +162,13 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
     pipe_->on_attached(
         {plan_.cluster,
          fmt::format("{}-{}-{}", plan_.cluster, shard.value(), result.session.value()),
-         result.epoch.value(), front_end_.channel_context().limits.max_packet_size});
+         result.epoch.value(), front_end_.channel_context().limits.max_packet_size,
+         mqtt::publisher_of(plan_.client_id, plan_.user), result.subscriptions.empty(), marked});
     wake();
 }
 
 void LoopClient::on_message(const DirectMessage& direct) {
+    if (direct.number.value() == 0 && direct.message->topic == kMarkFilter) return;
     Message message;
     message.number = direct.number.value();
     message.packet_id = direct.packet_id.value();
@@ -214,6 +238,8 @@ void LoopClient::on_suback(const mqtt::Frame& frame) {
     const bool subscribes = frame.type == PacketType::Suback;
     (void)(subscribes ? mqtt::decode_suback(kVersion, frame, own_packet_limits(), suback)
                       : mqtt::decode_unsuback(kVersion, frame, own_packet_limits(), unsuback));
+    // If it is refused, as on a full disk, the subscription stays as it was and still works.
+    if ((subscribes ? suback.packet_id : unsuback.packet_id).value() > kOpeningRequests) return;
     for (const ReasonCode reason : subscribes ? suback.reasons : unsuback.reasons) {
         if (mqtt::is_failure(reason))
             return end(fmt::format("cannot change subscriptions: {}", mqtt::to_string(reason)));
@@ -306,6 +332,14 @@ bool LoopClient::next_packet(Client& client) {
         pipe_->on_input_taken(backlog_cost(*outgoing));
         return true;
     }
+    if (const auto* request = std::get_if<Resubscription>(&input)) {
+        encode_resubscribe(*request);
+        return true;
+    }
+    if (const auto* mark = std::get_if<SessionCommands::Mark>(&input)) {
+        encode_mark(input_, next_request_id(), mark->marked);
+        return true;
+    }
     const PacketId id(std::get<SessionCommands::Release>(input).packet_id);
     if (id.value() == Session::kAllPacketIds) {
         front_end_.sessions().forget(client, id);
@@ -315,6 +349,23 @@ bool LoopClient::next_packet(Client& client) {
     }
     pipe_->on_input_taken(sizeof(Outgoing));
     return true;
+}
+
+// The channel takes only a few requests at a time.
+PacketId LoopClient::next_request_id() {
+    return PacketId(static_cast<uint16_t>(kOpeningRequests + 1 + later_requests_++));
+}
+
+void LoopClient::encode_resubscribe(const Resubscription& request) {
+    const std::vector<Subscription>& planned = plan_.session.subscriptions;
+    const auto found = std::ranges::find(planned, request.filter, &Subscription::filter);
+    if (found == planned.end()) return;
+    mqtt::Subscribe subscribe;
+    subscribe.packet_id = next_request_id();
+    subscribe.requests.push_back(
+        {found->filter, 0, found->qos, !request.own, true,
+         request.retained ? mqtt::RetainHandling::Send : mqtt::RetainHandling::DoNotSend});
+    mqtt::append_subscribe(input_, kVersion, subscribe);
 }
 
 void LoopClient::encode_publish(const Outgoing& outgoing) {

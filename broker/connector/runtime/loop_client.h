@@ -71,6 +71,8 @@ class LoopClient final : public InternalClient {
     void feed(Client& client);
     // Puts the next packet into input_. False: there is none, or it has to wait.
     [[nodiscard]] bool next_packet(Client& client);
+    [[nodiscard]] PacketId next_request_id();
+    void encode_resubscribe(const Resubscription& request);
     void encode_publish(const Outgoing& outgoing);
 
     FrontEnd& front_end_;
@@ -80,6 +82,7 @@ class LoopClient final : public InternalClient {
     std::string input_;                // one packet, until the channel has taken it
     std::deque<std::string> opening_;  // SUBSCRIBE and UNSUBSCRIBE
     std::size_t subscription_answers_ = 0;
+    uint8_t later_requests_ = 0;  // wraps
     SessionCommands commands_;
     std::deque<SessionCommands::Input> inputs_;
     std::array<std::deque<uint64_t>, 2> tokens_;  // of unanswered publishes of QoS 1 and 2

@@ -113,13 +113,16 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe) {
 void PartitionRunner::idle(SessionPipe& pipe) {
     job_.reporter->set_state(RunState::Paused);
     std::vector<SessionEvent> events;
+    bool marked = pipe.info().marked;
     while (!pipe.interrupt().requested()) {
         pipe.take(events);
         for (const SessionEvent& event : std::exchange(events, {})) {
             const auto* delivered = std::get_if<Delivered>(&event);
-            if (delivered != nullptr && delivered->message.number == 0)
-                job_.reporter->count(Counter::Dropped, 1);
+            if (delivered == nullptr || delivered->message.number != 0) continue;
+            job_.reporter->count(Counter::Dropped, 1);
+            if (delivered->message.content.retain && !std::exchange(marked, true)) pipe.mark(true);
         }
+        pipe.flush();
         (void)pipe.interrupt().wait(pipe.fd(), POLLIN, std::chrono::hours(1));
     }
 }

@@ -49,6 +49,19 @@ void SessionPipe::release(uint16_t packet_id) {
     staged_.inputs.emplace_back(SessionCommands::Release{packet_id});
 }
 
+void SessionPipe::resubscribe(const Resubscription& request) {
+    staged_.inputs.emplace_back(request);
+}
+
+void SessionPipe::mark(bool marked) {
+    staged_.inputs.emplace_back(SessionCommands::Mark{marked});
+}
+
+void SessionPipe::hold_live(std::size_t bytes) {
+    constexpr unsigned kWakeShift = 20;  // the loop may wait for room; it is woken once per MiB
+    if (held_live_.exchange(bytes) >> kWakeShift > bytes >> kWakeShift) wake_loop_();
+}
+
 void SessionPipe::take(std::vector<SessionEvent>& events) {
     signal_.clear();
     const std::lock_guard lock(mutex_);

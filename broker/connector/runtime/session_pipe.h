@@ -24,7 +24,10 @@ struct SessionCommands {
     struct Release {
         uint16_t packet_id = 0;
     };
-    using Input = std::variant<Outgoing, Release>;
+    struct Mark {
+        bool marked = false;
+    };
+    using Input = std::variant<Outgoing, Release, Resubscription, Mark>;
 
     std::vector<Acknowledge> acks;
     std::vector<uint64_t> fences;  // they follow `acks`
@@ -44,6 +47,9 @@ class SessionPipe final : public SessionLink {
     void publish(Outgoing outgoing) override;
     void release(uint16_t packet_id) override;
     [[nodiscard]] std::size_t publish_backlog() const override { return backlog_.load(); }
+    void resubscribe(const Resubscription& request) override;
+    void mark(bool marked) override;
+    void hold_live(std::size_t bytes) override;
     [[nodiscard]] int fd() const override { return signal_.fd(); }
     void take(std::vector<SessionEvent>& events) override;
     void flush() override;
@@ -61,8 +67,8 @@ class SessionPipe final : public SessionLink {
     // Appends to `commands`.
     void take_commands(SessionCommands& commands);
     void deliver(std::vector<SessionEvent>& events, std::size_t live_bytes);
-    // Of QoS 0 that the connector has not taken yet.
-    [[nodiscard]] std::size_t live_bytes() const { return live_bytes_.load(); }
+    // Of QoS 0 that the connector has not taken yet, or holds.
+    [[nodiscard]] std::size_t live_bytes() const { return live_bytes_.load() + held_live_.load(); }
     void on_attached(SessionInfo info);
     void on_subscribed() { subscribed_.store(true); }
     void on_input_taken(std::size_t cost);
@@ -79,6 +85,7 @@ class SessionPipe final : public SessionLink {
     std::atomic<bool> has_commands_{false};
     std::atomic<std::size_t> backlog_{0};
     std::atomic<std::size_t> live_bytes_{0};
+    std::atomic<std::size_t> held_live_{0};
 
     mutable std::mutex mutex_;
     SessionCommands commands_;
