@@ -176,6 +176,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
                                        kDefinitionBytesMax >> 10U));
     }
     if (const Status checked = reading.finish(); !checked.ok()) return checked.error();
+    out.warnings = reading.warnings();
     return out;
 }
 

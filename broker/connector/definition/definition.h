@@ -28,6 +28,7 @@ struct Definition {
     // definitions have equal texts, and read_definitions() reads it.
     std::string text;
     std::shared_ptr<const Driver> driver;
+    std::vector<std::string> warnings;  // each as "connector NAME: cause"
 };
 
 struct DefinitionSource {

@@ -26,6 +26,8 @@ struct Element {
     std::vector<Element> children;
 
     bool asked = false;
+    bool expanded = false;                     // its text was read as a template
+    bool key_expanded = false;                 // and its key
     bool ordered = false;                      // a map whose order the reader has seen
     std::set<std::string, std::less<>> known;  // the keys that the reader looked for in this map
 };

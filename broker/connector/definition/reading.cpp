@@ -9,12 +9,17 @@
 #include "broker/config/units.h"
 #include "proto/base/ascii.h"
 #include "proto/base/edit_distance.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector {
 namespace {
 
 Element* child_at(Element* map, std::string_view key) {
     if (map == nullptr) return nullptr;
+    if (map->type == Element::Type::List) {
+        const std::optional<std::size_t> index = parse_number<std::size_t>(key);
+        return index && *index < map->children.size() ? &map->children[*index] : nullptr;
+    }
     const auto found = std::ranges::find(map->children, key, &Element::key);
     return found != map->children.end() ? &*found : nullptr;
 }
@@ -43,6 +48,32 @@ std::string unknown_key_text(const Element& map, const Element& entry) {
         return fmt::format("{}; put a space after the colon", text);
     if (map.known.empty() || map.ordered) return text;
     return fmt::format("{}; expected one of {}", text, fmt::join(map.known, ", "));
+}
+
+bool has_placeholder(std::string_view text) {
+    return text.find('}', text.find("${")) != std::string_view::npos;
+}
+
+// Values are never quoted, since a secret may stand in the wrong place.
+void find_unexpanded(const Element& parent, const std::string& prefix,
+                     std::vector<std::string>& causes) {
+    for (const Element& child : parent.children) {
+        std::string path = prefix;
+        if (parent.type == Element::Type::Map)
+            path.append(prefix.empty() ? "" : ".").append(shown_key(child.key));
+        if (has_placeholder(child.key) && !child.key_expanded) {
+            causes.push_back(path +
+                             ": a placeholder is not expanded in this name; it is taken "
+                             "literally");
+        }
+        // A condition reads its placeholders itself.
+        if (has_placeholder(child.text) && !child.expanded && path != "where") {
+            causes.push_back(path +
+                             ": a placeholder is not expanded in this value; it is taken "
+                             "literally");
+        }
+        find_unexpanded(child, path, causes);
+    }
 }
 
 }  // namespace
@@ -84,6 +115,21 @@ Status Reading::finish() const {
     if (!mistake) mistake = mistake_;
     if (!mistake) return {};
     return definition_error(source_, mistake->line, connector_.key, mistake->cause);
+}
+
+std::vector<std::string> Reading::warnings() const {
+    constexpr std::size_t kWarningsMax = 8;
+    std::vector<std::string> out = warnings_;
+    find_unexpanded(connector_, {}, out);
+    out.erase(std::unique(out.begin(), out.end()), out.end());  // of the items of one list
+    if (out.size() > kWarningsMax) {
+        const std::size_t more = out.size() - kWarningsMax;
+        out.resize(kWarningsMax);
+        out.push_back(fmt::format("further warnings: {}", more));
+    }
+    for (std::string& cause : out)
+        cause = fmt::format("connector {}: {}", connector_.key, cause);
+    return out;
 }
 
 Element* Section::Impl::find(std::string_view key) const {

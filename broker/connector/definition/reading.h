@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "broker/connector/definition/element.h"
 #include "broker/connector/definition/section.h"
@@ -32,6 +33,9 @@ class Reading {
     [[nodiscard]] bool failed() const { return mistake_.has_value(); }
     // Also refuses the keys that nobody asked for.
     [[nodiscard]] Status finish() const;
+    void warn(std::string_view cause) { warnings_.emplace_back(cause); }
+    // Also of the placeholders that nobody expands. At most a few.
+    [[nodiscard]] std::vector<std::string> warnings() const;
 
   private:
     struct Mistake {
@@ -46,6 +50,7 @@ class Reading {
     Element& connector_;
     std::optional<Mistake> mistake_;
     KeyPlace missing_;
+    std::vector<std::string> warnings_;
 };
 
 class Section::Impl {
@@ -76,6 +81,7 @@ class Section::Impl {
     // With the keys of the enclosing maps, as in queue.bytes.
     [[nodiscard]] std::string path(std::string_view key) const { return prefix_ + shown_key(key); }
     void fail(std::string_view key, std::string_view cause);
+    void warn(std::string_view cause) { reading_.warn(cause); }
     void expected(const Element& at, std::string_view key, std::string_view what);
     void expected(std::string_view key, std::string_view what);
 

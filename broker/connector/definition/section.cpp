@@ -50,6 +50,22 @@ bool Section::has(std::string_view key) const {
     return impl_->look_for(key) != nullptr;
 }
 
+Section::Shape Section::shape(std::string_view key) const {
+    const Element* found = impl_->look_for(key);
+    if (found == nullptr) return Shape::Absent;
+    switch (found->type) {
+        case Element::Type::Null:
+            return Shape::Null;
+        case Element::Type::Scalar:
+            return Shape::Scalar;
+        case Element::Type::List:
+            return Shape::List;
+        case Element::Type::Map:
+            break;
+    }
+    return Shape::Map;
+}
+
 std::vector<std::string> Section::keys() const {
     std::vector<std::string> out;
     Element* map = impl_->map();
@@ -57,7 +73,7 @@ std::vector<std::string> Section::keys() const {
     map->ordered = true;
     out.reserve(map->children.size());
     for (const Element& child : map->children)
-        out.push_back(child.key);
+        out.push_back(map->type == Element::Type::List ? std::to_string(out.size()) : child.key);
     return out;
 }
 
@@ -127,10 +143,28 @@ std::size_t Section::choice(std::string_view key, std::initializer_list<std::str
 }
 
 Template Section::templated(std::string_view key, std::optional<std::string_view> fallback) {
+    if (Element* found = impl_->find(key)) found->expanded = true;
     Result<Template> parsed = Template::parse(text(key, fallback));
     if (parsed.ok()) return std::move(parsed).value();
     fail(key, fmt::format("{}: {}", impl_->path(key), parsed.error().message));
     return {};
+}
+
+std::optional<Template> Section::templated_key(std::string_view key) {
+    Element* found = impl_->find(key);
+    Result<Template> parsed = Template::parse(key);
+    if (found == nullptr || !parsed.ok() || parsed->constant()) return std::nullopt;
+    found->key_expanded = true;
+    return std::move(parsed).value();
+}
+
+Section Section::items(std::string_view key) {
+    Element* found = impl_->ask(key);
+    if (found != nullptr && found->type != Element::Type::List) {
+        impl_->expected(*found, key, "a list");
+        found = nullptr;
+    }
+    return impl_->child(key, found);
 }
 
 Section Section::section(std::string_view key) {
@@ -156,6 +190,10 @@ std::vector<Section> Section::sections(std::string_view key) {
 
 void Section::fail(std::string_view key, std::string_view cause) {
     impl_->fail(key, cause);
+}
+
+void Section::warn(std::string_view key, std::string_view cause) {
+    impl_->warn(fmt::format("{}: {}", impl_->path(key), cause));
 }
 
 void Section::refuse_secret(std::string_view key, std::string_view file_key) {

@@ -31,8 +31,12 @@ class Section {
 
     explicit Section(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
+    enum class Shape : uint8_t { Absent, Null, Scalar, List, Map };
+
     // Does not count as asking for the key.
     [[nodiscard]] bool has(std::string_view key) const;
+    // Nor does this.
+    [[nodiscard]] Shape shape(std::string_view key) const;
     // In the order of the text, for maps whose keys the user chooses.
     [[nodiscard]] std::vector<std::string> keys() const;
 
@@ -53,15 +57,22 @@ class Section {
     [[nodiscard]] std::size_t choice(std::string_view key,
                                      std::initializer_list<std::string_view> names,
                                      std::optional<std::size_t> fallback = std::nullopt);
+    // A ${...} in any key or value that is not read as a template gets a warning.
     [[nodiscard]] Template templated(std::string_view key,
                                      std::optional<std::string_view> fallback = std::nullopt);
+    // The key itself. None: it has no placeholder, or is no template.
+    [[nodiscard]] std::optional<Template> templated_key(std::string_view key);
 
     // An absent key reads as an empty map, or an empty list.
     [[nodiscard]] Section section(std::string_view key);
     [[nodiscard]] std::vector<Section> sections(std::string_view key);
+    // A list of any values, as a map whose keys() are 0, 1 and so on.
+    [[nodiscard]] Section items(std::string_view key);
 
     // At the line of `key`, or of this map if the key is absent or empty.
     void fail(std::string_view key, std::string_view cause);
+    // For what is allowed, but is probably not meant. The key's path is put before `cause`.
+    void warn(std::string_view key, std::string_view cause);
     // For a key such as `password`: if it is there, says that secrets are named by `file_key`.
     void refuse_secret(std::string_view key, std::string_view file_key);
     [[nodiscard]] bool failed() const;
