@@ -20,6 +20,6 @@ if(QUORATE_FUZZ)
 endif()
 
 quorate_library(quorate_sparkplug_payload
-    SOURCES payload.cpp payload_json.cpp topic.cpp
+    SOURCES payload.cpp payload_json.cpp records.cpp topic.cpp
     DEPS quorate_base
     PRIVATE_DEPS quorate_sparkplug fmt::fmt nlohmann_json::nlohmann_json)

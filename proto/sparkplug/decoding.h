@@ -1,4 +1,4 @@
-// What payload.cpp and payload_json.cpp share. Not for other folders.
+// What the sources of this folder share. Not for other folders.
 //
 // Pure. Thread: any. Errors: InvalidArgument.
 #pragma once
@@ -36,5 +36,12 @@ struct ResolvedMetric {
 // `parent`: the template that it is a member of, or null. `birth` may be null.
 [[nodiscard]] ResolvedMetric resolve(const Metric& metric, const ResolvedMetric* parent,
                                      const BirthMetrics* birth);
+
+// Whether its value is an integer that means something else under another type, and `datatype` is
+// unknown.
+[[nodiscard]] bool sign_in_doubt(const Metric& metric, uint32_t datatype);
+
+// See to_json().
+[[nodiscard]] Result<std::string> json_of(const Payload& payload, const BirthMetrics* birth);
 
 }  // namespace quorate::sparkplug

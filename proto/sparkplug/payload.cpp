@@ -1,5 +1,6 @@
 #include "proto/sparkplug/payload.h"
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
@@ -27,6 +28,11 @@ bool visit_members(const Metric& metric, const ResolvedMetric& resolved, const B
         if (!visit(member, inner) || !visit_members(member, inner, birth, visit)) return false;
     }
     return true;
+}
+
+bool lacks_name_or_type(const Metric& metric) {
+    return metric.name().empty() || metric.datatype() == 0 ||
+           std::ranges::any_of(metric.template_value().metrics(), lacks_name_or_type);
 }
 
 }  // namespace
@@ -141,6 +147,12 @@ BirthMetrics::Metric BirthMetrics::by_alias(uint64_t alias) const {
 BirthMetrics::Metric BirthMetrics::by_name(std::string_view name) const {
     const auto found = datatypes_.find(name);
     return found == datatypes_.end() ? Metric() : Metric{found->first, found->second};
+}
+
+bool needs_birth(std::string_view payload) {
+    Payload message;
+    return parse_payload(payload, message).ok() &&
+           std::ranges::any_of(message.metrics(), lacks_name_or_type);
 }
 
 Result<std::string> with_timestamp(std::string_view payload, uint64_t timestamp) {

@@ -38,9 +38,13 @@ class BirthMetrics {
     std::map<uint64_t, std::string> names_;                   // by alias
 };
 
+// Whether a metric of it leaves out its name or its type.
+[[nodiscard]] bool needs_birth(std::string_view payload);
+
 // {"timestamp": 1, "seq": 2, "metrics": [{"name": "a", "alias": 3, "timestamp": 1,
 // "datatype": "Int16", "value": -4}]}. What is absent or unknown is left out, and a null metric
-// has the value null. `birth` may be null.
+// has the value null. An integer without the type that would tell its sign is a string such as
+// "untyped:4294967209". `birth` may be null.
 [[nodiscard]] Result<std::string> to_json(std::string_view payload, const BirthMetrics* birth);
 
 // The payload with its top-level timestamp replaced, in milliseconds since 1970 UTC.

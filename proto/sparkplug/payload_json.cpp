@@ -72,6 +72,13 @@ const DataType& data_type(uint32_t number) {
     return kDataTypes[number < kDataTypes.size() ? number : 0];
 }
 
+// A negative number comes in its own width, or extended to that of the field.
+bool may_be_negative(uint64_t bits, std::size_t field_width, uint32_t datatype) {
+    if (!data_type(datatype).name.empty()) return false;
+    const auto width = static_cast<std::size_t>(std::bit_width(bits));
+    return width == 8 * field_width || (field_width == 4 && (width == 8 || width == 16));
+}
+
 uint64_t little_endian(std::string_view bytes) {
     uint64_t out = 0;
     for (std::size_t at = 0; at < bytes.size(); ++at)
@@ -233,6 +240,8 @@ class PayloadWriter {
     }
 
     void write_integer(uint64_t bits, std::size_t field_width, uint32_t datatype) {
+        if (may_be_negative(bits, field_width, datatype))
+            return out_.text(fmt::format("untyped:{}", bits));
         const DataType& type = data_type(datatype);
         if (type.encoding != Encoding::Signed) return out_.number(bits);
         out_.signed_number(bits, std::min(type.width, field_width));
@@ -372,12 +381,21 @@ class PayloadWriter {
 
 }  // namespace
 
+bool sign_in_doubt(const Metric& metric, uint32_t datatype) {
+    if (metric.has_int_value()) return may_be_negative(metric.int_value(), 4, datatype);
+    return metric.has_long_value() && may_be_negative(metric.long_value(), 8, datatype);
+}
+
+Result<std::string> json_of(const Payload& payload, const BirthMetrics* birth) {
+    JsonWriter json;
+    PayloadWriter(json, birth).write(payload);
+    return json.take();
+}
+
 Result<std::string> to_json(std::string_view payload, const BirthMetrics* birth) {
     Payload message;
     if (Status parsed = parse_payload(payload, message); !parsed.ok()) return parsed.error();
-    JsonWriter json;
-    PayloadWriter(json, birth).write(message);
-    return json.take();
+    return json_of(message, birth);
 }
 
 Result<MetricValues> metric_values(std::string_view payload, const BirthMetrics* birth,

@@ -10,15 +10,16 @@
 namespace quorate::broker::connector {
 
 enum class Counter : uint8_t {
-    Sent,          // confirmed by the far side
-    Received,      // from the far side, and accepted by the broker
-    Filtered,      // by `where`, or by loop prevention
-    DeadLettered,  // rejected or skipped, and its dead letter is committed
-    Dropped,       // QoS 0 without room or a connection; what the broker refused for good
-    Retries,       // failed attempts
-    SessionsLost,  // the remote broker had lost the bridge's session
+    Sent,           // confirmed by the far side
+    Received,       // from the far side, and accepted by the broker
+    Filtered,       // by `where`, or by loop prevention
+    DeadLettered,   // rejected or skipped, and its dead letter is committed
+    Dropped,        // QoS 0 without room or a connection; what the broker refused for good
+    Retries,        // failed attempts
+    SessionsLost,   // the remote broker had lost the bridge's session
+    UntypedValues,  // Sparkplug integers that give no number, because their sign is unknown
 };
-inline constexpr std::size_t kCounters = 7;
+inline constexpr std::size_t kCounters = 8;
 
 class Reporter {
   public:

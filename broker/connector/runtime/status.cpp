@@ -23,6 +23,8 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
     {"quorate_connector_retries_total", "Failed attempts to connect or to write."},
     {"quorate_connector_remote_sessions_lost_total",
      "Times that the remote broker had lost the bridge's session."},
+    {"quorate_connector_untyped_values_total",
+     "Sparkplug integers that gave no number, because their type and sign were unknown."},
 }};
 
 constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 6> kQueueFamilies{{

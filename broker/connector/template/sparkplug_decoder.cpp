@@ -1,13 +1,13 @@
 #include "broker/connector/template/sparkplug_decoder.h"
 
-#include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <nlohmann/json.hpp>
 
 #include "broker/connector/template/template.h"
-#include "proto/sparkplug/payload.h"
+#include "proto/sparkplug/records.h"
 
 namespace quorate::broker::connector {
 namespace {
@@ -23,14 +23,35 @@ Error undecodable(std::string_view cause) {
             "cannot decode the Sparkplug payload: " + std::string(cause)};
 }
 
+// The specification says milliseconds, but as such these would lie beyond the year 5138.
+uint64_t microseconds_of(uint64_t timestamp) {
+    if (timestamp >= 100'000'000'000'000'000) return timestamp / 1000;
+    return timestamp >= 100'000'000'000'000 ? timestamp : timestamp * 1000;
+}
+
+// PLCs pad strings with NUL, which no database takes in a text.
+std::string without_nul(std::string_view text) {
+    std::string out;
+    for (const char each : text.substr(0, text.find_last_not_of('\0') + 1)) {
+        if (each == '\0') {
+            out += "\xEF\xBF\xBD";
+        } else {
+            out += each;
+        }
+    }
+    return out;
+}
+
 // Adds what a column or a field of a fixed type can take from metrics of any type.
 void complete_metric(MetricJson& metric, const MetricJson& payload) {
+    if (metric.contains("name")) metric["name"] = without_nul(metric["name"].get<std::string>());
     if (payload.contains("seq")) metric["seq"] = payload["seq"];
     if (!metric.contains("timestamp") && payload.contains("timestamp"))
         metric["timestamp"] = payload["timestamp"];
     if (metric.contains("timestamp") && metric["timestamp"].is_number_unsigned()) {
-        const auto ms = std::min(metric["timestamp"].get<uint64_t>(), UINT64_MAX / 1000);
-        metric["time"] = time_value(ms * 1000).text;
+        const uint64_t time_us = microseconds_of(metric["timestamp"].get<uint64_t>());
+        metric["timestamp"] = time_us / 1000;
+        metric["time"] = time_value(time_us).text;
     }
     if (!metric.contains("value")) return;
     const MetricJson value = metric["value"];
@@ -39,7 +60,7 @@ void complete_metric(MetricJson& metric, const MetricJson& payload) {
     } else if (value.is_boolean()) {
         metric["number"] = value.get<bool>() ? 1 : 0;
     } else if (value.is_string()) {
-        metric["text"] = value;
+        metric["text"] = without_nul(value.get_ref<const std::string&>());
     } else if (!value.is_null()) {
         metric["text"] = value.dump();
     }
@@ -62,25 +83,59 @@ Result<std::vector<std::string>> split_metrics(const std::string& json) {
     return documents;
 }
 
+std::optional<sparkplug::BirthMetrics> birth_metrics_of(const Message& message) {
+    if (message.birth.empty()) return std::nullopt;
+    auto parsed = sparkplug::BirthMetrics::parse(message.birth);
+    if (!parsed.ok()) return std::nullopt;
+    return std::move(parsed).value();
+}
+
 }  // namespace
 
-Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode how) {
+Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode how,
+                                                  Reporter* reporter) {
     std::vector<std::string> documents;
     if (message.content.topic.starts_with(kHostStatePrefix)) {
         if (how == Decode::Sparkplug) documents.push_back(message.content.payload);
         return documents;
     }
-    std::optional<sparkplug::BirthMetrics> birth;
-    if (!message.birth.empty()) {
-        if (auto parsed = sparkplug::BirthMetrics::parse(message.birth); parsed.ok())
-            birth = std::move(parsed).value();
+    const bool split = how == Decode::SparkplugMetrics;
+    const std::optional<sparkplug::BirthMetrics> birth = birth_metrics_of(message);
+    auto record =
+        sparkplug::to_record(message.content.payload, birth ? &*birth : nullptr,
+                             split ? sparkplug::Members::Listed : sparkplug::Members::Nested);
+    if (!record.ok()) return undecodable(record.error().message);
+    if (record->untyped != 0 && reporter != nullptr) {
+        reporter->count(Counter::UntypedValues, record->untyped);
+        reporter->warn(
+            "a Sparkplug integer has no type, so its sign is unknown and it gives no "
+            "number; ask for a rebirth of " +
+            message.content.topic);
     }
-    auto json = sparkplug::to_json(message.content.payload, birth ? &*birth : nullptr);
-    if (!json.ok()) return undecodable(json.error().message);
-    if (json->size() > kDecodedBytesMax) return undecodable("its JSON is larger than 32 MiB");
-    if (how == Decode::SparkplugMetrics) return split_metrics(*json);
-    documents.push_back(std::move(json).value());
+    if (split) return split_metrics(record->json);
+    documents.push_back(std::move(record->json));
     return documents;
+}
+
+Message with_only_records(const Message& message, std::span<const std::size_t> records) {
+    Message out{message.number,      message.packet_id, message.dup, message.content,
+                message.received_us, message.client_id, message.user};
+    // `where` has removed some documents, so the others are found again by their text.
+    const auto all = decode_sparkplug(message, Decode::SparkplugMetrics);
+    if (!all.ok()) return out;
+    std::multiset<std::string_view> wanted;
+    for (const std::size_t record : records)
+        wanted.insert(message.payload(record));
+    std::vector<std::size_t> places;
+    for (std::size_t place = 0; place < all->size(); ++place) {
+        if (wanted.extract(std::string_view((*all)[place]))) places.push_back(place);
+    }
+    const std::optional<sparkplug::BirthMetrics> birth = birth_metrics_of(message);
+    auto payload =
+        sparkplug::with_only_metrics(message.content.payload, birth ? &*birth : nullptr, places);
+    // If anything is amiss, the whole message loses nothing.
+    if (payload.ok() && wanted.empty()) out.content.payload = std::move(payload).value();
+    return out;
 }
 
 }  // namespace quorate::broker::connector

@@ -3,11 +3,14 @@
 // Pure. Errors: InvalidArgument for a payload that is no Sparkplug B, or whose JSON is too large.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "broker/connector/api/message.h"
+#include "broker/connector/api/reporter.h"
 #include "proto/base/result.h"
 
 namespace quorate::broker::connector {
@@ -19,7 +22,14 @@ enum class Decode : uint8_t {
     SparkplugMetrics,  // one for each metric, so perhaps none
 };
 
-// Requires: `how` is not None.
-[[nodiscard]] Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode how);
+// Requires: `how` is not None. `reporter` is told of values without a type.
+[[nodiscard]] Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode how,
+                                                                Reporter* reporter = nullptr);
+
+// For the dead letter of some metrics: the message with a Sparkplug payload of only these
+// documents, which needs no birth. Requires: they are of SparkplugMetrics, and `birth` is
+// unchanged.
+[[nodiscard]] Message with_only_records(const Message& message,
+                                        std::span<const std::size_t> records);
 
 }  // namespace quorate::broker::connector
