@@ -143,6 +143,10 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
     if (!admission_.take(client, bytes)) return {PublishVerdict::Kind::Busy, {}};
     if (!access_.may_publish(client, publish.message)) [[unlikely]]
         return access_.deny(client, publish);
+    if (sparkplug_.active() && sparkplug_.awaits_birth(client, publish.message)) [[unlikely]] {
+        admission_.await_credit(client, bytes);
+        return {PublishVerdict::Kind::Busy, {}};
+    }
     if (bytes > cluster::kUnfragmentedPacketMax && !admission_.take_large(client, bytes))
         [[unlikely]]
         return {PublishVerdict::Kind::Busy, {}};
@@ -556,6 +560,10 @@ void FrontEnd::on_credit() {
     sessions_.on_credit();
     subscriptions_.on_credit();
     admission_.on_credit();
+}
+
+void FrontEnd::on_retained(const cluster::RetainedPage& page) {
+    if (!sparkplug_.take_page(page)) retained_.on_page(page);
 }
 
 void FrontEnd::on_moved(ShardId shard) {

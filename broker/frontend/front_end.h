@@ -167,7 +167,7 @@ class FrontEnd final : public LoopHooks, public ConnectionHandler, public cluste
     void on_closed(Connection& connection, EndCause cause) override;
 
     // Of LoopSink:
-    void on_retained(const cluster::RetainedPage& page) override { retained_.on_page(page); }
+    void on_retained(const cluster::RetainedPage& page) override;
     bool on_publishes(cluster::PublishBatch& batch) override;
     void on_taken(const cluster::TakenBatch& batch) override { publishes_->on_taken(batch); }
     void on_answer(uint64_t token, const cluster::Answer& answer) override;

@@ -44,20 +44,50 @@ void BirthCache::clear() {
 }
 
 bool BirthCache::add(ClientKey who, const sparkplug::Topic& topic, std::string_view birth) {
-    constexpr std::size_t kEntryBytes = 256;
     forget(who, topic);
     auto metrics = sparkplug::BirthMetrics::parse(birth);
-    if (!metrics.ok()) return true;
+    return !metrics.ok() || put(who, topic, std::move(metrics).value(), std::nullopt);
+}
+
+bool BirthCache::lend(ClientKey who, const sparkplug::Topic& topic, std::string_view certificate,
+                      const Loan& loan) {
+    auto metrics = sparkplug::BirthMetrics::parse(certificate);
+    return put(who, topic, metrics.ok() ? std::move(metrics).value() : sparkplug::BirthMetrics(),
+               loan);
+}
+
+bool BirthCache::put(ClientKey who, const sparkplug::Topic& topic, sparkplug::BirthMetrics metrics,
+                     std::optional<Loan> loan) {
+    constexpr std::size_t kEntryBytes = 256;
     std::string source = birth_source(topic);
-    const std::size_t bytes = kEntryBytes + source.size() + metrics->bytes();
-    const auto found = connections_.find(who);
-    const std::size_t used = found != connections_.end() ? found->second.bytes : 0;
-    if (used + bytes > kConnectionBytesMax || bytes_ + bytes > kBytesMax) return false;
+    const std::size_t bytes = kEntryBytes + source.size() + metrics.bytes();
     Births& births = connections_[who];
-    births.by_source.emplace(std::move(source), Birth{std::move(metrics).value(), bytes});
+    if (const auto replaced = births.by_source.extract(source)) {
+        births.bytes -= replaced.mapped().bytes;
+        bytes_ -= replaced.mapped().bytes;
+    }
+    if (births.bytes + bytes > kConnectionBytesMax || bytes_ + bytes > kBytesMax) {
+        if (births.by_source.empty()) connections_.erase(who);
+        return false;
+    }
+    births.by_source.emplace(std::move(source), Birth{std::move(metrics), bytes, loan});
     births.bytes += bytes;
     bytes_ += bytes;
     return true;
+}
+
+bool BirthCache::has(ClientKey who, const sparkplug::Topic& topic) const {
+    const auto births = connections_.find(who);
+    return births != connections_.end() && births->second.by_source.contains(birth_source(topic));
+}
+
+BirthCache::Loan* BirthCache::loan(ClientKey who, const sparkplug::Topic& topic) {
+    const auto births = connections_.find(who);
+    if (births == connections_.end()) return nullptr;
+    const auto birth = births->second.by_source.find(birth_source(topic));
+    if (birth == births->second.by_source.end()) return nullptr;
+    std::optional<Loan>& found = birth->second.loan;
+    return found ? &*found : nullptr;
 }
 
 std::string BirthCache::excerpt(ClientKey who, const sparkplug::Topic& topic,

@@ -1,14 +1,17 @@
 // The metrics that each connection's latest births declared, so that a message for a connector can
 // carry the names of its aliases. Births and data share a connection, so the birth that is kept
-// here is the one that was current when the message was read.
+// here is the one that was current when the message was read. A connection that has sent none may
+// borrow a certificate.
 //
 // Thread: the loop's. Owner: the SparkplugDesk. Bounded: a birth beyond the limits is not kept, and
 // its aliases stay unresolved.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -23,12 +26,26 @@ class BirthCache {
     static constexpr std::size_t kConnectionBytesMax = std::size_t{32} << 20U;
     static constexpr std::size_t kBytesMax = std::size_t{128} << 20U;
 
+    // The state of a birth that comes from a certificate.
+    struct Loan {
+        uint64_t query = 0;  // that is reading it; 0: none
+        bool awaited = false;
+        LoopTime renew_at{0};
+    };
+
     // Forgets what a birth or a death on `topic` ends: a device, or an edge node and its devices.
     void forget(ClientKey who, const sparkplug::Topic& topic);
     void forget(ClientKey who);
     void clear();
     // False: there is no room. A birth that cannot be decoded is ignored.
     [[nodiscard]] bool add(ClientKey who, const sparkplug::Topic& topic, std::string_view birth);
+    // The same for a certificate, which replaces only the birth of that very source. One that is
+    // empty or cannot be decoded names no metrics.
+    [[nodiscard]] bool lend(ClientKey who, const sparkplug::Topic& topic,
+                            std::string_view certificate, const Loan& loan);
+    [[nodiscard]] bool has(ClientKey who, const sparkplug::Topic& topic) const;
+    // Null: there is no birth, or it is the connection's own. Valid until the next change.
+    [[nodiscard]] Loan* loan(ClientKey who, const sparkplug::Topic& topic);
     // See BirthMetrics::excerpt(). Empty: no birth is known.
     [[nodiscard]] std::string excerpt(ClientKey who, const sparkplug::Topic& topic,
                                       std::string_view payload) const;
@@ -38,11 +55,15 @@ class BirthCache {
     struct Birth {
         sparkplug::BirthMetrics metrics;
         std::size_t bytes = 0;
+        std::optional<Loan> loan;
     };
     struct Births {
         std::map<std::string, Birth, std::less<>> by_source;  // GROUP/EDGE_NODE/[DEVICE]
         std::size_t bytes = 0;
     };
+
+    [[nodiscard]] bool put(ClientKey who, const sparkplug::Topic& topic,
+                           sparkplug::BirthMetrics metrics, std::optional<Loan> loan);
 
     std::map<ClientKey, Births> connections_;
     std::size_t bytes_ = 0;

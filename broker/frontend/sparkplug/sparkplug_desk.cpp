@@ -33,7 +33,34 @@ bool SparkplugDesk::before_publish(const Client& client, std::string_view topic)
     // Also if the message is then denied: the edge node has given up its earlier aliases.
     if (parsed->birth() || parsed->type == NDeath || parsed->type == DDeath)
         births_.forget(client.key(), *parsed);
+    if (parsed->birth() && client.policy().has_session) {
+        const auto [unkept, first] = unkept_.try_emplace(client.key(), topic);
+        if (!first && unkept->second != topic) unkept->second.clear();
+    }
     return !parsed->birth() || !certificates_.full();
+}
+
+bool SparkplugDesk::awaits_birth(const Client& client, const mqtt::MessageView& message) {
+    using enum sparkplug::MessageType;
+    const FrontEndOptions& options = loop_.options;
+    if (!options.sparkplug_aware || options.origin_filters == nullptr) return false;
+    const auto topic = sparkplug::parse_topic(message.topic);
+    if (!topic || (topic->type != NData && topic->type != DData)) return false;
+    if (!client.policy().has_session || unkept_.contains(client.key())) return false;
+    bool decoded = false;
+    options.origin_filters->match(message.topic,
+                                  [&decoded](bool decodes) { decoded = decoded || decodes; });
+    return decoded && reader_.awaits(client, *topic, message.payload);
+}
+
+bool SparkplugDesk::take_page(const cluster::RetainedPage& page) {
+    if (page.token < CertificateReader::kFirstToken) return false;
+    reader_.on_page(page);
+    return true;
+}
+
+void SparkplugDesk::read_certificates() {
+    if (reader_.work()) admission_.on_credit();
 }
 
 void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView& message) {
@@ -43,7 +70,10 @@ void SparkplugDesk::after_publish(const Client& client, const mqtt::MessageView&
     if (loop_.options.sparkplug_aware) certificates_.add(client, connection_of(client), message);
     // A caller of the publish API may send its next birth on another connection.
     if (!client.policy().has_session) return;
-    if (!births_.add(client.key(), *topic, message.payload) && loop_.options.sparkplug_decoded) {
+    if (births_.add(client.key(), *topic, message.payload)) {
+        const auto unkept = unkept_.find(client.key());
+        if (unkept != unkept_.end() && unkept->second == message.topic) unkept_.erase(unkept);
+    } else if (loop_.options.sparkplug_decoded) {
         loop_.log_limit({{"sparkplug_birth_not_kept",
                           "no room for the metrics of a birth; connectors get its aliases "
                           "without names"},

@@ -6,11 +6,13 @@
 #pragma once
 
 #include <chrono>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "broker/frontend/admission.h"
 #include "broker/frontend/sparkplug/birth_cache.h"
+#include "broker/frontend/sparkplug/certificate_reader.h"
 #include "broker/frontend/sparkplug/certificate_writer.h"
 
 namespace quorate::broker {
@@ -27,6 +29,10 @@ class SparkplugDesk {
     void connected(const Client& client);
     // Before any check of a PUBLISH. False: it has to wait, until Admission::on_credit().
     [[nodiscard]] bool before_publish(const Client& client, std::string_view topic);
+    // After the access rules. True: it has to wait for a certificate, until the same.
+    [[nodiscard]] bool awaits_birth(const Client& client, const mqtt::MessageView& message);
+    // False: the page answers somebody else's query.
+    [[nodiscard]] bool take_page(const cluster::RetainedPage& page);
     // Once for a PUBLISH that has been passed on.
     void after_publish(const Client& client, const mqtt::MessageView& message);
     // For mqtt::Origin::birth. Empty: the message needs none, or none is known.
@@ -35,20 +41,27 @@ class SparkplugDesk {
 
     void forget(const Client& client) {
         if (!births_.empty()) births_.forget(client.key());
+        if (!unkept_.empty()) unkept_.erase(client.key());
         if (client.slot() < connected_at_.size()) connected_at_[client.slot()] = {};
     }
     void end_turn(PublishDesk& publishes) {
         if (!certificates_.idle()) write_certificates(publishes);
+        if (!reader_.idle()) read_certificates();
     }
 
   private:
     void write_certificates(PublishDesk& publishes);
+    void read_certificates();
     [[nodiscard]] mqtt::WriterConnection connection_of(const Client& client) const;
 
     LoopContext& loop_;
     Admission& admission_;
     BirthCache births_;
     CertificateWriter certificates_{loop_};
+    CertificateReader reader_{loop_, births_};
+    // Connections with a birth that was denied or not kept, so that certificates may be older than
+    // their data. The value is its topic, or empty if there are several.
+    std::map<ClientKey, std::string> unkept_;
     // Times of day, by slot; 0: it connected while sparkplug.aware was off.
     std::vector<std::chrono::microseconds> connected_at_;
     bool active_ = false;
