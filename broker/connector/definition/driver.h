@@ -83,6 +83,9 @@ class Driver {
     [[nodiscard]] virtual SessionPlan plan() const = 0;
     // The far side, for people. No secrets.
     [[nodiscard]] virtual std::string target() const = 0;
+    // Connectors with the same text, unless it is empty, are placed on the same node, where they
+    // can share a connection.
+    [[nodiscard]] virtual std::string affinity() const { return {}; }
     // What it subscribes to at the far side.
     [[nodiscard]] virtual std::vector<std::string> remote_filters() const { return {}; }
 
