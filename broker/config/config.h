@@ -159,6 +159,7 @@ struct MqttSnConfig {
     Milliseconds session_expiry = std::chrono::hours(7 * 24);  // without CleanSession
     uint32_t max_topics = 256;                                 // registered, of one session
     ByteSize max_datagram{1'200};
+    uint32_t max_ignored = 12;  // transmissions of one message; 0: no limit
     bool operator==(const MqttSnConfig&) const = default;
 };
 

@@ -41,10 +41,11 @@ std::string mqttsn_text(const MqttSnConfig& config) {
     const std::string& user = config.qos_minus_one_user;
     return fmt::format(
         "{{predefined: {{{}}}, qos_minus_one: {}, retry: {}, retries: {}, max_sleep: {}, "
-        "session_expiry: {}, max_topics: {}, max_datagram: {}}}",
+        "session_expiry: {}, max_topics: {}, max_datagram: {}, max_ignored: {}}}",
         fmt::join(topics, ", "), user.empty() ? "false" : "{user: " + escaped_text(user) + "}",
         duration_text(config.retry), config.retries, duration_text(config.max_sleep),
-        duration_text(config.session_expiry), config.max_topics, size_text(config.max_datagram));
+        duration_text(config.session_expiry), config.max_topics, size_text(config.max_datagram),
+        config.max_ignored);
 }
 
 std::string item_text(const ListenerConfig& listener) {
@@ -216,6 +217,9 @@ constexpr std::array<ListenerKey, 35> kListenerKeys = {{
     {"`mqttsn.max_datagram`", "size", "`1200B`",
      "Maximum size of an MQTT-SN message in either direction, without DTLS overhead; 64B to "
      "65000B. Larger ones are dropped and counted."},
+    {"`mqttsn.max_ignored`", "count", "12",
+     "Transmissions of one message that a reachable client may ignore before the message is "
+     "dropped and counted; at most 1000. 0 never drops one."},
     {"`quic.retry`", "`under_load`, `always`, `never`", "`under_load`",
      "When a new client has to prove its address with a Retry packet, which costs a round trip."},
     {"`quic.migration`", "true or false", "true",

@@ -434,7 +434,7 @@ class Reader {
         constexpr uint64_t kSecondMs = 1000;
         each_key(node, option,
                  {"predefined", "qos_minus_one", "retry", "retries", "max_sleep", "session_expiry",
-                  "max_topics", "max_datagram"},
+                  "max_topics", "max_datagram", "max_ignored"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
                      if (key == "predefined") {
                          read_predefined(value, here, out.predefined);
@@ -451,6 +451,8 @@ class Reader {
                                  static_cast<uint64_t>(kNever.count()));
                      } else if (key == "max_topics") {
                          set_key(value, here, &out.max_topics, kTopicIdMax);
+                     } else if (key == "max_ignored") {
+                         set_key(value, here, &out.max_ignored, 0, 1000);
                      } else {
                          set_key(value, here, &out.max_datagram, 64, 65'000);
                      }

@@ -25,7 +25,7 @@
 #define QUORATE_LABEL_MQTTSN_EVENT(VALUE) \
     VALUE(Sleep, "sleep") VALUE(Wake, "wake") VALUE(Retransmission, "retransmission") \
     VALUE(Duplicate, "duplicate") VALUE(TopicRegistered, "topic_registered") \
-    VALUE(QosMinusOne, "qos_minus_one")
+    VALUE(QosMinusOne, "qos_minus_one") VALUE(MessageIgnored, "message_ignored")
 #define QUORATE_LABEL_QUIC_EVENT(VALUE) \
     VALUE(Retry, "retry") VALUE(AddressChange, "address_change") VALUE(Forwarded, "forwarded")
 #define QUORATE_LABEL_SPARKPLUG_EVENT(VALUE) \

@@ -32,7 +32,8 @@ TEST_CASE("the options of UDP listeners are read, and shown so that they read ba
     const Config config = with_listeners(
         "{url: mqttsn://127.0.0.1, allow_from: [192.0.2.0/24, '::1'], mqttsn: {predefined: "
         "{7: 'a\"b', 1: sensors/raw}, qos_minus_one: {user: sensors}, retry: 2s, retries: 0, "
-        "max_sleep: 1h, session_expiry: never, max_topics: 9, max_datagram: 512B}}");
+        "max_sleep: 1h, session_expiry: never, max_topics: 9, max_datagram: 512B, "
+        "max_ignored: 0}}");
     const ListenerConfig& listener = config.listeners[0];
     CHECK(listener.url.text() == "mqttsn://127.0.0.1:1884");
     CHECK(listener.allow_from == std::vector<std::string>{"192.0.2.0/24", "::1"});
@@ -43,7 +44,8 @@ TEST_CASE("the options of UDP listeners are read, and shown so that they read ba
                                           std::chrono::hours(1),
                                           kNever,
                                           9,
-                                          ByteSize{512}});
+                                          ByteSize{512},
+                                          0});
     const std::string shown = value_text(*find_option("listeners"), config);
     CHECK(with_listeners(shown.substr(1, shown.size() - 2)).listeners == config.listeners);
 

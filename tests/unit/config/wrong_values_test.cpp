@@ -141,7 +141,8 @@ std::vector<ItemKey> listener_keys() {
         {"predefined", "list"},    {"qos_minus_one", "`off`"},
         {"retry", "duration"},     {"retries", "count"},
         {"max_sleep", "duration"}, {"session_expiry", "duration or `never`"},
-        {"max_topics", "count"},   {"max_datagram", "size"}};
+        {"max_topics", "count"},   {"max_datagram", "size"},
+        {"max_ignored", "count"}};
     for (const auto& [key, type] : mqttsn)
         keys.push_back({"mqttsn." + key, type, url + "mqttsn: {" + key + ": ", "}"});
     return keys;
