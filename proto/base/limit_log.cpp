@@ -17,8 +17,15 @@ void LimitLog::note(std::chrono::milliseconds now, const LimitEvent& event) {
     episodes_.emplace(key, Episode{event.message, std::string(shared ? "(several)" : event.client),
                                    std::string(event.option), now});
     oldest_first_.push_back(key);
-    log_.warn(event.message,
-              {{"client", event.client}, {"option", event.option}, {"count", event.count}});
+    if (event.detail.empty()) {
+        return log_.warn(
+            event.message,
+            {{"client", event.client}, {"option", event.option}, {"count", event.count}});
+    }
+    log_.warn(event.message, {{"client", event.client},
+                              {"option", event.option},
+                              {"count", event.count},
+                              {"detail", event.detail}});
 }
 
 void LimitLog::tick(std::chrono::milliseconds now) {

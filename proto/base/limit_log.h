@@ -23,6 +23,7 @@ struct LimitEvent {
     std::string_view client;  // client id; the name of a shared group; an address before CONNECT
     std::string_view option;  // the option that decided, such as "mqtt.max_queued_messages"
     uint64_t count = 1;
+    std::string_view detail{};  // of this event; logged only if it begins an episode
 };
 
 class LimitLog {
