@@ -77,6 +77,8 @@ enum class RuleMutant : uint8_t {
     SleepTimerNotLoaded,   // the end of a sleep is lost in a snapshot
     SleeperLosesQos0,      // a woken session does not queue QoS 0
     PromotedByState,       // a promoted message reaches those that sleep when it is applied
+    NotesNotLoaded,        // the gateway's notes are lost in a snapshot
+    AssociationNotLoaded,  // a snapshot loses who keeps a DTLS association
 };
 
 #ifdef QUORATE_MUTANTS

@@ -5,8 +5,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "broker/frontend/gateway_transport.h"
 #include "broker/frontend/loop_context.h"
@@ -29,7 +32,18 @@ class GatewayDesk {
     [[nodiscard]] bool update_will(Client& client, uint64_t token,
                                    const std::optional<GatewayWill>& will);
 
+    // `watcher` is called with an ended connection over DTLS when its client has attached again,
+    // at any loop or node. It must not call the front-end, and has to stay valid while the loop
+    // runs. The call is lost if the shard's leader cannot reach this node.
+    void watch_associations(std::function<void(ClientKey)> watcher) {
+        watchers_.push_back(std::move(watcher));
+    }
+
     // For the other desks.
+
+    // Adds what the connection leaves for the next one.
+    void on_detaching(const Client& client, cluster::Detached& body) const;
+    void release_association(const ConnectionRef& connection) const;
 
     // Whether its CONNECT stands for a wake-up.
     [[nodiscard]] static bool wakes(const Client& client);
@@ -72,6 +86,7 @@ class GatewayDesk {
     FrontEnd& front_end_;
     std::map<ClientKey, std::deque<Request>> requests_;  // never empty, in the order of the calls
     std::map<ClientKey, Backlog> backlogs_;
+    std::vector<std::function<void(ClientKey)>> watchers_;
 };
 
 }  // namespace quorate::broker

@@ -6,6 +6,7 @@
 // own events, so these functions must not call the front-end.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -33,6 +34,8 @@ struct GatewaySession {
     std::vector<RegisteredTopic> topics;  // by ID
     std::optional<GatewayWill> will;
     uint32_t sleep_s = 0;  // of a session that was woken: as given to sleep_seconds()
+    bool slept = false;    // until this CONNECT or wake-up
+    std::string notes{};   // as last given by GatewayTransport::notes(); empty: none
 };
 
 enum class GatewayAttach : uint8_t {
@@ -68,6 +71,11 @@ class GatewayTransport : public ClientTransport {
     // will is published and its expiry begins. None: it disconnects, also if it was woken.
     // close_after_flush() follows when that is committed.
     [[nodiscard]] virtual std::optional<uint32_t> sleep_seconds() const = 0;
+
+    // Asked when the session is detached, and stored with Feature::GatewayNotes. At most
+    // kNotesBytesMax. Empty, or if the node dies: those of an earlier connection stay.
+    [[nodiscard]] virtual std::string notes() const { return {}; }
+    static constexpr std::size_t kNotesBytesMax = 4096;
 
     // Before a successful CONNACK is written.
     virtual void on_session(GatewaySession session) = 0;

@@ -11,7 +11,8 @@
 namespace quorate::cluster {
 namespace {
 
-constexpr uint32_t kEvictedBit = 1U << 31U;  // beside the shard of a LetGoRequest
+constexpr uint32_t kEvictedBit = 1U << 31U;      // beside the shard of a LetGoRequest
+constexpr uint32_t kAssociationBit = 1U << 30U;  // the same
 
 // A batch's bytes are judged by reading it as its receiver will.
 template <typename Batch, typename Check>
@@ -351,15 +352,17 @@ void read_field(RecordReader& in, SharedDelivery& delivery) {
 }
 
 void write_field(RecordWriter& out, const LetGoRequest& request) {
-    out.u32(request.shard.value() | (request.let_go.evicted ? kEvictedBit : 0));
+    out.u32(request.shard.value() | (request.let_go.evicted ? kEvictedBit : 0) |
+            (request.let_go.association ? kAssociationBit : 0));
     write_connection(out, request.let_go.connection);
     out.id(request.let_go.session);
     out.id(request.let_go.epoch);
 }
 void read_field(RecordReader& in, LetGoRequest& request) {
     const uint32_t shard = in.u32();
-    request.shard = ShardId(shard & ~kEvictedBit);
+    request.shard = ShardId(shard & ~(kEvictedBit | kAssociationBit));
     request.let_go.evicted = (shard & kEvictedBit) != 0;
+    request.let_go.association = (shard & kAssociationBit) != 0;
     request.let_go.connection = read_connection(in);
     request.let_go.session = in.id<SessionId>();
     request.let_go.epoch = in.id<Epoch>();

@@ -1,9 +1,12 @@
-// What an Attach of an MQTT-SN client asks for beyond MQTT. Needs Feature::SleepingClients.
+// What an Attach and a Detached of an MQTT-SN client say beyond MQTT. Needs
+// Feature::SleepingClients.
 //
 // Pure. Thread: any; a value. Errors: a reader fails on bytes that are no request. Spec: R-11.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "proto/base/bytes.h"
 
@@ -26,6 +29,27 @@ struct GatewayRequest {
         const uint8_t flags = in.u8();
         if (flags > 4) in.fail();
         return {flags == 4, (flags & 1U) != 0, (flags & 2U) != 0};
+    }
+};
+
+// What a connection leaves for the session's next one. Needs Feature::GatewayNotes.
+struct GatewayFarewell {
+    static constexpr std::size_t kNotesBytesMax = 4096;  // part of the stored format
+
+    std::string notes;  // the shard does not read them
+    // Its loop keeps a DTLS association, and is told when the client attaches again.
+    bool keeps_association = false;
+
+    void write(RecordWriter& out) const {
+        out.u8(keeps_association ? 1 : 0);
+        out.text(notes);
+    }
+
+    [[nodiscard]] static GatewayFarewell read(RecordReader& in) {
+        const uint8_t flags = in.u8();
+        GatewayFarewell farewell{std::string(in.text()), flags == 1};
+        if (flags > 1 || farewell.notes.size() > kNotesBytesMax) in.fail();
+        return farewell;
     }
 };
 

@@ -94,10 +94,14 @@ WaitingAttach read_waiting(RecordReader& in) {
 
 void write_gateway(RecordWriter& out, const GatewayState& gateway) {
     out.u8(static_cast<uint8_t>((gateway.sleeping ? 1U : 0U) | (gateway.transient ? 2U : 0U) |
-                                (gateway.will ? 4U : 0U) | (gateway.sleep_interrupted ? 8U : 0U)));
+                                (gateway.will ? 4U : 0U) | (gateway.sleep_interrupted ? 8U : 0U) |
+                                (gateway.notes.empty() ? 0U : 16U) |
+                                (gateway.association ? 32U : 0U)));
     out.u32(gateway.sleep_s);
     out.id(gateway.sleep_until);
     if (gateway.will) write_will(out, *gateway.will);
+    if (!gateway.notes.empty()) out.text(gateway.notes.view());
+    if (gateway.association) write_connection(out, gateway.association.value_or({}));
 }
 
 void read_gateway(RecordReader& in, Session& session) {
@@ -109,9 +113,16 @@ void read_gateway(RecordReader& in, Session& session) {
     gateway->sleep_s = in.u32();
     gateway->sleep_until = in.id<ClusterTime>();
     if ((flags & 4U) != 0) gateway->will = read_will(in);
+    if ((flags & 16U) != 0) {
+        gateway->notes = in.text();
+        if (gateway->notes.empty()) in.fail();
+    }
+    if ((flags & 32U) != 0) gateway->association = read_connection(in);
+    if (mutated(RuleMutant::NotesNotLoaded)) gateway->notes = std::string_view();
+    if (mutated(RuleMutant::AssociationNotLoaded)) gateway->association.reset();
     const bool timed = gateway->sleep_until.value() != 0;
     const bool asleep = gateway->sleeping && !session.attached();
-    if (flags > 15 || !session.durable || timed != asleep) return in.fail();
+    if (flags > 63 || !session.durable || timed != asleep) return in.fail();
     session.durable->gateway = std::move(gateway);
 }
 

@@ -137,6 +137,9 @@ struct GatewayState {
     SortedMap<uint16_t, std::string> topics;  // by ID; none is removed or changed
     // Put in force by each CONNECT. It has a body reference apart from that of Session::will.
     std::optional<Will> will;
+    CompactString notes;  // of the last GatewayFarewell
+    // The ended connection whose loop keeps a DTLS association for the client.
+    HeapOptional<ConnectionRef> association;
     ClusterTime sleep_until;   // 0: it is attached, or does not sleep
     uint32_t sleep_s = 0;      // of its last sleep
     uint32_t topic_bytes = 0;  // derived

@@ -62,6 +62,7 @@ struct GatewayResult {
     std::vector<Topic> topics;  // by ID
     uint32_t sleep_s = 0;       // of a session that was woken
     std::string will;           // added by the leader: flat; empty: none
+    std::string notes{};        // of the last GatewayFarewell
 };
 
 // Refuses a wake-up of a session that does not exist or does not sleep.
@@ -185,6 +186,9 @@ struct LetGo {
     SessionId session;
     Epoch epoch;
     bool evicted = false;  // its queue is full: the client is told 0x97 instead (G11)
+    // The connection has ended, and the client has attached again: its loop frees the DTLS
+    // association that it kept. Sent once, and not answered. Needs Feature::GatewayNotes.
+    bool association = false;
     bool operator==(const LetGo&) const = default;
 };
 

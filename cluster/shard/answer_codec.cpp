@@ -18,6 +18,7 @@ constexpr uint8_t kWillUnfinished = 2;
 
 constexpr uint8_t kDroppedFollows = 0x51;  // an optional last part of AttachResult
 constexpr uint8_t kGatewayFollows = 0x52;  // and one behind it
+constexpr uint8_t kNotesFollow = 0x53;     // and one behind that
 
 void write_code(RecordWriter& out, mqtt::ReasonCode code) {
     out.u8(static_cast<uint8_t>(code));
@@ -39,6 +40,9 @@ void write_gateway_result(RecordWriter& out, const GatewayResult& gateway) {
         out.u16(topic.id);
         out.text(topic.name);
     }
+    if (gateway.notes.empty()) return;
+    out.u8(kNotesFollow);
+    out.text(gateway.notes);
 }
 
 struct Writer {
@@ -155,6 +159,11 @@ std::shared_ptr<GatewayResult> read_gateway_result(RecordReader& in) {
     const uint32_t count = read_count(in, 6);
     for (uint32_t i = 0; i < count && !in.failed(); ++i)
         gateway->topics.push_back({in.u16(), std::string(in.text())});
+    if (in.rest().starts_with(static_cast<char>(kNotesFollow))) {
+        (void)in.u8();
+        gateway->notes = in.text();
+        if (gateway->notes.empty()) in.fail();
+    }
     return gateway;
 }
 

@@ -96,10 +96,11 @@ void write(RecordWriter& out, const Detached& body) {
     out.id(body.session);
     out.id(body.epoch);
     out.u8(static_cast<uint8_t>(body.how));
-    out.u8(body.new_expiry_s ? 1 : 0);
+    out.u8(static_cast<uint8_t>((body.new_expiry_s ? 1U : 0U) | (body.gateway ? 2U : 0U)));
     out.u32(body.new_expiry_s.value_or(0));
     out.id(body.highest_written);
     if (body.how == DetachHow::Asleep) out.u32(body.sleep_s);
+    if (body.gateway) body.gateway->write(out);
 }
 
 void write(RecordWriter& out, const Subscribe& body) {
@@ -352,11 +353,13 @@ Detached read_detached(RecordReader& in) {
     body.session = in.id<SessionId>();
     body.epoch = in.id<Epoch>();
     body.how = read_enum<DetachHow>(in, static_cast<uint8_t>(DetachHow::Asleep));
-    const bool has_expiry = read_flag(in);
+    const uint8_t flags = in.u8();
+    if (flags > 3) in.fail();
     const uint32_t expiry = in.u32();
-    if (has_expiry) body.new_expiry_s = expiry;
+    if ((flags & 1U) != 0) body.new_expiry_s = expiry;
     body.highest_written = in.id<MessageNumber>();
     if (body.how == DetachHow::Asleep) body.sleep_s = in.u32();
+    if ((flags & 2U) != 0) body.gateway = GatewayFarewell::read(in);
     return body;
 }
 

@@ -110,6 +110,7 @@ struct Detached {
     std::optional<uint32_t> new_expiry_s;  // from DISCONNECT
     MessageNumber highest_written;         // 0: nothing was written on this connection
     uint32_t sleep_s = 0;                  // of Asleep
+    std::optional<GatewayFarewell> gateway{};
 };
 
 struct SubscriptionRequest {

@@ -122,6 +122,7 @@ void ShardState::Impl::drop_waiting(Session& session, mqtt::ReasonCode code) {
 void ShardState::Impl::complete_attach(Session* session, const std::string& client_id,
                                        const std::string& identity, const WaitingAttach& asked) {
     if (asked.wakes()) return wake(session, asked);
+    if (session != nullptr) release_association(*session);
     if (session != nullptr && asked.clean_start) {
         if (session->sleeping() && session->will) remove_will(*session);
         end_session(*session, SessionEndCause::CleanStart);
@@ -191,6 +192,9 @@ void ShardState::Impl::on(const Detached& body) {
     DetachHow how = body.how;
     if (how == DetachHow::Asleep && session->gateway() == nullptr) how = DetachHow::Normal;
     if (how == DetachHow::Asleep) session->gateway()->sleep_s = body.sleep_s;
+    if (body.gateway) store_farewell(*session, *body.gateway);
+    // Now, because a transient session ends before the waiting Attach is completed.
+    if (session->waiting) release_association(*session);
     detach(*session, how, body.new_expiry_s, body.highest_written);
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
 }

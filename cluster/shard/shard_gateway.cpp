@@ -27,6 +27,7 @@ void ShardState::Impl::wake(Session* session, const WaitingAttach& asked) {
         result.code = kNotSleeping;
         return answer_attach(asked, AnswerCode::Applied, result);
     }
+    release_association(*session);
     count_offline(*session, false);
     set_sleep_timer(*session, ClusterTime());
     result.session_present = true;
@@ -63,12 +64,32 @@ void ShardState::Impl::store_will(Session& session, const std::optional<Will>& w
     sessions_.mark(session, SessionTable::kRecord);
 }
 
+void ShardState::Impl::store_farewell(Session& session, const GatewayFarewell& farewell) {
+    GatewayState* const gateway = session.gateway();
+    if (gateway == nullptr) return;
+    if (!farewell.notes.empty()) gateway->notes = farewell.notes;
+    if (farewell.keeps_association) gateway->association = session.attachment->connection;
+    sessions_.mark(session, SessionTable::kRecord);
+}
+
+void ShardState::Impl::release_association(Session& session) {
+    GatewayState* const gateway = session.gateway();
+    if (gateway == nullptr || !gateway->association) return;
+    actions_->let_go.push_back({.connection = gateway->association.value_or({}),
+                                .session = session.id,
+                                .epoch = session.epoch,
+                                .association = true});
+    gateway->association.reset();
+    sessions_.mark(session, SessionTable::kRecord);
+}
+
 void ShardState::Impl::describe_gateway(const Session& session, AttachResult& result) {
     const GatewayState* const gateway = session.gateway();
     if (gateway == nullptr) return;
     // style-exempt(shared_ptr): see AttachResult::gateway
     result.gateway = std::make_shared<GatewayResult>();
     if (gateway->sleeping) result.gateway->sleep_s = gateway->sleep_s;
+    result.gateway->notes = gateway->notes.view();
     result.gateway->topics.reserve(gateway->topics.size());
     for (const auto& [id, name] : gateway->topics)
         result.gateway->topics.push_back({id, name});

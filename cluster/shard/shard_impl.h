@@ -214,6 +214,9 @@ class ShardState::Impl {
     // body reference.
     [[nodiscard]] std::optional<Will> connect_gateway(Session& session, const WaitingAttach& asked);
     void store_will(Session& session, const std::optional<Will>& will);
+    void store_farewell(Session& session, const GatewayFarewell& farewell);
+    // The client attaches again, so an earlier connection's DTLS association is of no more use.
+    void release_association(Session& session);
     static void describe_gateway(const Session& session, AttachResult& result);
     // Sets and returns whether the session sleeps when its connection ends in this way.
     [[nodiscard]] static bool sleeps_after(Session& session, DetachHow how);

@@ -5,7 +5,7 @@ namespace quorate::cluster {
 void LetGoDriver::ask(const LetGo& request) {
     // Connections of incarnations that ended are ended by NodeDown.
     if (!services_.mode().reachable(request.connection.incarnation)) return;
-    asked_[request.session] = request;
+    if (!request.association) asked_[request.session] = request;
     send(request);
 }
 
