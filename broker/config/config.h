@@ -168,6 +168,7 @@ enum class QuicRetry : uint8_t { UnderLoad, Always, Never };
 struct QuicConfig {
     QuicRetry retry = QuicRetry::UnderLoad;
     bool migration = true;
+    uint32_t max_streams = 64;  // open at a time, with the first
     bool operator==(const QuicConfig&) const = default;
 };
 

@@ -54,8 +54,9 @@ std::string item_text(const ListenerConfig& listener) {
         out += fmt::format(", allow_from: [\"{}\"]", fmt::join(listener.allow_from, "\", \""));
     if (listener.url.mqttsn()) out += ", mqttsn: " + mqttsn_text(listener.mqttsn);
     if (listener.url.transport == Transport::Quic) {
-        out += fmt::format(", quic: {{retry: {}, migration: {}}}",
-                           quic_retry_name(listener.quic.retry), listener.quic.migration);
+        out += fmt::format(", quic: {{retry: {}, migration: {}, max_streams: {}}}",
+                           quic_retry_name(listener.quic.retry), listener.quic.migration,
+                           listener.quic.max_streams);
     }
     return out + "}";
 }
@@ -129,7 +130,7 @@ struct ListenerKey {
     std::string_view text;
 };
 
-constexpr std::array<ListenerKey, 35> kListenerKeys = {{
+constexpr auto kListenerKeys = std::to_array<ListenerKey>({
     {"`url`", "text", "required",
      "`tcp://host:port`, `tls://host:port`, `ws://host:port/path`, `wss://host:port/path` or "
      "`unix:///path`; `mqtt://` is `tcp://`, and `mqtts://` and `ssl://` are `tls://`. The default "
@@ -224,7 +225,9 @@ constexpr std::array<ListenerKey, 35> kListenerKeys = {{
      "When a new client has to prove its address with a Retry packet, which costs a round trip."},
     {"`quic.migration`", "true or false", "true",
      "Allow a client to move its connection to another address."},
-}};
+    {"`quic.max_streams`", "count", "64",
+     "Maximum open streams of a client, including the first; 1 to 1024. Further ones wait."},
+});
 
 std::string listener_keys_text() {
     std::string out =

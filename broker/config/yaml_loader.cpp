@@ -503,11 +503,15 @@ class Reader {
     }
 
     void read_quic(const YAML::Node& node, const std::string& option, QuicConfig& out) {
-        each_key(node, option, {"retry", "migration"},
+        each_key(node, option, {"retry", "migration", "max_streams"},
                  [&](const std::string& key, const YAML::Node& value, const std::string& here) {
-                     set_key(
-                         value, here,
-                         key == "retry" ? quic_retry_ref(out.retry) : OptionRef(&out.migration));
+                     if (key == "retry") {
+                         set_key(value, here, quic_retry_ref(out.retry));
+                     } else if (key == "migration") {
+                         set_key(value, here, &out.migration);
+                     } else {
+                         set_key(value, here, &out.max_streams, 1, 1'024);
+                     }
                  });
     }
 

@@ -50,11 +50,12 @@ TEST_CASE("the options of UDP listeners are read, and shown so that they read ba
     CHECK(with_listeners(shown.substr(1, shown.size() - 2)).listeners == config.listeners);
 
     const Config secure = with_listeners(
-        "{url: quic://127.0.0.1, tls: {cert: c, key: k}, quic: {retry: always, migration: no}},"
+        "{url: quic://127.0.0.1, tls: {cert: c, key: k}, quic: {retry: always, migration: no, "
+        "max_streams: 3}},"
         "{url: mqttsns://127.0.0.1, tls: {psk_file: p}}",
         "sparkplug: {aware: true, replace_death_time: true}");
     CHECK(secure.listeners[0].url.port == 14'567);
-    CHECK(secure.listeners[0].quic == QuicConfig{QuicRetry::Always, false});
+    CHECK(secure.listeners[0].quic == QuicConfig{QuicRetry::Always, false, 3});
     CHECK(secure.listeners[1].url.port == 8'884);
     CHECK(secure.sparkplug == SparkplugConfig{true, true});
 }

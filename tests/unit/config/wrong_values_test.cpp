@@ -125,6 +125,7 @@ std::vector<ItemKey> listener_keys() {
         {"quic", "list", url + "quic: ", ""},
         {"quic.retry", "`under_load`, `always`, `never`", url + "quic: {retry: ", "}"},
         {"quic.migration", "true or false", url + "quic: {migration: ", "}"},
+        {"quic.max_streams", "count", url + "quic: {max_streams: ", "}"},
         {"tls.sni", "list", url + "tls: {sni: ", "}"},
         {"tls.verify_client", "`none`, `optional`, `require`", url + "tls: {verify_client: ", "}"},
         {"auth.chain", "list", url + "auth: {chain: ", "}"},
