@@ -35,16 +35,21 @@ SSL_TICKET_RETURN judge_ticket(SSL*, SSL_SESSION* session, const unsigned char*,
 
 }  // namespace
 
-int TicketExpiry::stamp(SSL* ssl, void* self) noexcept {
+int64_t TicketExpiry::end_of(const SSL* ssl) const {
     const auto* const chain = SSL_get0_verified_chain(ssl);
-    // A resumed session has no chain, and passes the time of its first ticket on.
-    if (chain == nullptr) return 1;
-    const std::vector<int64_t>& crl_ends = static_cast<const TicketExpiry*>(self)->crl_ends_;
+    if (chain == nullptr) return std::numeric_limits<int64_t>::max();
     // Lists that had expired by now played no part in a verification that succeeded.
-    const auto next = std::ranges::lower_bound(crl_ends, int64_t{std::time(nullptr)});
-    int64_t end = next != crl_ends.end() ? *next : std::numeric_limits<int64_t>::max();
+    const auto next = std::ranges::lower_bound(crl_ends_, int64_t{std::time(nullptr)});
+    int64_t end = next != crl_ends_.end() ? *next : std::numeric_limits<int64_t>::max();
     for (int i = 0; i < sk_X509_num(chain); ++i)
         end = std::min(end, unix_seconds(X509_get0_notAfter(sk_X509_value(chain, i))));
+    return end;
+}
+
+int TicketExpiry::stamp(SSL* ssl, void* self) noexcept {
+    // A resumed session has no chain, and passes the time of its first ticket on.
+    if (SSL_get0_verified_chain(ssl) == nullptr) return 1;
+    const int64_t end = static_cast<const TicketExpiry*>(self)->end_of(ssl);
     return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &end, sizeof(end));
 }
 

@@ -19,6 +19,9 @@ class TicketExpiry {
   public:
     // Requires: the context has its revocation lists, and this object outlives it.
     [[nodiscard]] bool install(ssl_ctx_st* context);
+    // When the verification of a full handshake stops being valid, in seconds since the Unix epoch.
+    // The largest value if the client sent no certificate.
+    [[nodiscard]] int64_t end_of(const ssl_st* ssl) const;
 
   private:
     static int stamp(ssl_st* ssl, void* self) noexcept;

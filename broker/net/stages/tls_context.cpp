@@ -118,7 +118,7 @@ bool set_rules(SSL_CTX* context, const TlsOptions& options) {
                                      SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
     // An idle connection gives its record buffers back: 22 KB instead of 55.
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);  // tickets only
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);  // but see SessionCache
     SSL_CTX_set_num_tickets(context, 1);
     return set_tls_protocol(context, options) && SSL_CTX_set_max_early_data(context, 0) == 1 &&
            SSL_CTX_set_session_id_context(
@@ -183,8 +183,11 @@ Status TlsContext::add(const TlsIdentityFiles& files, const TlsOptions& options)
     const bool shown = psk_keys_ == nullptr || !files.certificate_file.empty();
     if (Status status = shown ? identity.load(files) : Status(); !status) return status;
     if (Status status = load_client_authority(context, options); !status) return status;
-    // With pre-shared keys there are no tickets.
-    if (psk_keys_ == nullptr && !ticket_expiry_.install(context)) return rejected_settings();
+    // With pre-shared keys there are no tickets, but DTLS has cached sessions.
+    if ((psk_keys_ == nullptr || options.datagram) && !ticket_expiry_.install(context))
+        return rejected_settings();
+    if (options.datagram && !(sessions_->install(context) && raw_keys_.install(context)))
+        return rejected_settings();
     return {};
 }
 
@@ -200,6 +203,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(const TlsOptions& o
     if (made->bio_method_ == nullptr)
         return Error{ErrorCode::InvalidArgument, "TLS: out of memory"};
     made->ticket_keys_ = std::make_unique<TicketKeys>();
+    if (options.datagram) made->sessions_ = std::make_unique<SessionCache>(made->ticket_expiry_);
     if (!options.psk_file.empty()) {
         auto keys = PskKeys::load(options.psk_file);
         if (!keys) return keys.error();

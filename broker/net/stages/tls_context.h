@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "broker/net/stages/psk_keys.h"
+#include "broker/net/stages/raw_keys.h"
+#include "broker/net/stages/session_cache.h"
 #include "broker/net/stages/ticket_expiry.h"
 #include "broker/net/stages/ticket_keys.h"
 #include "broker/net/stages/tls_identity.h"
@@ -125,6 +127,8 @@ class TlsContext {
     TlsOptions options_;
     std::unique_ptr<TicketKeys> ticket_keys_;
     TicketExpiry ticket_expiry_;
+    std::unique_ptr<SessionCache> sessions_;  // only for datagrams
+    RawKeys raw_keys_;
     std::unique_ptr<const PskKeys> psk_keys_;               // null: none
     std::vector<std::unique_ptr<TlsIdentity>> identities_;  // connections begin with the first
     bio_method_st* bio_method_ = nullptr;                   // owned

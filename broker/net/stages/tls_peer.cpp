@@ -85,7 +85,7 @@ bool chain_revoked(std::span<X509* const> chain, const TlsContext& current) {
 
 TlsPeer describe_peer(SSL* ssl) {
     TlsPeer peer;
-    if (const X509* const certificate = SSL_get0_peer_certificate(ssl))
+    if (const X509* const certificate = RawKeys::certificate_of(ssl))
         peer = describe_certificate(*certificate, SSL_get_verify_result(ssl) == X509_V_OK);
     peer.psk_identity = PskKeys::identity_of(ssl);
     return peer;
@@ -93,7 +93,7 @@ TlsPeer describe_peer(SSL* ssl) {
 
 uint64_t mark_of_peer(const SSL* ssl, const TlsPeer& peer, const TlsContext& used) {
     if (!peer.psk_identity.empty()) return used.shared_key_mark(peer.psk_identity);
-    const X509* const certificate = SSL_get0_peer_certificate(ssl);
+    const X509* const certificate = RawKeys::certificate_of(ssl);
     return certificate != nullptr ? TlsContext::mark_of(*certificate) : 0;
 }
 
@@ -102,7 +102,7 @@ bool peer_withdrawn(const SSL* ssl, const TlsPeer& peer, const TlsContext& used,
     if (&current == &used) return false;
     const std::string& identity = peer.psk_identity;
     if (!identity.empty()) return current.shared_key(identity) != used.shared_key(identity);
-    std::vector<X509*> chain{SSL_get0_peer_certificate(ssl)};
+    std::vector<X509*> chain{RawKeys::certificate_of(ssl)};
     const auto* const verified = SSL_get0_verified_chain(ssl);  // a resumed session has none
     for (int above = 1; above < sk_X509_num(verified); ++above)
         chain.push_back(sk_X509_value(verified, above));

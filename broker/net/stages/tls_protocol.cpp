@@ -21,6 +21,10 @@ constexpr std::string_view kDefaultCiphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
 // RFC 7925 §4.4 prescribes CCM for devices with certificates, and many have nothing else.
 constexpr std::string_view kDefaultDtlsCiphers =
     "ECDHE-ECDSA-AES128-CCM:ECDHE-ECDSA-AES256-CCM:ECDHE-ECDSA-AES128-CCM8:ECDHE-ECDSA-AES256-CCM8";
+// The only suites of other devices. They are chosen last.
+constexpr std::string_view kLastDtlsCiphers =
+    "ECDHE-ECDSA-AES128-SHA256:ECDHE-ECDSA-AES256-SHA384:ECDHE-RSA-AES128-SHA256:"
+    "ECDHE-RSA-AES256-SHA384";
 // Those with forward secrecy first; many devices that use a PSK cannot compute a key exchange.
 constexpr std::string_view kDefaultPskCiphers =
     "ECDHE-PSK-CHACHA20-POLY1305:ECDHE-PSK-AES128-CBC-SHA256:ECDHE-PSK-AES256-CBC-SHA384:"
@@ -182,6 +186,13 @@ int accept_cookie(SSL*, const unsigned char*, unsigned) noexcept {
     return 1;
 }
 
+// For the requests of DtlsConnection::skip_hellos(), which are never sent.
+int make_unused_cookie(SSL*, unsigned char* cookie, unsigned* size) noexcept {
+    *cookie = 0;
+    *size = 1;
+    return 1;
+}
+
 }  // namespace
 
 std::vector<TlsFault> check_tls_protocol(const TlsOptions& options) {
@@ -221,15 +232,18 @@ bool set_tls_protocol(SSL_CTX* context, const TlsOptions& options) {
     std::string ciphers = colon_list(options.ciphers);
     if (ciphers.empty())
         ciphers =
-            fmt::format("{}:{}:{}", kDefaultCiphers, options.datagram ? kDefaultDtlsCiphers : "",
-                        psk ? kDefaultPskCiphers : "");
+            fmt::format("{}:{}:{}:{}", kDefaultCiphers, options.datagram ? kDefaultDtlsCiphers : "",
+                        psk ? kDefaultPskCiphers : "", options.datagram ? kLastDtlsCiphers : "");
     ciphers += kNeverEnabled;
     std::string suites = colon_list(options.ciphersuites);
     if (suites.empty() && psk) suites = kDefaultPskSuites;
     const std::string groups = colon_list(options.groups.empty() ? kDefaultGroups : options.groups);
     if (options.groups.empty() && options.max_version == TlsVersion::Tls13 && !options.datagram)
         SSL_CTX_set_client_hello_cb(context, prefer_fast_groups, nullptr);
-    if (options.datagram) SSL_CTX_set_cookie_verify_cb(context, accept_cookie);
+    if (options.datagram) {
+        SSL_CTX_set_cookie_verify_cb(context, accept_cookie);
+        SSL_CTX_set_cookie_generate_cb(context, make_unused_cookie);
+    }
     SSL_CTX_set0_security_ex_data(context,
                                   reinterpret_cast<void*>(SSL_CTX_get_security_callback(context)));
     SSL_CTX_set_security_callback(context, allow_ccm8);
