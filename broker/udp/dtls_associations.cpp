@@ -61,6 +61,7 @@ class DtlsAssociation final : public DtlsSession {
         connection.send(message);
         if (over()) schedule();
     }
+    std::size_t message_max() const override { return connection.message_max(); }
     const TlsPeer& peer() const override { return connection.peer(); }
     bool withdrawn(const TlsContext& current) const override {
         return connection.withdrawn(current);

@@ -53,6 +53,7 @@ class DtlsConnection {
     [[nodiscard]] const std::string& error() const { return error_; }
     [[nodiscard]] const UdpPath& path() const { return path_; }
     // These have a meaning once it has been Open.
+    [[nodiscard]] std::size_t message_max() const { return message_max_; }
     [[nodiscard]] const TlsPeer& peer() const { return peer_; }
     [[nodiscard]] bool withdrawn(const TlsContext& current) const;
     [[nodiscard]] uint64_t peer_mark() const;

@@ -26,13 +26,16 @@ class DtlsSession {
     [[nodiscard]] virtual const UdpPath& path() const = 0;
     // One record in one datagram.
     virtual void send(ByteView message) = 0;
+    // The largest message that send() takes: the client's maximum fragment length (RFC 6066 §4).
+    [[nodiscard]] virtual std::size_t message_max() const = 0;
     // As in ClientTransport.
     [[nodiscard]] virtual const TlsPeer& peer() const = 0;
     [[nodiscard]] virtual bool withdrawn(const TlsContext& current) const = 0;
     [[nodiscard]] virtual uint64_t tls_mark() const = 0;
     virtual void set_established() = 0;
-    // Without a valid record until then it is closed. At first that is limits.connect_timeout
-    // ahead. A sleeping client keeps its association this way; none: while a client uses it.
+    // Without a valid record until then it is closed. Each one keeps that limits.connect_timeout
+    // ahead at least. A sleeping client keeps its association this way; none: while a client
+    // uses it.
     virtual void close_at(std::optional<std::chrono::nanoseconds> deadline) = 0;
     // Sends close_notify. on_closed() follows from DtlsServer::work().
     virtual void close() = 0;
@@ -55,6 +58,9 @@ class DtlsServer {
                                                           std::size_t datagram_max);
     virtual ~DtlsServer() = default;
 
+    // A handshake, and then the first message, may each take so many times limits.connect_timeout.
+    // Devices wait 9 s before they repeat a flight, and twice as long each time (RFC 7925 §11).
+    static constexpr int kHandshakeTimeouts = 6;
     // The most that a record adds to a message.
     static constexpr std::size_t kOverheadMax = 96;
 

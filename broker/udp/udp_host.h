@@ -9,9 +9,11 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 
 #include "broker/net/address.h"
 #include "proto/base/bytes.h"
+#include "proto/base/log.h"
 #include "proto/base/metrics.h"
 
 namespace quorate::broker {
@@ -49,6 +51,10 @@ class UdpHost {
     virtual void send(const UdpPath& path, ByteView datagram) = 0;
     // Counts a received datagram that is not used.
     virtual void drop(DatagramDrop cause) = 0;
+    // Logs why a peer is refused, once a minute for each address and message. `key` names the
+    // listener's option that decided, if one did.
+    virtual void log_refusal(LogMessage /*message*/, const PeerAddress& /*peer*/,
+                             std::string_view /*key*/) {}
     // Whether a peer without state may get an answer: a bounded rate per address and per loop.
     [[nodiscard]] virtual bool may_answer_stranger(const PeerAddress& peer) = 0;
 

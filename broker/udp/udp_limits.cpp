@@ -87,7 +87,8 @@ void UdpLimits::log(LogMessage message, const PeerAddress& peer, std::string_vie
 }
 
 std::string UdpLimits::option_path(std::string_view key) const {
-    return "listeners[" + std::to_string(group_.options().index) + "]." + std::string(key);
+    const std::string listener = "listeners[" + std::to_string(group_.options().index) + "]";
+    return key.empty() ? listener : listener + "." + std::string(key);
 }
 
 }  // namespace quorate::broker

@@ -38,7 +38,7 @@ class UdpLimits {
                                                     std::chrono::nanoseconds now);
     [[nodiscard]] bool may_answer_stranger(const PeerAddress& peer, std::chrono::nanoseconds now);
 
-    // Logs that the listener's option `key` dropped a datagram; under a flood only a sample.
+    // As UdpHost::log_refusal(); under a flood only a sample is counted.
     void log_drop(LogMessage message, const PeerAddress& peer, std::string_view key,
                   std::chrono::nanoseconds now);
 

@@ -43,6 +43,9 @@ class UdpListener final : public UdpHost, public Endpoint, private PollHandle::T
     std::shared_ptr<const TlsContext> tls() const override { return tls_; }
     void send(const UdpPath& path, ByteView datagram) override { socket_.send(path, datagram); }
     void drop(DatagramDrop cause) override { metrics_.add<Metric::DatagramsDropped>(cause); }
+    void log_refusal(LogMessage message, const PeerAddress& peer, std::string_view key) override {
+        limits_.log_drop(message, peer, key, loop_.now());
+    }
     bool may_answer_stranger(const PeerAddress& peer) override;
     std::optional<UdpAdmission> admit(const PeerAddress& peer) override;
     bool listening() const override { return !stopped_ && group_.enabled(); }
