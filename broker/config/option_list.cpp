@@ -312,7 +312,8 @@ constexpr auto kRows = std::to_array<OptionRow>({
            "dropped and counted."),
     OPTION(mqtt.publish_timeout, 100, kHour, Live,
            "How long a PUBLISH may wait for a quorum before it is refused with 0x97 (Quota "
-           "exceeded). An MQTT 3 client is disconnected instead."),
+           "exceeded) or, in a cluster, 0x83 (Implementation specific error). An MQTT 3 client is "
+           "disconnected instead."),
     OPTION(mqtt.max_outbox_messages, 1, kCountMax, Restart,
            "Maximum QoS 2 messages that a shard has accepted but not yet forwarded. More are "
            "refused with 0x97 (Quota exceeded). Wills always have room; while this many of them "
