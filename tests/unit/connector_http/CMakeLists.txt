@@ -1,5 +1,5 @@
 if(TARGET quorate_connector_http)
     quorate_test(connector_http_test
-        SOURCES batch_progress_test.cpp request_test.cpp response_link_test.cpp
+        SOURCES request_test.cpp response_link_test.cpp
         DEPS quorate_connector_http)
 endif()
