@@ -19,6 +19,10 @@ enum class SinkMutant : uint8_t {
     AckBeforeDeadLetter,  // a rejected message is acknowledged before its dead letter is committed
     WritePastDeadLetter,  // later messages are written before the dead letter is committed
     UncertainQos0Resent,  // QoS 0 is repeated after an uncertain commit
+    BlameWithoutWitness,  // a message that fails alone is a dead letter
+    BlameAtWitness,       // it is not tried again after the witness
+    ProbeCountsAsStored,  // a probe that was rolled back is acknowledged
+    OvertakerNotResent,   // a witness that overtook its own topic is not sent again
     // The cursor protocol
     ClaimAnyEpoch,       // a claim takes the cursor from a later epoch
     ClaimBySelect,       // the cursor is read without its lock, and batches overwrite it

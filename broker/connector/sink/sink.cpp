@@ -56,7 +56,7 @@ void SinkDriver::run(const RunContext& context) const {
     const auto now = [&] { return std::chrono::duration_cast<SinkPump::Time>(clock.now()); };
     const std::unique_ptr<Sink> sink = make_sink(context);
     SinkPump pump({context.settings.where, context.settings.dead_letter, context.settings.retry,
-                   settings_.batch, system_seed(), settings_.decode},
+                   settings_.batch, system_seed(), settings_.decode, sink->probes_store()},
                   context.session, context.reporter);
     std::vector<SessionEvent> events;
     while (!context.interrupt.requested()) {
@@ -75,8 +75,11 @@ void SinkDriver::run(const RunContext& context) const {
                 if (!context.interrupt.requested()) pump.on_connected(now(), stored);
                 break;
             }
-            case SinkPump::Step::Kind::Write: {
-                const WriteResult result = sink->write(step.batch);
+            case SinkPump::Step::Kind::Write:
+            case SinkPump::Step::Kind::Probe: {
+                const WriteResult result = step.kind == SinkPump::Step::Kind::Write
+                                               ? sink->write(step.batch)
+                                               : sink->probe(step.batch);
                 // A confirmation still counts; a failure may be the interrupt's doing.
                 if (!context.interrupt.requested() || result.kind == WriteResult::Kind::Confirmed)
                     pump.on_written(now(), result);

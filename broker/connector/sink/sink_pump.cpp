@@ -1,7 +1,6 @@
 #include "broker/connector/sink/sink_pump.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
@@ -14,6 +13,10 @@ constexpr SinkPump::Time kIdleWait = std::chrono::hours(1);
 constexpr SinkPump::Time kDeadLetterRetry{1000};
 constexpr SinkPump::Time kRetryAfterMax = std::chrono::minutes(10);
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
+constexpr std::size_t kCauseBytesEnough = 512;
+constexpr const char* kNoWitness =
+    "; no later message was accepted, so this one waits: correct the far side, or run "
+    "`connector skip`";
 
 std::size_t live_cost(const Message& message) {
     if (message.number != 0) return 0;
@@ -23,6 +26,33 @@ std::size_t live_cost(const Message& message) {
            content.payload.size() + message.birth.size();
 }
 
+Inquiry::Failure failure_of(WriteResult::Kind kind) {
+    using enum WriteResult::Kind;
+    switch (kind) {
+        case Refused:
+        case TooLarge:
+            return Inquiry::Failure::Refused;
+        case Unroutable:
+            return Inquiry::Failure::Unroutable;
+        case Failed:
+        case TimedOut:
+            return Inquiry::Failure::Unanswered;
+        case Confirmed:
+        case Rejected:
+        case Retry:
+        case Superseded:
+            break;
+    }
+    return Inquiry::Failure::None;
+}
+
+std::vector<bool> flags_at(std::size_t size, std::span<const std::size_t> indexes, bool if_none) {
+    std::vector<bool> flags(size, indexes.empty() && if_none);
+    for (const std::size_t index : indexes)
+        flags.at(index) = true;
+    return flags;
+}
+
 }  // namespace
 
 SinkPump::SinkPump(Options options, Session& session, Reporter& reporter)
@@ -30,7 +60,8 @@ SinkPump::SinkPump(Options options, Session& session, Reporter& reporter)
       session_(session),
       reporter_(reporter),
       backoff_(options_.retry, options_.seed),
-      batch_limit_(options_.batch.messages) {}
+      limit_(options_.batch),
+      inquiry_(options_.probes_store) {}
 
 void SinkPump::on_event(Time now, SessionEvent event) {
     if (auto* delivered = std::get_if<Delivered>(&event)) {
@@ -76,10 +107,29 @@ void SinkPump::take(Time now, Message message) {
     if (message.number == 0 && live_bytes_ > kLiveBytesMax)
         return reporter_.count(Counter::Dropped, 1);
     if (mutated(SinkMutant::AckOnReceipt)) session_.acknowledge(message.packet_id, Ack::Done);
-    if (queue_.empty()) first_queued_ = now;
+    if (queue_.empty()) batch_due_ = now + options_.batch.delay;
+    if (std::exchange(lone_head_, false)) connect_at_ = retry_after_;
     live_bytes_ += live_cost(message);
-    queue_bytes_ += message.bytes();
-    queue_.push_back(std::move(message));
+    message.ordinal = ++taken_;
+    queue_.insert({std::move(message)});
+}
+
+// Decoding waits until a write, because flow control counts the far smaller original.
+bool SinkPump::prepare(Message& message) {
+    if (options_.decode == Decode::None || !message.documents.empty() ||
+        !message.decode_error.empty())
+        return true;
+    live_bytes_ -= live_cost(message);
+    const bool selected = select(message);
+    live_bytes_ += live_cost(message);
+    if (selected) return true;
+    reporter_.count(Counter::Filtered, 1);
+    settle(message, Ack::Done);
+    return false;
+}
+
+bool SinkPump::is_stored(const Message& message) const {
+    return message.number != 0 && message.number <= stored_;
 }
 
 SinkPump::Step SinkPump::next(Time now) {
@@ -95,51 +145,27 @@ SinkPump::Step SinkPump::next(Time now) {
         case State::Ready:
             break;
     }
-    if (mutated(SinkMutant::WritePastDeadLetter)) return next_batch(now);
-    return dead_letters_.empty() ? next_batch(now) : Step{Step::Kind::Wait, resend};
+    if (!dead_letters_.empty() && !mutated(SinkMutant::WritePastDeadLetter))
+        return {Step::Kind::Wait, resend};
+    if (queue_.empty()) return {Step::Kind::Wait, kIdleWait};
+    write_began_ = now;
+    lone_head_ = false;
+    if (is_stored(queue_.message(0))) witness_behind_.reset();  // only its confirmation was lost
+    return witness_behind_ ? next_probe(now) : next_batch(now);
 }
 
 SinkPump::Step SinkPump::next_batch(Time now) {
-    if (queue_.empty()) return {Step::Kind::Wait, kIdleWait};
-    const bool full = queue_.size() >= batch_limit_ || queue_bytes_ >= options_.batch.bytes;
-    const Time due = first_queued_ + options_.batch.delay;
-    if (!full && now < due) return {Step::Kind::Wait, due - now};
+    const bool full = queue_.size() >= limit_.messages() || queue_.bytes() >= limit_.bytes();
+    if (!full && now < batch_due_) return {Step::Kind::Wait, batch_due_ - now};
     std::size_t bytes = 0;
-    bool rejected = false;
-    while (!queue_.empty() && batch_.size() < batch_limit_) {
-        Message& first = queue_.front();
-        // Decoding waits until here, because flow control counts the far smaller original.
-        if (options_.decode != Decode::None && first.documents.empty() &&
-            first.decode_error.empty()) {
-            queue_bytes_ -= first.bytes();
-            live_bytes_ -= live_cost(first);
-            const bool selected = select(first);
-            live_bytes_ += live_cost(first);
-            if (!selected) {
-                reporter_.count(Counter::Filtered, 1);
-                settle(first, Ack::Done);
-                queue_.pop_front();
-                continue;
-            }
-            queue_bytes_ += first.bytes();
-        }
-        if (!batch_.empty() && bytes + first.bytes() > options_.batch.bytes) break;
-        // A dead letter leaves in its turn, and is committed before anything behind it is written.
-        const bool undecodable = !first.decode_error.empty();
-        if (undecodable ? !batch_.empty() : rejected) break;
-        queue_bytes_ -= first.bytes();
-        if (first.number != 0 && first.number <= stored_) {
-            settle(first, Ack::Done);  // an earlier write stored it and was not acknowledged
-            if (failing_) on_progress();
-        } else if (undecodable) {
-            const std::string cause = first.decode_error;
-            reject(std::move(first), cause);
-            rejected = true;
-        } else {
-            bytes += first.bytes();
-            batch_.push_back(std::move(first));
-        }
-        queue_.pop_front();
+    while (!queue_.empty() && batch_.size() < limit_.messages()) {
+        if (!batch_.empty() &&
+            (histories_.back().ends_batch || inquiry_.is_witnessed(batch_.back().ordinal)))
+            break;
+        Entry entry = queue_.take(0);
+        if (!prepare(entry.message) || add_to_batch(entry, bytes)) continue;
+        queue_.insert(std::move(entry));
+        break;
     }
     if (batch_.empty()) return {Step::Kind::Wait, Time(0)};
     if (mutated(SinkMutant::AckBeforeWrite)) {
@@ -149,10 +175,64 @@ SinkPump::Step SinkPump::next_batch(Time now) {
     return {Step::Kind::Write, Time(0), batch_};
 }
 
+bool SinkPump::add_to_batch(Entry& entry, std::size_t& bytes) {
+    Message& message = entry.message;
+    WriteHistory& history = entry.history;
+    if (is_stored(message)) {
+        settle(message, Ack::Done);  // an earlier write stored it and was not acknowledged
+        inquiry_.on_head_stored();
+        if (failing_) on_progress();
+        return true;
+    }
+    if (!message.decode_error.empty()) history.verdict = message.decode_error;
+    if ((history.stored || history.verdict) && !batch_.empty()) return false;
+    if (history.stored) {
+        --overtakers_;
+        reporter_.count(Counter::Sent, 1);
+        settle(message, Ack::Done);
+        return true;
+    }
+    if (history.verdict) {
+        if (history.failure != Inquiry::Failure::None) on_progress();
+        reject({std::move(message), *history.verdict});
+        return true;
+    }
+    // A dead letter is committed before anything behind it is written.
+    if (!dead_letters_.empty() && !mutated(SinkMutant::WritePastDeadLetter)) return false;
+    if (!batch_.empty() && bytes + message.bytes() > limit_.bytes()) return false;
+    bytes += message.bytes();
+    batch_.push_back(std::move(message));
+    histories_.push_back(std::move(history));
+    return true;
+}
+
+SinkPump::Step SinkPump::next_probe(Time now) {
+    const std::size_t at = queue_.behind(witness_behind_.value_or(0));
+    if (at == queue_.size()) {
+        seek_witness(now);
+        return {Step::Kind::Wait, Time(0)};
+    }
+    // A copy, so that the queue does not keep the documents of every witness.
+    Message witness = queue_.message(at);
+    if (queue_.history(at).stored || is_stored(witness)) {
+        inquiry_.on_witness_failed(now, witness.ordinal, Inquiry::Failure::None);
+        seek_witness(now);
+    } else if (options_.decode == Decode::None || !witness.documents.empty() ||
+               (witness.decode_error.empty() && select(witness) && witness.decode_error.empty())) {
+        batch_.push_back(std::move(witness));
+        return {Step::Kind::Probe, Time(0), batch_};
+    } else if (Entry useless = queue_.take(at); prepare(useless.message)) {
+        // It leaves out of turn, or such messages could fill the window.
+        std::string cause = useless.message.decode_error;
+        reject({std::move(useless.message), std::move(cause)});
+    }
+    return {Step::Kind::Wait, Time(0)};
+}
+
 void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
     if (!stored.ok()) {
-        retry(now, stored.error().message, Time(0));
-        failing_ = false;
+        on_outage(now, stored.error().message);
+        failing_ = inquiry_.is_open();
         if (stored.error().code == ErrorCode::Stale) state_ = State::Stopped;
         return;
     }
@@ -163,45 +243,184 @@ void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
 }
 
 void SinkPump::on_written(Time now, const WriteResult& result) {
-    if (result.kind == WriteResult::Kind::Retry || result.kind == WriteResult::Kind::Superseded ||
-        (mutated(SinkMutant::RejectionRetried) && result.kind == WriteResult::Kind::Rejected)) {
-        if (result.drop_qos0 && !mutated(SinkMutant::UncertainQos0Resent)) drop_qos0_of_batch();
-        unbatch();
-        retry(now, result.cause, result.retry_after);
-        if (result.kind == WriteResult::Kind::Superseded) state_ = State::Stopped;
+    using enum WriteResult::Kind;
+    retry_after_ = now + std::min(result.retry_after, kRetryAfterMax);
+    // What is left of a batch does not wait to become full again.
+    if (result.kind != Confirmed) batch_due_ = now;
+    const bool ambiguous = failure_of(result.kind) != Inquiry::Failure::None;
+    if (witness_behind_) {
+        on_probed(now, result);
+    } else {
+        if (result.kind == Confirmed) limit_.on_stored(batch_.size(), now - write_began_);
+        const Suspects suspects = close_batch(result);
+        if (result.kind == Confirmed || result.kind == Rejected) on_progress();
+        if (ambiguous) on_ambiguous(now, result, suspects);
+    }
+    if (result.kind == Retry || result.kind == Superseded) on_outage(now, result.cause);
+    if (result.kind == Superseded) state_ = State::Stopped;
+}
+
+SinkPump::Suspects SinkPump::close_batch(const WriteResult& result) {
+    const bool confirmed = result.kind == WriteResult::Kind::Confirmed;
+    const bool answered = failure_of(result.kind) != Inquiry::Failure::Unanswered;
+    const bool drops = result.drop_qos0 && !mutated(SinkMutant::UncertainQos0Resent);
+    const std::vector<bool> stored = flags_at(batch_.size(), result.stored, false);
+    const std::vector<bool> suspected = flags_at(batch_.size(), result.suspects, true);
+    const std::size_t last_stored = result.stored.empty() ? 0 : std::ranges::max(result.stored);
+    Suspects suspects;
+    std::size_t kept = 0;
+    uint64_t sent = 0;
+    for (std::size_t i = 0; i < batch_.size(); ++i) {
+        Message& message = batch_[i];
+        if (!survives(message, i, result)) continue;
+        if (confirmed || stored[i]) {
+            on_stored(message);
+            ++sent;
+            continue;
+        }
+        if (suspected[i]) ++suspects.sent;
+        if (drops && message.number == 0) {
+            reporter_.count(Counter::Dropped, 1);
+            settle(message, Ack::Discarded);
+            continue;
+        }
+        if (suspected[i] && failure_of(result.kind) != Inquiry::Failure::None) {
+            suspects.positions.push_back(kept);
+            suspects.bytes += message.bytes();
+            if (answered && i < last_stored) histories_[i].passed = true;
+        }
+        if (kept != i) {
+            batch_[kept] = std::move(message);
+            histories_[kept] = std::move(histories_[i]);
+        }
+        ++kept;
+    }
+    while (kept-- > 0)
+        queue_.insert({std::move(batch_[kept]), std::move(histories_[kept])});
+    batch_.clear();
+    histories_.clear();
+    if (sent != 0) reporter_.count(Counter::Sent, sent);
+    return suspects;
+}
+
+bool SinkPump::survives(Message& message, std::size_t index, const WriteResult& result) {
+    if (mutated(SinkMutant::RejectionRetried)) return true;
+    std::string cause;
+    std::vector<bool> dropped;
+    bool whole = result.kind != WriteResult::Kind::Rejected;
+    for (const WriteResult::Rejection& each : result.rejected) {
+        if (each.index != index) continue;
+        dropped.resize(message.records());
+        if (cause.size() < kCauseBytesEnough) cause += (cause.empty() ? "" : "; ") + each.cause;
+        whole = whole || !each.record;
+        if (each.record) dropped.at(*each.record) = true;
+    }
+    if (dropped.empty()) return true;
+    if (whole || std::ranges::count(dropped, false) == 0) {
+        reject({std::move(message), std::move(cause)});
+        return false;
+    }
+    std::vector<std::string> documents = std::exchange(message.documents, {});
+    reject({message, std::move(cause), false});
+    for (std::size_t record = 0; record < documents.size(); ++record) {
+        if (!dropped[record]) message.documents.push_back(std::move(documents[record]));
+    }
+    return true;
+}
+
+void SinkPump::on_ambiguous(Time now, const WriteResult& result, const Suspects& suspects) {
+    const Inquiry::Failure failure = failure_of(result.kind);
+    const bool unanswered = failure == Inquiry::Failure::Unanswered;
+    const std::vector<std::size_t>& at = suspects.positions;
+    if (suspects.sent > 1 && result.kind == WriteResult::Kind::TimedOut)
+        limit_.on_timed_out(suspects.sent, now - write_began_);
+    if (suspects.sent > 1 && result.kind == WriteResult::Kind::TooLarge)
+        limit_.on_too_large(suspects.bytes);
+    if (at.empty()) return on_outage(now, result.cause);
+    if (at.front() > 0) queue_.history(at.front() - 1).ends_batch = true;
+    queue_.history(at[(at.size() - 1) / 2]).ends_batch = true;
+    queue_.history(at.back()).ends_batch = true;
+    if (suspects.sent > 1 || at.front() > 0) {
+        // No back-off: the next attempt is smaller, and there are few of them.
+        if (unanswered) pause(now + options_.retry.min, result.cause);
         return;
     }
-    const bool confirmed = result.kind == WriteResult::Kind::Confirmed;
-    on_progress();
-    std::vector<const std::string*> causes(batch_.size());
-    bool named = false;
-    for (const WriteResult::Rejection& each : result.rejected) {
-        if (each.index >= causes.size()) continue;
-        causes[each.index] = &each.cause;
-        named = true;
+    WriteHistory& head = queue_.history(0);
+    head_cause_ = result.cause;
+    // A verdict waits for the next connect, whose cursor may show that the message was stored.
+    if (unanswered) disconnect(now);
+    if (inquiry_.on_head_failed(now, queue_.message(0).ordinal, failure,
+                                std::exchange(head.failure, failure))) {
+        head.verdict = result.cause;
+    } else {
+        seek_witness(now);
     }
-    if (confirmed) {
-        batch_limit_ = std::min(options_.batch.messages, 2 * batch_limit_);
-    } else if (!named && batch_.size() == 1) {
-        causes[0] = &result.cause;
-    } else if (!named) {
-        batch_limit_ = batch_.size() / 2;
+}
+
+void SinkPump::seek_witness(Time now) {
+    const std::size_t last = queue_.size() - 1;
+    const uint64_t newest = queue_.message(last).ordinal;
+    if (inquiry_.lacks_witness(newest) && std::exchange(queue_.history(last).passed, false)) {
+        // Only the last resort, since the set-up may have broken in the middle of that batch.
+        witness_behind_.reset();
+        return inquiry_.on_witness_accepted(newest + 1);
     }
-    std::vector<Message> written;
-    written.swap(batch_);
-    uint64_t sent = 0;
-    for (std::size_t i = 0; i < written.size(); ++i) {
-        if (causes[i] != nullptr) {
-            reject(std::move(written[i]), *causes[i]);
-        } else if (confirmed) {
-            settle(written[i], Ack::Done);
-            ++sent;
-        } else {
-            batch_.push_back(std::move(written[i]));
+    witness_behind_ = inquiry_.witness_behind(now, newest);
+    if (witness_behind_) return;
+    const Time patient_until = inquiry_.patient_until();
+    const Time until = now + backoff_.next();
+    lone_head_ = last == 0 && inquiry_.lacks_witness(newest);
+    pause(now < patient_until ? std::min(until, patient_until) : until,
+          head_cause_ + (inquiry_.lacks_witness(newest) ? kNoWitness : ""));
+}
+
+void SinkPump::on_probed(Time now, const WriteResult& result) {
+    Message witness = std::move(batch_.front());
+    batch_.clear();
+    const uint64_t ordinal = witness.ordinal;
+    const std::size_t at = queue_.behind(ordinal - 1);
+    const Inquiry::Failure failure = failure_of(result.kind);
+    if (failure == Inquiry::Failure::Unanswered) disconnect(now);
+    if (!result.rejected.empty()) {
+        Entry entry = queue_.take(at);
+        live_bytes_ -= live_cost(entry.message);
+        live_bytes_ += live_cost(witness);
+        if (survives(witness, 0, result)) queue_.insert({std::move(witness), entry.history});
+    } else if (failure != Inquiry::Failure::None) {
+        queue_.history(at).failure = failure;
+        inquiry_.on_witness_failed(now, ordinal, failure);
+        seek_witness(now);
+    } else if (result.kind == WriteResult::Kind::Confirmed) {
+        if (options_.probes_store || mutated(SinkMutant::ProbeCountsAsStored)) {
+            resend_overtakers(witness);
+            queue_.history(at).stored = true;
+            ++overtakers_;
         }
+        if (mutated(SinkMutant::BlameAtWitness)) queue_.history(0).verdict = head_cause_;
+        inquiry_.on_witness_accepted(ordinal);
+        witness_behind_.reset();
+        backoff_.reset();
     }
-    reporter_.count(Counter::Sent, sent);
-    unbatch();
+}
+
+void SinkPump::on_stored(const Message& message) {
+    inquiry_.on_head_stored();
+    backoff_.reset();
+    resend_overtakers(message);
+    settle(message, Ack::Done);
+}
+
+// So that the far side ends with the newest message of the topic.
+void SinkPump::resend_overtakers(const Message& message) {
+    if (overtakers_ == 0 || mutated(SinkMutant::OvertakerNotResent)) return;
+    std::size_t left = overtakers_;
+    for (std::size_t at = queue_.behind(message.ordinal); at < queue_.size() && left > 0; ++at) {
+        if (!queue_.history(at).stored) continue;
+        --left;
+        if (queue_.message(at).content.topic != message.content.topic) continue;
+        queue_.history(at).stored = false;
+        --overtakers_;
+    }
 }
 
 void SinkPump::on_progress() {
@@ -209,26 +428,21 @@ void SinkPump::on_progress() {
     if (std::exchange(failing_, false)) reporter_.connected();
 }
 
-void SinkPump::drop_qos0_of_batch() {
-    for (const Message& message : batch_)
-        live_bytes_ -= live_cost(message);
-    reporter_.count(Counter::Dropped,
-                    std::erase_if(batch_, [](const Message& each) { return each.number == 0; }));
+void SinkPump::on_outage(Time now, std::string_view cause) {
+    if (witness_behind_ && !inquiry_.on_outage()) witness_behind_.reset();
+    lone_head_ = false;
+    pause(now + backoff_.next(), cause);
 }
 
-void SinkPump::unbatch() {
-    for (const Message& message : batch_)
-        queue_bytes_ += message.bytes();
-    queue_.insert(queue_.begin(), std::make_move_iterator(batch_.begin()),
-                  std::make_move_iterator(batch_.end()));
-    batch_.clear();
-}
-
-void SinkPump::retry(Time now, std::string_view cause, Time at_least) {
+void SinkPump::pause(Time until, std::string_view cause) {
     reporter_.failed(cause);
     failing_ = true;
+    disconnect(until);
+}
+
+void SinkPump::disconnect(Time until) {
     state_ = State::Disconnected;
-    connect_at_ = now + std::max(backoff_.next(), std::min(at_least, kRetryAfterMax));
+    connect_at_ = std::max(until, retry_after_);
 }
 
 void SinkPump::settle(const Message& message, Ack kind) {
@@ -236,12 +450,12 @@ void SinkPump::settle(const Message& message, Ack kind) {
     if (message.number != 0) session_.acknowledge(message.packet_id, kind);
 }
 
-void SinkPump::reject(Message message, const std::string& cause) {
-    reporter_.warn("a message was rejected: " + cause);
+void SinkPump::reject(DeadLetter letter) {
+    reporter_.warn("a message was rejected: " + letter.cause);
     if (mutated(SinkMutant::AckBeforeDeadLetter))
-        session_.acknowledge(message.packet_id, Ack::Discarded);
+        session_.acknowledge(letter.message.packet_id, Ack::Discarded);
     const uint64_t token = next_token_++;
-    send_dead_letter(token, dead_letters_[token] = {std::move(message), cause, std::nullopt});
+    send_dead_letter(token, dead_letters_[token] = std::move(letter));
 }
 
 void SinkPump::send_dead_letter(uint64_t token, const DeadLetter& letter) {
@@ -264,7 +478,7 @@ void SinkPump::on_published(Time now, const Published& answer) {
         return;
     }
     reporter_.count(refused ? Counter::Dropped : Counter::DeadLettered, 1);
-    settle(found->second.message, Ack::Discarded);
+    if (found->second.settles) settle(found->second.message, Ack::Discarded);
     dead_letters_.erase(found);
 }
 

@@ -7,23 +7,28 @@
 // A message is acknowledged only when the far side has confirmed it or its dead letter is
 // committed. Nothing behind a rejected message is written before that, or a cursor would pass it.
 //
+// A batch that fails for an ambiguous cause is halved until the head of the queue fails alone.
+// Inquiry then decides whether that message is at fault.
+//
 // Pure. Thread: the connector's.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/connector/api/backoff.h"
 #include "broker/connector/api/reporter.h"
 #include "broker/connector/api/session.h"
-#include "broker/connector/sink/batch_settings.h"
+#include "broker/connector/sink/batch_limit.h"
+#include "broker/connector/sink/inquiry.h"
+#include "broker/connector/sink/sink_queue.h"
 #include "broker/connector/sink/write_result.h"
 #include "broker/connector/template/condition.h"
 #include "broker/connector/template/sparkplug_decoder.h"
@@ -41,12 +46,14 @@ class SinkPump {
         BatchSettings batch;
         uint64_t seed = 0;
         Decode decode = Decode::None;
+        bool probes_store = true;  // see Sink
     };
     struct Step {
         enum class Kind : uint8_t {
             Wait,     // for an event, at most `wait`
             Connect,  // answer with on_connected()
             Write,    // answer with on_written()
+            Probe,    // the same
             Stop,
         };
         Kind kind = Kind::Wait;
@@ -64,45 +71,81 @@ class SinkPump {
 
   private:
     enum class State : uint8_t { Disconnected, Fencing, Ready, Stopped };
+    using Entry = SinkQueue::Entry;
     struct DeadLetter {
         Message message;
         std::string cause;
-        std::optional<Time> resend_at;  // none: it awaits its answer
+        bool settles = true;              // false: it is for some records, and the others go on
+        std::optional<Time> resend_at{};  // none: it awaits its answer
+    };
+    // The messages of a failed request that are back in the queue.
+    struct Suspects {
+        std::vector<std::size_t> positions;
+        std::size_t sent = 0;  // how many the request had
+        std::size_t bytes = 0;
     };
 
     void take(Time now, Message message);
     // Decodes the message and applies `where`. False: nothing of it is left.
     [[nodiscard]] bool select(Message& message) const;
+    // Decodes it if that is due. False: it was filtered, and is settled.
+    [[nodiscard]] bool prepare(Message& message);
+    [[nodiscard]] bool is_stored(const Message& message) const;
+
+    [[nodiscard]] Step next_batch(Time now);
+    // Settles it, or adds it to the batch. False: the batch is complete without it.
+    [[nodiscard]] bool add_to_batch(Entry& entry, std::size_t& bytes);
+    [[nodiscard]] Step next_probe(Time now);
+
+    // Settles what has an outcome, and puts the rest back into the queue.
+    [[nodiscard]] Suspects close_batch(const WriteResult& result);
+    // False: all of it is rejected, and it was moved away.
+    [[nodiscard]] bool survives(Message& message, std::size_t index, const WriteResult& result);
+    void on_ambiguous(Time now, const WriteResult& result, const Suspects& suspects);
+    void on_probed(Time now, const WriteResult& result);
+    void on_stored(const Message& message);
+    void resend_overtakers(const Message& message);
+    // Chooses between a witness and a pause.
+    void seek_witness(Time now);
+
+    void settle(const Message& message, Ack kind);
+    void reject(DeadLetter letter);
+    void send_dead_letter(uint64_t token, const DeadLetter& letter);
     void on_published(Time now, const Published& answer);
     [[nodiscard]] Time resend_dead_letters(Time now);
-    [[nodiscard]] Step next_batch(Time now);
-    void settle(const Message& message, Ack kind);
-    void reject(Message message, const std::string& cause);
-    void send_dead_letter(uint64_t token, const DeadLetter& letter);
-    void retry(Time now, std::string_view cause, Time at_least);
+
+    void on_outage(Time now, std::string_view cause);
+    void pause(Time until, std::string_view cause);
+    void disconnect(Time until);
     void on_progress();
-    void drop_qos0_of_batch();
-    // Puts what is left of the batch back in front of the queue.
-    void unbatch();
 
     const Options options_;
     Session& session_;
     Reporter& reporter_;
     Backoff backoff_;
+    BatchLimit limit_;
+    Inquiry inquiry_;
     State state_ = State::Disconnected;
     Time connect_at_{0};
+    Time retry_after_{0};  // what the far side asked for, as a point in time
     uint64_t next_token_ = 1;
     uint64_t fence_ = 0;
     uint64_t stored_ = 0;  // the far side's cursor at the last connect
     bool failing_ = false;
 
-    std::deque<Message> queue_;  // bounded by the window, and by kLiveBytesMax
-    std::size_t queue_bytes_ = 0;
+    SinkQueue queue_;
+    uint64_t taken_ = 0;
     std::size_t live_bytes_ = 0;  // of QoS 0, in the queue or the batch
-    Time first_queued_{0};
+    Time batch_due_{0};
     std::vector<Message> batch_;
-    // While it searches for a rejected message: halved by a rejection, doubled by a success.
-    std::size_t batch_limit_;
+    std::vector<WriteHistory> histories_;  // of the batch, unless that is a probe
+    Time write_began_{0};
+
+    std::optional<uint64_t> witness_behind_;  // the next write is a probe
+    std::string head_cause_;
+    bool lone_head_ = false;  // a new message ends the pause, since it can be a witness
+    std::size_t overtakers_ = 0;  // entries with WriteHistory::stored
+
     std::map<uint64_t, DeadLetter> dead_letters_;  // by token
 };
 
