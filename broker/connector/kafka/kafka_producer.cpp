@@ -24,6 +24,7 @@ KafkaProducer::Report kafka_report(std::size_t index, rd_kafka_resp_err_t code) 
             return {index, Stored};
         case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
         case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
+            return {index, TooLarge, rd_kafka_err2str(code)};
         case RD_KAFKA_RESP_ERR_INVALID_RECORD:
         case RD_KAFKA_RESP_ERR_INVALID_MSG:
         case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
@@ -34,7 +35,7 @@ KafkaProducer::Report kafka_report(std::size_t index, rd_kafka_resp_err_t code) 
         case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
             return {index, BadTopic, rd_kafka_err2str(code)};
         default:
-            return {index, Failed, rd_kafka_err2str(code)};
+            return {index, code < RD_KAFKA_RESP_ERR_UNKNOWN ? Aborted : Failed, rd_kafka_err2str(code)};
     }
 }
 
@@ -48,6 +49,8 @@ std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(rd_kafka_t* handle,
     if (topic != nullptr && answer->topic_cnt > 0) {
         const rd_kafka_resp_err_t code = answer->topics->err;
         out.partitions = answer->topics->partition_cnt;
+        for (int i = 0; i < out.partitions; ++i)
+            out.leaderless += answer->topics->partitions[i].leader < 0 ? 1 : 0;
         out.topic_missing = code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
         if (kafka_report(0, code).outcome == KafkaProducer::Outcome::BadTopic)
             out.topic_error = rd_kafka_err2str(code);
@@ -55,6 +58,23 @@ std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(rd_kafka_t* handle,
     rd_kafka_metadata_destroy(answer);
     return out;
 }
+
+#if RD_KAFKA_VERSION >= 0x020300ff
+std::optional<bool> allows_writes(rd_kafka_event_t* event) {
+    const auto* const result = rd_kafka_event_DescribeTopics_result(event);
+    if (result == nullptr || rd_kafka_event_error(event) != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return std::nullopt;
+    std::size_t count = 0;
+    const auto* const* const topics = rd_kafka_DescribeTopics_result_topics(result, &count);
+    if (count != 1) return std::nullopt;
+    const auto* const allowed = rd_kafka_TopicDescription_authorized_operations(*topics, &count);
+    // Whoever sees the topic may describe it, so an empty list means that the server does not tell.
+    if (allowed == nullptr || count == 0) return std::nullopt;
+    return std::any_of(allowed, allowed + count, [](rd_kafka_AclOperation_t each) {
+        return each == RD_KAFKA_ACL_OPERATION_WRITE || each == RD_KAFKA_ACL_OPERATION_ALL;
+    });
+}
+#endif
 
 }  // namespace
 
@@ -73,6 +93,31 @@ struct KafkaProducer::Shared {
         if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_DR) shared.on_reports(event);
         if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_ERROR) shared.on_error(source, event);
         rd_kafka_event_destroy(event);
+    }
+
+    static rd_kafka_resp_err_t on_new(rd_kafka_t* source, const rd_kafka_conf_t* /*conf*/,
+                                      void* self, char* /*error*/, std::size_t /*size*/) noexcept {
+        return rd_kafka_interceptor_add_on_response_received(
+            source, "quorate",
+            [](rd_kafka_t*, int, const char*, int32_t, int16_t request, int16_t, int32_t,
+               std::size_t, int64_t, rd_kafka_resp_err_t code, void* shared) noexcept {
+                static_cast<Shared*>(shared)->on_request_ended(request, code);
+                return RD_KAFKA_RESP_ERR_NO_ERROR;
+            },
+            self);
+    }
+
+    // The library repeats a lost request without a report, and hides repeated errors.
+    void on_request_ended(int16_t request, rd_kafka_resp_err_t code) {
+        constexpr int16_t kProduce = 0;
+        constexpr int16_t kApiVersions = 18;  // begins each connection
+        const bool timed_out =
+            code == RD_KAFKA_RESP_ERR__TIMED_OUT || code == RD_KAFKA_RESP_ERR__TIMED_OUT_QUEUE;
+        const std::lock_guard lock(mutex);
+        if (request == kApiVersions && code == RD_KAFKA_RESP_ERR_NO_ERROR) connected_again = true;
+        if (request == kProduce && (timed_out || code == RD_KAFKA_RESP_ERR__TRANSPORT) &&
+            std::exchange(connected_again, false))
+            losses = {losses.count + 1, timed_out};
     }
 
     void on_reports(rd_kafka_event_t* event) {
@@ -126,7 +171,16 @@ struct KafkaProducer::Shared {
     std::optional<Metadata> metadata;
     std::vector<Report> reports;
     Trouble trouble;
+    Losses losses;
+    bool connected_again = false;  // since the last loss
 };
+
+// Earlier ones repeat the client's nonce in their last message.
+std::optional<std::string> KafkaProducer::version_without_strict_scram() {
+    constexpr int kCorrected = 0x020601ff;
+    if (rd_kafka_version() >= kCorrected) return std::nullopt;
+    return rd_kafka_version_str();
+}
 
 KafkaProducer::KafkaProducer() : shared_(std::make_shared<Shared>()) {}
 
@@ -153,6 +207,7 @@ Status KafkaProducer::open(const Properties& properties) {
     rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR);
     rd_kafka_conf_set_background_event_cb(conf, &Shared::on_event);
     rd_kafka_conf_set_opaque(conf, shared_.get());
+    rd_kafka_conf_interceptor_add_on_new(conf, "quorate", &Shared::on_new, shared_.get());
     const bool accepted = std::ranges::all_of(properties, [&](const auto& each) {
         return rd_kafka_conf_set(conf, each.first.c_str(), each.second.c_str(), text.data(),
                                  text.size()) == RD_KAFKA_CONF_OK;
@@ -181,6 +236,34 @@ std::optional<KafkaProducer::Metadata> KafkaProducer::await_metadata(
     shared_->answered.wait_for(lock, limit, [this] { return shared_->metadata.has_value(); });
     return shared_->metadata;
 }
+
+#if RD_KAFKA_VERSION >= 0x020300ff
+std::optional<bool> KafkaProducer::may_write(const std::string& topic, const Interrupt& interrupt) {
+    constexpr int kPolls = 20;
+    constexpr int kPollMs = 100;
+    const char* name = topic.c_str();
+    rd_kafka_TopicCollection_t* const topics = rd_kafka_TopicCollection_of_topic_names(&name, 1);
+    rd_kafka_AdminOptions_t* const options =
+        rd_kafka_AdminOptions_new(shared_->handle, RD_KAFKA_ADMIN_OP_DESCRIBETOPICS);
+    rd_kafka_error_destroy(rd_kafka_AdminOptions_set_include_authorized_operations(options, 1));
+    rd_kafka_queue_t* const answers = rd_kafka_queue_new(shared_->handle);
+    rd_kafka_DescribeTopics(shared_->handle, topics, options, answers);
+    rd_kafka_event_t* event = nullptr;
+    for (int i = 0; i < kPolls && event == nullptr && !interrupt.requested(); ++i)
+        event = rd_kafka_queue_poll(answers, kPollMs);
+    const std::optional<bool> allowed = event != nullptr ? allows_writes(event) : std::nullopt;
+    rd_kafka_event_destroy(event);
+    rd_kafka_queue_destroy(answers);
+    rd_kafka_AdminOptions_destroy(options);
+    rd_kafka_TopicCollection_destroy(topics);
+    return allowed;
+}
+#else
+std::optional<bool> KafkaProducer::may_write(const std::string& /*topic*/,
+                                             const Interrupt& /*interrupt*/) {
+    return std::nullopt;
+}
+#endif
 
 std::optional<KafkaProducer::Report> KafkaProducer::produce(const KafkaRecord& record,
                                                             std::size_t index) {
@@ -214,7 +297,13 @@ void KafkaProducer::purge_unsent() {
 
 std::vector<KafkaProducer::Report> KafkaProducer::take_reports() {
     const std::lock_guard lock(shared_->mutex);
+    shared_->losses = {};
     return std::exchange(shared_->reports, {});
+}
+
+KafkaProducer::Losses KafkaProducer::losses() const {
+    const std::lock_guard lock(shared_->mutex);
+    return shared_->losses;
 }
 
 KafkaProducer::Trouble KafkaProducer::trouble() const {

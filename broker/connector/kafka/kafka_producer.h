@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/connector/api/interrupt.h"
 #include "broker/connector/kafka/kafka_record.h"
 
 namespace quorate::broker::connector {
@@ -22,9 +23,12 @@ class KafkaProducer {
     using Properties = std::vector<std::pair<std::string, std::string>>;
     enum class Outcome : uint8_t {
         Stored,
-        BadRecord,  // it, or another record in the same record batch
+        // Rising by how little the record can have to do with it.
         BadTopic,   // missing, or not allowed
-        Failed,     // for another reason; it may be stored
+        BadRecord,  // it, or another record in the same record batch
+        TooLarge,   // the same
+        Failed,     // by a broker, for another reason; it may be stored
+        Aborted,    // by the library; it may be stored
     };
     struct Report {
         std::size_t index = 0;
@@ -38,12 +42,21 @@ class KafkaProducer {
         bool refused = false;  // by TLS or SASL
         bool fatal = false;    // this producer sends nothing more
     };
+    // Connections that a broker accepted, and that ended with a produce request unanswered.
+    struct Losses {
+        unsigned count = 0;
+        bool timed_out = false;  // the last one
+    };
     struct Metadata {
         int brokers = 0;
         int partitions = 0;
+        int leaderless = 0;  // partitions
         std::string topic_error;
         bool topic_missing = false;
     };
+
+    // The library's version, if it is too old to log in to Kafka 4 with SCRAM.
+    [[nodiscard]] static std::optional<std::string> version_without_strict_scram();
 
     KafkaProducer();
     // Drops the records that have not left.
@@ -57,6 +70,8 @@ class KafkaProducer {
     // Once. It asks until the cluster answers, also about `topic` unless that is empty.
     [[nodiscard]] Status request_metadata(const std::string& topic);
     [[nodiscard]] std::optional<Metadata> await_metadata(std::chrono::milliseconds limit);
+    // What the ACLs say. None: the library is older than 2.3, or the cluster does not tell in time.
+    [[nodiscard]] std::optional<bool> may_write(const std::string& topic, const Interrupt& interrupt);
 
     // Copies the record. A report, if it fails at once.
     [[nodiscard]] std::optional<Report> produce(const KafkaRecord& record, std::size_t index);
@@ -66,6 +81,7 @@ class KafkaProducer {
     void purge_unsent();
     [[nodiscard]] std::vector<Report> take_reports();
     [[nodiscard]] Trouble trouble() const;
+    [[nodiscard]] Losses losses() const;  // since take_reports()
 
   private:
     struct Shared;

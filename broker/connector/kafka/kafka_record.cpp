@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/template/value_readers.h"
 #include "proto/mqtt/properties.h"
 
 namespace quorate::broker::connector {
@@ -33,6 +34,15 @@ Result<std::string> kafka_topic_of(const Template& source, Fields& fields) {
     if (name.starts_with("__") && !source.constant())
         return not_a_record("topic", "names that begin with __ are Kafka's own");
     return name;
+}
+
+Result<int64_t> kafka_timestamp_of(const Template& source, Fields& fields) {
+    const Result<Value> value = source.evaluate(fields);
+    if (!value) return not_a_record("timestamp", value.error().message);
+    const std::optional<Instant> time = read_time(value->text);
+    const int64_t ms = time ? time->seconds * 1000 + time->nanoseconds / 1'000'000 : 0;
+    if (ms <= 0) return not_a_record("timestamp", "the value is not a time after the start of 1970");
+    return ms;
 }
 
 // A publisher must not be able to forge a header that the connector sets.
@@ -95,13 +105,18 @@ Result<KafkaRecord> KafkaRecordFormat::encode(Fields& fields) const {
     }
     append_user_properties(*this, message, record);
     if (receive_time) record.timestamp_ms = static_cast<int64_t>(message.received_us / 1000);
+    if (!time.empty()) {
+        const Result<int64_t> ms = kafka_timestamp_of(time, fields);
+        if (!ms) return ms.error();
+        record.timestamp_ms = *ms;
+    }
     if (record.bytes() + kKafkaRequestOverhead > request_bytes_max)
         return not_a_record("record", "larger than max_request_size allows");
     return record;
 }
 
 bool KafkaRecordFormat::needs_origin() const {
-    return receive_time || topic.needs_origin() || key.needs_origin() || value.needs_origin() ||
+    return receive_time || time.needs_origin() || topic.needs_origin() || key.needs_origin() || value.needs_origin() ||
            std::ranges::any_of(headers,
                                [](const auto& each) { return each.second.needs_origin(); });
 }

@@ -36,7 +36,8 @@ struct KafkaRecordFormat {
     Template key;  // empty: no key
     Template value;
     std::vector<std::pair<std::string, Template>> headers;
-    bool receive_time = true;
+    Template time;             // empty: see receive_time
+    bool receive_time = true;  // otherwise the time of sending
     std::size_t request_bytes_max = 1'000'000;
 
     [[nodiscard]] Result<KafkaRecord> encode(Fields& fields) const;

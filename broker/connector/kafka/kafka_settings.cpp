@@ -58,7 +58,13 @@ void read_kafka_record(Section& kafka, KafkaRecordFormat& format) {
             headers.fail(name, "a header needs a name other than quorate-id and mqtt-*");
         format.headers.emplace_back(name, headers.templated(name));
     }
-    format.receive_time = kafka.choice("timestamp", {"received", "sent"}, 0) == 0;
+    const std::string time = kafka.text("timestamp", "received");
+    format.receive_time = time == "received";
+    if (!format.receive_time && time != "sent") {
+        format.time = kafka.templated("timestamp");
+        if (format.time.constant())
+            kafka.fail("timestamp", "timestamp must be received, sent or a placeholder");
+    }
     format.request_bytes_max =
         kafka.size("max_request_size", {4096, uint64_t{32} << 20U}, format.request_bytes_max);
 }

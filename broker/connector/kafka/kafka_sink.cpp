@@ -1,7 +1,9 @@
 #include "broker/connector/kafka/kafka_sink.h"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -16,11 +18,20 @@ constexpr std::chrono::milliseconds kKafkaPoll{100};
 constexpr std::chrono::seconds kOutageWithError{1};
 constexpr std::chrono::seconds kOutageWithoutError{5};
 constexpr std::chrono::seconds kFatalGrace{2};  // for the reports of requests in flight
+constexpr unsigned kLossesMax = 3;
 // librdkafka never forgets a topic.
 constexpr std::size_t kTopicsPerProducerMax = 2048;
 
 Error kafka_unavailable(std::string cause) {
     return {ErrorCode::Unavailable, std::move(cause)};
+}
+
+// Empty, or a warning to append.
+std::string scram_warning(const KafkaSettings& settings) {
+    const std::optional<std::string> version = KafkaProducer::version_without_strict_scram();
+    if (!version || !settings.sasl_mechanism.starts_with("SCRAM")) return {};
+    return "; warning: librdkafka " + *version +
+           " cannot log in to Kafka 4 with SCRAM, which needs 2.6.1 or later";
 }
 
 // The contents of the TLS files, and last the password.
@@ -105,6 +116,7 @@ Result<KafkaProducer::Metadata> reach_cluster(
         const KafkaProducer::Trouble trouble = producer.trouble();
         std::string cause =
             trouble.cause.empty() ? "no answer from " + settings.brokers : trouble.cause;
+        if (trouble.refused) cause += scram_warning(settings);
         if (trouble.fatal || (trouble.refused && trouble.all_down) || waited >= settings.timeout ||
             interrupt.requested())
             return kafka_unavailable(std::move(cause));
@@ -127,14 +139,28 @@ Result<std::string> test_kafka(KafkaSettings settings, const Secrets& secrets,
     const auto metadata =
         reach_cluster(producer, settings, interrupt, [](const std::string&) { return false; });
     if (!metadata) return metadata.error();
-    const std::string found = "connected; brokers: " + std::to_string(metadata->brokers);
-    if (settings.fixed_topic.empty()) return found;
+    std::string found = "connected; brokers: " + std::to_string(metadata->brokers);
+    std::vector<std::string> unchecked;
     const std::string topic = "topic " + settings.fixed_topic;
-    if (metadata->topic_missing && creates)
-        return found + "; " + topic + " does not exist, and Kafka will be asked to create it";
-    if (!metadata->topic_error.empty())
+    std::optional<bool> may_write;
+    if (settings.fixed_topic.empty()) {
+        unchecked.emplace_back("the topics that messages select");
+    } else if (metadata->topic_missing && creates) {
+        found += "; " + topic + " does not exist, and Kafka will be asked to create it";
+        unchecked.emplace_back("whether Kafka creates it");
+    } else if (!metadata->topic_error.empty()) {
         return kafka_unavailable(topic + ": " + metadata->topic_error);
-    return found + "; partitions of " + topic + ": " + std::to_string(metadata->partitions);
+    } else if (metadata->leaderless != 0) {
+        return kafka_unavailable(
+            topic + ": partitions without a leader: " + std::to_string(metadata->leaderless));
+    } else {
+        found += "; partitions of " + topic + ": " + std::to_string(metadata->partitions);
+        may_write = producer.may_write(settings.fixed_topic, interrupt);
+    }
+    if (may_write && !*may_write) return kafka_unavailable(topic + ": the ACLs do not allow Write");
+    if (!may_write) unchecked.emplace_back("the right to write");
+    unchecked.emplace_back("the topic's limits and validation of records");
+    return with_unchecked(found + scram_warning(settings), unchecked);
 }
 
 Result<uint64_t> KafkaSink::connect() {
@@ -160,46 +186,61 @@ Result<uint64_t> KafkaSink::connect() {
 }
 
 WriteResult KafkaSink::write(std::span<const Message> batch) {
-    progress_.begin(batch);
-    while (!progress_.done()) {
-        if (const Status round = run_round(batch); !round) {
-            producer_.reset();
-            return {WriteResult::Kind::Retry, round.error().message};
+    BatchProgress progress(batch.size());
+    while (!progress.done()) {
+        if (std::optional<Failure> failure = run_round(batch, progress)) {
+            using enum WriteResult::Kind;
+            if (failure->kind == Retry || failure->kind == Failed || failure->kind == TimedOut)
+                producer_.reset();
+            return progress.fail(failure->kind, std::move(failure->cause),
+                                 std::move(failure->suspects));
         }
         if (std::exchange(stalled_, false)) context_.reporter.connected();
     }
-    return progress_.finish();
+    return progress.finish();
 }
 
-Status KafkaSink::run_round(std::span<const Message> batch) {
-    if (context_.interrupt.requested()) return kafka_unavailable("interrupted");
+std::optional<KafkaSink::Failure> KafkaSink::run_round(std::span<const Message> batch,
+                                                       BatchProgress& progress) {
+    constexpr auto kRetry = WriteResult::Kind::Retry;
+    if (context_.interrupt.requested()) return Failure{kRetry, "interrupted"};
     if (topics_.size() >= kTopicsPerProducerMax) {
-        if (const Result<uint64_t> renewed = connect(); !renewed) return renewed.error();
+        if (const Result<uint64_t> renewed = connect(); !renewed)
+            return Failure{kRetry, renewed.error().message};
     }
-    const std::vector<KafkaProducer::Report> at_once = queue_round(batch);
-    const Status awaited = await_round();
+    const Round round = queue_round(batch, progress);
+    std::optional<Failure> failure = await_round();
     std::vector<KafkaProducer::Report> reports = producer_->take_reports();
-    reports.insert(reports.end(), at_once.begin(), at_once.end());
-    const Status settled = settle(reports);
-    if (awaited && settled) return {};
+    reports.insert(reports.end(), round.failed_at_once.begin(), round.failed_at_once.end());
+    std::vector<std::size_t> stored;
+    for (const KafkaProducer::Report& report : reports) {
+        if (report.outcome == KafkaProducer::Outcome::Stored) stored.push_back(report.index);
+    }
+    progress.confirm(stored);
+    std::ranges::sort(stored);
+    if (failure) {
+        std::ranges::set_difference(round.members, stored, std::back_inserter(failure->suspects));
+        if (failure->suspects.empty()) failure->kind = kRetry;
+    } else {
+        failure = judge(reports);
+    }
+    if (!failure) return std::nullopt;
     if (const KafkaProducer::Trouble trouble = producer_->trouble(); trouble.fatal)
-        return kafka_unavailable(trouble.cause);
-    return awaited ? settled : awaited;
+        return Failure{kRetry, trouble.cause};
+    return failure;
 }
 
-std::vector<KafkaProducer::Report> KafkaSink::queue_round(std::span<const Message> batch) {
-    std::vector<KafkaProducer::Report> failed;
+KafkaSink::Round KafkaSink::queue_round(std::span<const Message> batch, BatchProgress& progress) {
+    Round round;
     // librdkafka partitions the records of a new topic during the flush, which may cut them into
     // several record batches. The first record of a topic therefore travels without the others.
     std::unordered_set<std::string> new_topics;
     std::size_t bytes = kKafkaRequestOverhead;
-    std::size_t count = 0;
-    for (std::size_t i = progress_.next_open(0); i < batch.size() && count < progress_.limit();
-         i = progress_.next_open(i + 1)) {
+    for (std::size_t i = progress.next_open(0); i < batch.size(); i = progress.next_open(i + 1)) {
         Fields fields(batch[i], context_.session.info().stream);
         const Result<KafkaRecord> record = settings_.format.encode(fields);
         if (!record) {
-            progress_.reject(i, record.error().message);
+            progress.reject(i, record.error().message);
             continue;
         }
         if (new_topics.contains(record->topic)) continue;
@@ -207,68 +248,80 @@ std::vector<KafkaProducer::Report> KafkaSink::queue_round(std::span<const Messag
         if (bytes > settings_.format.request_bytes_max || topics_.size() >= kTopicsPerProducerMax)
             break;
         if (topics_.insert(record->topic).second) new_topics.insert(record->topic);
-        ++count;
+        round.members.push_back(i);
         if (const auto report = producer_->produce(*record, i)) {
-            failed.push_back(*report);
-            if (!blames_message(*report)) break;
+            round.failed_at_once.push_back(*report);
+            if (kind_of(report->outcome) != WriteResult::Kind::Unroutable) break;
         }
     }
-    return failed;
+    return round;
 }
 
-Status KafkaSink::await_round() {
+std::optional<KafkaSink::Failure> KafkaSink::await_round() {
+    using enum WriteResult::Kind;
     const SystemClock clock;
     auto since = clock.now();
     std::optional<std::chrono::nanoseconds> give_up_at;
+    // Once the producer is replaced, waiting prevents no duplicate.
+    const unsigned losses_max = std::exchange(gave_up_, false) ? 1 : kLossesMax;
     while (!producer_->flush(kKafkaPoll)) {
-        if (context_.interrupt.requested()) return kafka_unavailable("interrupted");
+        if (context_.interrupt.requested()) return Failure{Retry, "interrupted"};
         const auto now = clock.now();
         const KafkaProducer::Trouble trouble = producer_->trouble();
         if (trouble.fatal) {
             if (!give_up_at) give_up_at = now + kFatalGrace;
-            if (now >= *give_up_at) return kafka_unavailable(trouble.cause);
+            if (now >= *give_up_at) return Failure{Retry, trouble.cause};
             producer_->purge_unsent();
             continue;
+        }
+        if (const KafkaProducer::Losses losses = producer_->losses(); losses.count >= losses_max) {
+            gave_up_ = true;
+            if (losses.timed_out) return Failure{TimedOut, "Kafka does not answer the request"};
+            return Failure{Failed, "Kafka closes the connection on the request"};
         }
         if (now - since < (trouble.cause.empty() ? kOutageWithoutError : kOutageWithError))
             continue;
         since = now;
         const auto credentials = read_kafka_credentials(settings_, context_.secrets);
         if (credentials && *credentials != credentials_)
-            return kafka_unavailable("the password or a TLS file has changed");
+            return Failure{Retry, "the password or a TLS file has changed"};
         context_.reporter.failed(trouble.cause.empty() ? "Kafka does not confirm the records"
                                                        : trouble.cause);
         stalled_ = true;
     }
-    return {};
+    return std::nullopt;
 }
 
-// Where publishers choose the topic, one of them could otherwise block all.
-bool KafkaSink::blames_message(const KafkaProducer::Report& report) const {
-    return report.outcome == KafkaProducer::Outcome::BadTopic && settings_.fixed_topic.empty();
-}
-
-Status KafkaSink::settle(std::span<const KafkaProducer::Report> reports) {
-    std::vector<std::size_t> stored;
-    std::vector<std::size_t> suspects;
-    const char* suspicion = "";
-    const char* failure = nullptr;
+// Of several kinds of failure, the one that says least about the records counts.
+std::optional<KafkaSink::Failure> KafkaSink::judge(
+    std::span<const KafkaProducer::Report> reports) const {
+    const auto worst = std::ranges::max_element(reports, {}, &KafkaProducer::Report::outcome);
+    if (worst == reports.end() || worst->outcome == KafkaProducer::Outcome::Stored)
+        return std::nullopt;
+    Failure failure{kind_of(worst->outcome), worst->cause};
     for (const KafkaProducer::Report& report : reports) {
-        if (report.outcome == KafkaProducer::Outcome::Stored) {
-            stored.push_back(report.index);
-        } else if (report.outcome == KafkaProducer::Outcome::BadRecord) {
-            suspects.push_back(report.index);
-            suspicion = report.cause;
-        } else if (blames_message(report)) {
-            progress_.reject(report.index, report.cause);
-        } else {
-            failure = report.cause;
-        }
+        if (report.outcome == worst->outcome) failure.suspects.push_back(report.index);
     }
-    progress_.confirm(stored);
-    if (failure != nullptr) return kafka_unavailable(failure);
-    progress_.suspect(suspects, suspicion);
-    return {};
+    std::ranges::sort(failure.suspects);
+    return failure;
+}
+
+WriteResult::Kind KafkaSink::kind_of(KafkaProducer::Outcome outcome) const {
+    switch (outcome) {
+        case KafkaProducer::Outcome::Stored:
+            return WriteResult::Kind::Confirmed;
+        case KafkaProducer::Outcome::BadTopic:
+            return settings_.fixed_topic.empty() ? WriteResult::Kind::Unroutable : WriteResult::Kind::Retry;
+        case KafkaProducer::Outcome::BadRecord:
+            return WriteResult::Kind::Refused;
+        case KafkaProducer::Outcome::TooLarge:
+            return WriteResult::Kind::TooLarge;
+        case KafkaProducer::Outcome::Failed:
+            return WriteResult::Kind::Failed;
+        case KafkaProducer::Outcome::Aborted:
+            break;
+    }
+    return WriteResult::Kind::Retry;
 }
 
 }  // namespace quorate::broker::connector

@@ -4,12 +4,14 @@
 // nothing has passed it, and its other records can be sent again in order.
 //
 // An outage does not end a write, because only the same producer can repeat a record without
-// duplicating it. The sink therefore reports the outage itself.
+// duplicating it. The sink therefore reports the outage itself. But when brokers keep accepting
+// connections and losing the request, its size or content may be the cause, and the write ends.
 //
 // Thread: one.
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_set>
@@ -36,14 +38,23 @@ class KafkaSink final : public Sink {
     [[nodiscard]] WriteResult write(std::span<const Message> batch) override;
 
   private:
-    // An error of these means that the producer must be replaced.
-    [[nodiscard]] Status run_round(std::span<const Message> batch);
-    [[nodiscard]] Status await_round();
-    [[nodiscard]] Status settle(std::span<const KafkaProducer::Report> reports);
+    struct Failure {
+        WriteResult::Kind kind = WriteResult::Kind::Retry;
+        std::string cause;
+        std::vector<std::size_t> suspects{};
+    };
+    struct Round {
+        std::vector<std::size_t> members;
+        std::vector<KafkaProducer::Report> failed_at_once;
+    };
 
-    // The reports of records that failed at once.
-    [[nodiscard]] std::vector<KafkaProducer::Report> queue_round(std::span<const Message> batch);
-    [[nodiscard]] bool blames_message(const KafkaProducer::Report& report) const;
+    [[nodiscard]] std::optional<Failure> run_round(std::span<const Message> batch,
+                                                   BatchProgress& progress);
+    [[nodiscard]] Round queue_round(std::span<const Message> batch, BatchProgress& progress);
+    [[nodiscard]] std::optional<Failure> await_round();
+    [[nodiscard]] std::optional<Failure> judge(
+        std::span<const KafkaProducer::Report> reports) const;
+    [[nodiscard]] WriteResult::Kind kind_of(KafkaProducer::Outcome outcome) const;
 
     const KafkaSettings& settings_;
     const RunContext& context_;
@@ -51,7 +62,7 @@ class KafkaSink final : public Sink {
     std::vector<std::string> credentials_;    // that the producer was made with
     std::unordered_set<std::string> topics_;  // that it has been given
     bool stalled_ = false;
-    BatchProgress progress_;
+    bool gave_up_ = false;  // the last round, for its losses
 };
 
 }  // namespace quorate::broker::connector

@@ -51,7 +51,7 @@ class Inquiry {
     // what brings the far side down.
     [[nodiscard]] bool on_outage();
 
-    [[nodiscard]] bool is_open() const { return case_.head != 0; }
+    [[nodiscard]] bool is_about(uint64_t head) const { return case_.head == head; }
     // A witness is wanted, and none is left that has not been tried.
     [[nodiscard]] bool lacks_witness(uint64_t newest) const {
         return case_.searching && case_.tried >= newest;

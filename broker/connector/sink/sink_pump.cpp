@@ -1,6 +1,7 @@
 #include "broker/connector/sink/sink_pump.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
@@ -76,15 +77,14 @@ void SinkPump::on_event(Time now, SessionEvent event) {
     }
 }
 
-bool SinkPump::select(Message& message) const {
+bool SinkPump::select(Message& message, Reporter* reporter) const {
     const auto wanted = [&](std::size_t record) {
         if (options_.where.empty()) return true;
         Fields fields(message, session_.info().stream, record);
         return options_.where.holds(fields);
     };
     if (options_.decode == Decode::None) return wanted(0);
-    auto decoded = decode_sparkplug(message, options_.decode);
-    std::string().swap(message.birth);
+    auto decoded = decode_sparkplug(message, options_.decode, reporter);
     if (!decoded.ok()) {
         message.decode_error = decoded.error().message;
         return true;
@@ -99,7 +99,7 @@ bool SinkPump::select(Message& message) const {
 }
 
 void SinkPump::take(Time now, Message message) {
-    if (options_.decode == Decode::None && !select(message)) {
+    if (options_.decode == Decode::None && !select(message, &reporter_)) {
         reporter_.count(Counter::Filtered, 1);
         if (message.number != 0) session_.acknowledge(message.packet_id, Ack::Done);
         return;
@@ -119,10 +119,7 @@ bool SinkPump::prepare(Message& message) {
     if (options_.decode == Decode::None || !message.documents.empty() ||
         !message.decode_error.empty())
         return true;
-    live_bytes_ -= live_cost(message);
-    const bool selected = select(message);
-    live_bytes_ += live_cost(message);
-    if (selected) return true;
+    if (select(message, &reporter_)) return true;
     reporter_.count(Counter::Filtered, 1);
     settle(message, Ack::Done);
     return false;
@@ -218,7 +215,7 @@ SinkPump::Step SinkPump::next_probe(Time now) {
         inquiry_.on_witness_failed(now, witness.ordinal, Inquiry::Failure::None);
         seek_witness(now);
     } else if (options_.decode == Decode::None || !witness.documents.empty() ||
-               (witness.decode_error.empty() && select(witness) && witness.decode_error.empty())) {
+               (witness.decode_error.empty() && select(witness, nullptr) && witness.decode_error.empty())) {
         batch_.push_back(std::move(witness));
         return {Step::Kind::Probe, Time(0), batch_};
     } else if (Entry useless = queue_.take(at); prepare(useless.message)) {
@@ -232,7 +229,7 @@ SinkPump::Step SinkPump::next_probe(Time now) {
 void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
     if (!stored.ok()) {
         on_outage(now, stored.error().message);
-        failing_ = inquiry_.is_open();
+        failing_ = !queue_.empty() && inquiry_.is_about(queue_.message(0).ordinal);
         if (stored.error().code == ErrorCode::Stale) state_ = State::Stopped;
         return;
     }
@@ -244,6 +241,7 @@ void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
 
 void SinkPump::on_written(Time now, const WriteResult& result) {
     using enum WriteResult::Kind;
+    ASSERT(result.kind != Rejected || !result.rejected.empty(), "a rejection names its message");
     retry_after_ = now + std::min(result.retry_after, kRetryAfterMax);
     // What is left of a batch does not wait to become full again.
     if (result.kind != Confirmed) batch_due_ = now;
@@ -267,12 +265,16 @@ SinkPump::Suspects SinkPump::close_batch(const WriteResult& result) {
     const std::vector<bool> stored = flags_at(batch_.size(), result.stored, false);
     const std::vector<bool> suspected = flags_at(batch_.size(), result.suspects, true);
     const std::size_t last_stored = result.stored.empty() ? 0 : std::ranges::max(result.stored);
+    std::map<std::size_t, std::vector<WriteResult::Rejection>> rejections;
+    for (const WriteResult::Rejection& each : result.rejected)
+        rejections[each.index].push_back(each);
     Suspects suspects;
     std::size_t kept = 0;
     uint64_t sent = 0;
     for (std::size_t i = 0; i < batch_.size(); ++i) {
         Message& message = batch_[i];
-        if (!survives(message, i, result)) continue;
+        const auto found = rejections.find(i);
+        if (found != rejections.end() && !survives(message, result.kind, found->second)) continue;
         if (confirmed || stored[i]) {
             on_stored(message);
             ++sent;
@@ -303,27 +305,29 @@ SinkPump::Suspects SinkPump::close_batch(const WriteResult& result) {
     return suspects;
 }
 
-bool SinkPump::survives(Message& message, std::size_t index, const WriteResult& result) {
+bool SinkPump::survives(Message& message, WriteResult::Kind kind,
+                        std::span<const WriteResult::Rejection> rejections) {
     if (mutated(SinkMutant::RejectionRetried)) return true;
     std::string cause;
-    std::vector<bool> dropped;
-    bool whole = result.kind != WriteResult::Kind::Rejected;
-    for (const WriteResult::Rejection& each : result.rejected) {
-        if (each.index != index) continue;
-        dropped.resize(message.records());
+    std::set<std::size_t> records;
+    bool whole = kind != WriteResult::Kind::Rejected;
+    for (const WriteResult::Rejection& each : rejections) {
         if (cause.size() < kCauseBytesEnough) cause += (cause.empty() ? "" : "; ") + each.cause;
         whole = whole || !each.record;
-        if (each.record) dropped.at(*each.record) = true;
+        if (each.record) records.insert(*each.record);
     }
-    if (dropped.empty()) return true;
-    if (whole || std::ranges::count(dropped, false) == 0) {
+    if (whole || records.size() >= message.records()) {
         reject({std::move(message), std::move(cause)});
         return false;
     }
+    Message part = with_only_records(message, std::vector(records.begin(), records.end()));
+    part.outbound = message.outbound;
+    const bool reduced = part.content.payload != message.content.payload;
+    reject({std::move(part), std::move(cause),
+            reduced ? DeadLetter::Scope::Records : DeadLetter::Scope::RecordsInWhole});
     std::vector<std::string> documents = std::exchange(message.documents, {});
-    reject({message, std::move(cause), false});
     for (std::size_t record = 0; record < documents.size(); ++record) {
-        if (!dropped[record]) message.documents.push_back(std::move(documents[record]));
+        if (!records.contains(record)) message.documents.push_back(std::move(documents[record]));
     }
     return true;
 }
@@ -351,7 +355,7 @@ void SinkPump::on_ambiguous(Time now, const WriteResult& result, const Suspects&
     if (unanswered) disconnect(now);
     if (inquiry_.on_head_failed(now, queue_.message(0).ordinal, failure,
                                 std::exchange(head.failure, failure))) {
-        head.verdict = result.cause;
+        if (!mutated(SinkMutant::RejectionRetried)) head.verdict = result.cause;
     } else {
         seek_witness(now);
     }
@@ -382,10 +386,8 @@ void SinkPump::on_probed(Time now, const WriteResult& result) {
     const Inquiry::Failure failure = failure_of(result.kind);
     if (failure == Inquiry::Failure::Unanswered) disconnect(now);
     if (!result.rejected.empty()) {
-        Entry entry = queue_.take(at);
-        live_bytes_ -= live_cost(entry.message);
-        live_bytes_ += live_cost(witness);
-        if (survives(witness, 0, result)) queue_.insert({std::move(witness), entry.history});
+        const Entry entry = queue_.take(at);
+        if (survives(witness, result.kind, result.rejected)) queue_.insert({std::move(witness), entry.history});
     } else if (failure != Inquiry::Failure::None) {
         queue_.history(at).failure = failure;
         inquiry_.on_witness_failed(now, ordinal, failure);
@@ -462,6 +464,9 @@ void SinkPump::send_dead_letter(uint64_t token, const DeadLetter& letter) {
     Outgoing outgoing =
         dead_letter_of(letter.message, options_.dead_letter, session_.info().stream, letter.cause);
     outgoing.token = token;
+    // With its number, a later holder would not get the rest of the message.
+    if (letter.scope != DeadLetter::Scope::Whole) outgoing.original.number = 0;
+    outgoing.original.partial = letter.scope == DeadLetter::Scope::RecordsInWhole;
     session_.publish(std::move(outgoing));
 }
 
@@ -478,7 +483,7 @@ void SinkPump::on_published(Time now, const Published& answer) {
         return;
     }
     reporter_.count(refused ? Counter::Dropped : Counter::DeadLettered, 1);
-    if (found->second.settles) settle(found->second.message, Ack::Discarded);
+    if (found->second.scope == DeadLetter::Scope::Whole) settle(found->second.message, Ack::Discarded);
     dead_letters_.erase(found);
 }
 

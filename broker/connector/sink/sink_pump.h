@@ -73,9 +73,15 @@ class SinkPump {
     enum class State : uint8_t { Disconnected, Fencing, Ready, Stopped };
     using Entry = SinkQueue::Entry;
     struct DeadLetter {
+        // With the last two, the other records of the message go on.
+        enum class Scope : uint8_t {
+            Whole,
+            Records,         // the payload has only the rejected ones
+            RecordsInWhole,  // it could not be reduced to them
+        };
         Message message;
         std::string cause;
-        bool settles = true;              // false: it is for some records, and the others go on
+        Scope scope = Scope::Whole;
         std::optional<Time> resend_at{};  // none: it awaits its answer
     };
     // The messages of a failed request that are back in the queue.
@@ -87,7 +93,7 @@ class SinkPump {
 
     void take(Time now, Message message);
     // Decodes the message and applies `where`. False: nothing of it is left.
-    [[nodiscard]] bool select(Message& message) const;
+    [[nodiscard]] bool select(Message& message, Reporter* reporter) const;
     // Decodes it if that is due. False: it was filtered, and is settled.
     [[nodiscard]] bool prepare(Message& message);
     [[nodiscard]] bool is_stored(const Message& message) const;
@@ -100,7 +106,7 @@ class SinkPump {
     // Settles what has an outcome, and puts the rest back into the queue.
     [[nodiscard]] Suspects close_batch(const WriteResult& result);
     // False: all of it is rejected, and it was moved away.
-    [[nodiscard]] bool survives(Message& message, std::size_t index, const WriteResult& result);
+    [[nodiscard]] bool survives(Message& message, WriteResult::Kind kind, std::span<const WriteResult::Rejection> rejections);
     void on_ambiguous(Time now, const WriteResult& result, const Suspects& suspects);
     void on_probed(Time now, const WriteResult& result);
     void on_stored(const Message& message);
