@@ -2,10 +2,14 @@
 #
 # Runs as user 10001; data in /var/lib/quorate, configuration by QUORATE_SECTION__OPTION or from
 # /etc/quorate/quorate.yaml (then add: --config /etc/quorate/quorate.yaml).
-FROM debian:12 AS build
+FROM debian:13 AS build
 WORKDIR /src
 COPY deploy/install-deps.sh deploy/install-deps.sh
 RUN deploy/install-deps.sh
+COPY deploy/build-librdkafka.sh deploy/build-librdkafka.sh
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends python3 libzstd-dev zlib1g-dev \
+    && deploy/build-librdkafka.sh "$(pkg-config --variable=libdir rdkafka)"
 COPY . .
 RUN cmake -S . -B /build -G Ninja -DCMAKE_BUILD_TYPE=Release -DQUORATE_TESTS=OFF \
     && cmake --build /build --target quorate quoratectl

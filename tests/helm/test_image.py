@@ -69,6 +69,11 @@ class Image(unittest.TestCase):
         self.assertLessEqual({"getent", "sleep", "timeout"}, called)
         self.assertEqual(called - present - set(in_bash), set())
 
+    def test_it_has_the_corrected_librdkafka_of_debian_13(self):
+        steps = [text for _, text in instructions()]
+        self.assertEqual(steps[0], "debian:13 AS build")
+        self.assertRegex(" ".join(steps), r"&& deploy/build-librdkafka\.sh .*image-root\.sh")
+
     def test_it_runs_as_a_user_without_rights_and_its_ports_are_those_of_the_chart(self):
         last = {word: text for word, text in instructions()}
         self.assertEqual(last["USER"], "10001:10001")
