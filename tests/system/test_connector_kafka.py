@@ -1,5 +1,6 @@
 """The Kafka sink, against librdkafka's mock cluster."""
 
+import os
 import struct
 import time
 import unittest
@@ -8,6 +9,7 @@ from lib import kafka
 from lib.certs import Certificates, make_authority
 from lib.connectors import manual_example
 from lib.sink_case import SinkCase, server_context, tls_files, user_properties, utf16_tls_files
+from lib.wait import wait_until
 
 PAGE = "connectors/kafka.md"
 # What Utils.murmur2 of Kafka's Java client returns.
@@ -108,6 +110,68 @@ class Failures(KafkaCase):
             self.assertIn(cause, letters[payload])
         self.assertEqual(self.await_values(40), good)
 
+    def assert_in_order(self, expected, topic="t"):
+        """A witness that was stored just after a correction is sent again in its turn."""
+        self.await_sent(len(expected))
+        values = self.await_values(len(expected), topic)
+        self.assertEqual(list(dict.fromkeys(reversed(values)))[::-1], expected)
+
+    def test_while_every_record_is_refused_all_wait(self):
+        self.kafka.fail_produce(*[kafka.INVALID_RECORD] * 10000)
+        self.define(self.section())
+        values = [str(n) for n in range(4)]
+        self.publish("in/a", *values)
+        self.await_error("validate record.*connector skip")
+        self.kafka.accept_produce()
+        self.assert_in_order(values)
+        self.await_state(self.name)
+        self.assertEqual(self.metric("dead_letters_total", self.name), 0)
+
+    def test_messages_wait_for_a_templated_topic(self):
+        self.kafka.create_topic("late")
+        self.kafka.set_topic_error("late", kafka.UNKNOWN_TOPIC)
+        self.define(self.section(topic="${topic[2]}"))
+        self.publish("in/late", "1", "2", "3")
+        self.await_error("Unknown topic")
+        self.kafka.set_topic_error("late", 0)
+        self.assert_in_order(["1", "2", "3"], "late")
+
+    def test_a_record_on_which_the_connection_closes_does_not_block_the_rest(self):
+        def judge(request):
+            if b"poison" in request:
+                raise ConnectionError("closed")
+        relay = self.relay()
+        relay.on_produce = judge
+        dead = self.subscriber("dead")
+        dead.deadline *= 3
+        self.define(self.section(relay))
+        self.publish("in/a", "poison", "1", "2")
+        letter, = dead.messages(1)
+        self.assertEqual(letter.payload, b"poison")
+        self.assertIn("closes the connection", user_properties(letter)["quorate-error"])
+        self.assertEqual(self.await_values(2), ["1", "2"])
+
+    def test_requests_shrink_until_they_are_answered_in_time(self):
+        relay = self.relay()
+        relay.on_produce = lambda request: kafka.LOSE if len(request) > 25000 else None
+        self.define(self.section(relay, timeout="1s"), batch={"messages": 40, "delay": "60s"})
+        values = [f"{n:01000}" for n in range(40)]
+        self.publish("in/a", *values)
+        wait_until(lambda: self.metric("sent_total", self.name) == 40,
+                   lambda: self.show(self.name), 90)
+        self.assertEqual(list(dict.fromkeys(self.await_values(40))), values)
+
+    @unittest.skipUnless(os.environ.get("QUORATE_IMAGE_LIBRDKAFKA"),
+                         "needs the library of deploy/build-librdkafka.sh")
+    def test_metadata_with_unknown_partitions_does_not_crash_the_node(self):
+        self.kafka.library.rd_kafka_mock_topic_set_error(self.kafka.cluster, b"t",
+                                                         kafka.UNKNOWN_TOPIC)
+        self.define(self.section())
+        self.publish("in/a", "1")
+        self.await_error("Unknown topic")
+        self.kafka.library.rd_kafka_mock_topic_set_error(self.kafka.cluster, b"t", 0)
+        self.assertEqual(self.await_values(1), ["1"])
+
     def test_an_outage_shows_and_duplicates_nothing(self):
         self.define(self.section())
         self.publish("in/a", "1")
@@ -181,10 +245,41 @@ class Failures(KafkaCase):
         code, text = self.try_out(self.section())
         self.assertEqual((code, self.kafka.records("t")), (0, []), text)
         self.assertIn("partitions of topic t: 1", text)
+        self.assertIn("not checked: the right to write", text)
+        self.assertIn("not checked: the topics that messages select",
+                      self.try_out(self.section(topic="${topic[2]}"))[1])
+        self.kafka.call("mock_partition_set_leader", self.kafka.cluster, b"t", 0, -1)
+        code, text = self.try_out(self.section())
+        self.assertNotEqual(code, 0)
+        self.assertIn("partitions without a leader: 1", text)
         self.kafka.stop()
         code, out, err = self.ctl("test", self.name)
         self.assertNotEqual(code, 0)
         self.assertIn("refused", out + err)
+
+    def test_a_placeholder_that_is_not_expanded_gets_a_warning(self):
+        code, out, err = self.try_put(self.definition(self.section(
+            client_id="${client_id}", headers={"${topic}": "x"}, timestamp="${received_at}")))
+        self.addCleanup(self.remove_all)
+        self.assertEqual(code, 0, out + err)
+        self.assertIn("client_id", out + err)
+        self.assertIn("headers", out + err)
+        self.assertNotIn("timestamp", out + err)
+
+    @unittest.skipUnless(kafka.installed() and kafka.library_version() >= (2, 3),
+                         "needs librdkafka 2.3")
+    def test_the_test_command_reads_the_acls(self):
+        relay, untold, write, describe = self.relay(), b"\x80\0\0\0", 1 << 4, 1 << 8
+        self.kafka.limit_version(kafka.METADATA, 9)  # later ones have random topic IDs
+        relay.garble = lambda response: response.replace(untold, struct.pack(">i", describe))
+        code, text = self.try_out(self.section(relay))
+        self.assertNotEqual(code, 0)
+        self.assertIn("do not allow Write", text)
+        relay.garble = lambda response: response.replace(untold,
+                                                         struct.pack(">i", describe | write))
+        code, text = self.try_out(self.section(relay))
+        self.assertEqual(code, 0, text)
+        self.assertNotIn("the right to write", text)
 
 
 class Security(KafkaCase):
@@ -226,6 +321,16 @@ class Security(KafkaCase):
         self.assertNotIn("old-word", self.show(self.name) + self.nodes[0].output())
         self.file("password", "new-word\n")
         self.assertEqual(self.await_values(1), ["1"])
+
+    def test_scram_logs_in_to_kafka_4_or_the_library_is_named(self):
+        relay = self.relay(users={b"ann": b"word"})
+        section = self.section(relay, sasl={"mechanism": "SCRAM-SHA-512", "username": "ann",
+                                            "password_file": self.file("password", "word\n")})
+        old = kafka.library_version() < (2, 6, 1)
+        for relay.strict_nonce in (False, True):
+            code, text = self.try_out(section)
+            self.assertEqual(code != 0, old and relay.strict_nonce, text)
+            self.assertEqual("cannot log in to Kafka 4 with SCRAM" in text, old, text)
 
     def test_a_password_may_change_while_records_wait(self):
         relay = self.relay(users={b"ann": b"old-word"})

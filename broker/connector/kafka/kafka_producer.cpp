@@ -35,7 +35,8 @@ KafkaProducer::Report kafka_report(std::size_t index, rd_kafka_resp_err_t code) 
         case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
             return {index, BadTopic, rd_kafka_err2str(code)};
         default:
-            return {index, code < RD_KAFKA_RESP_ERR_UNKNOWN ? Aborted : Failed, rd_kafka_err2str(code)};
+            return {index, code < RD_KAFKA_RESP_ERR_UNKNOWN ? Aborted : Failed,
+                    rd_kafka_err2str(code)};
     }
 }
 

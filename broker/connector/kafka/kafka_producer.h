@@ -71,7 +71,8 @@ class KafkaProducer {
     [[nodiscard]] Status request_metadata(const std::string& topic);
     [[nodiscard]] std::optional<Metadata> await_metadata(std::chrono::milliseconds limit);
     // What the ACLs say. None: the library is older than 2.3, or the cluster does not tell in time.
-    [[nodiscard]] std::optional<bool> may_write(const std::string& topic, const Interrupt& interrupt);
+    [[nodiscard]] std::optional<bool> may_write(const std::string& topic,
+                                                const Interrupt& interrupt);
 
     // Copies the record. A report, if it fails at once.
     [[nodiscard]] std::optional<Report> produce(const KafkaRecord& record, std::size_t index);

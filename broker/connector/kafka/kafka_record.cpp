@@ -41,7 +41,8 @@ Result<int64_t> kafka_timestamp_of(const Template& source, Fields& fields) {
     if (!value) return not_a_record("timestamp", value.error().message);
     const std::optional<Instant> time = read_time(value->text);
     const int64_t ms = time ? time->seconds * 1000 + time->nanoseconds / 1'000'000 : 0;
-    if (ms <= 0) return not_a_record("timestamp", "the value is not a time after the start of 1970");
+    if (ms <= 0)
+        return not_a_record("timestamp", "the value is not a time after the start of 1970");
     return ms;
 }
 
@@ -116,9 +117,10 @@ Result<KafkaRecord> KafkaRecordFormat::encode(Fields& fields) const {
 }
 
 bool KafkaRecordFormat::needs_origin() const {
-    return receive_time || time.needs_origin() || topic.needs_origin() || key.needs_origin() || value.needs_origin() ||
-           std::ranges::any_of(headers,
-                               [](const auto& each) { return each.second.needs_origin(); });
+    return receive_time || time.needs_origin() || topic.needs_origin() || key.needs_origin() ||
+           value.needs_origin() || std::ranges::any_of(headers, [](const auto& each) {
+               return each.second.needs_origin();
+           });
 }
 
 }  // namespace quorate::broker::connector

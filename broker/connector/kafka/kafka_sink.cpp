@@ -311,7 +311,8 @@ WriteResult::Kind KafkaSink::kind_of(KafkaProducer::Outcome outcome) const {
         case KafkaProducer::Outcome::Stored:
             return WriteResult::Kind::Confirmed;
         case KafkaProducer::Outcome::BadTopic:
-            return settings_.fixed_topic.empty() ? WriteResult::Kind::Unroutable : WriteResult::Kind::Retry;
+            return settings_.fixed_topic.empty() ? WriteResult::Kind::Unroutable
+                                                 : WriteResult::Kind::Retry;
         case KafkaProducer::Outcome::BadRecord:
             return WriteResult::Kind::Refused;
         case KafkaProducer::Outcome::TooLarge:

@@ -215,7 +215,8 @@ SinkPump::Step SinkPump::next_probe(Time now) {
         inquiry_.on_witness_failed(now, witness.ordinal, Inquiry::Failure::None);
         seek_witness(now);
     } else if (options_.decode == Decode::None || !witness.documents.empty() ||
-               (witness.decode_error.empty() && select(witness, nullptr) && witness.decode_error.empty())) {
+               (witness.decode_error.empty() && select(witness, nullptr) &&
+                witness.decode_error.empty())) {
         batch_.push_back(std::move(witness));
         return {Step::Kind::Probe, Time(0), batch_};
     } else if (Entry useless = queue_.take(at); prepare(useless.message)) {
@@ -387,7 +388,8 @@ void SinkPump::on_probed(Time now, const WriteResult& result) {
     if (failure == Inquiry::Failure::Unanswered) disconnect(now);
     if (!result.rejected.empty()) {
         const Entry entry = queue_.take(at);
-        if (survives(witness, result.kind, result.rejected)) queue_.insert({std::move(witness), entry.history});
+        if (survives(witness, result.kind, result.rejected))
+            queue_.insert({std::move(witness), entry.history});
     } else if (failure != Inquiry::Failure::None) {
         queue_.history(at).failure = failure;
         inquiry_.on_witness_failed(now, ordinal, failure);
@@ -483,7 +485,8 @@ void SinkPump::on_published(Time now, const Published& answer) {
         return;
     }
     reporter_.count(refused ? Counter::Dropped : Counter::DeadLettered, 1);
-    if (found->second.scope == DeadLetter::Scope::Whole) settle(found->second.message, Ack::Discarded);
+    if (found->second.scope == DeadLetter::Scope::Whole)
+        settle(found->second.message, Ack::Discarded);
     dead_letters_.erase(found);
 }
 

@@ -106,7 +106,8 @@ class SinkPump {
     // Settles what has an outcome, and puts the rest back into the queue.
     [[nodiscard]] Suspects close_batch(const WriteResult& result);
     // False: all of it is rejected, and it was moved away.
-    [[nodiscard]] bool survives(Message& message, WriteResult::Kind kind, std::span<const WriteResult::Rejection> rejections);
+    [[nodiscard]] bool survives(Message& message, WriteResult::Kind kind,
+                                std::span<const WriteResult::Rejection> rejections);
     void on_ambiguous(Time now, const WriteResult& result, const Suspects& suspects);
     void on_probed(Time now, const WriteResult& result);
     void on_stored(const Message& message);
@@ -149,7 +150,7 @@ class SinkPump {
 
     std::optional<uint64_t> witness_behind_;  // the next write is a probe
     std::string head_cause_;
-    bool lone_head_ = false;  // a new message ends the pause, since it can be a witness
+    bool lone_head_ = false;      // a new message ends the pause, since it can be a witness
     std::size_t overtakers_ = 0;  // entries with WriteHistory::stored
 
     std::map<uint64_t, DeadLetter> dead_letters_;  // by token

@@ -13,7 +13,8 @@ namespace quorate::sim::sinks {
 // The last level of a message's topic says what becomes of it. Its payload is a serial number.
 inline constexpr std::string_view kGood = "t/good";
 inline constexpr std::string_view kRefused =
-    "t/refused";  // by the far side, which names no message
+    "t/refused";                                       // by the far side, which names no message
+inline constexpr std::string_view kFatal = "t/fatal";  // the far side closes the connection
 inline constexpr std::string_view kUnrenderable = "t/unrenderable";
 inline constexpr std::string_view kFiltered = "t/filtered";
 
@@ -32,7 +33,8 @@ class Checker {
     void fail(const std::string& violation);
     [[nodiscard]] const std::string& violation() const { return violation_; }
 
-    void on_stored(const Row& row);
+    // A witness may overtake, if it is stored again behind those that it overtook.
+    void on_stored(const Row& row, bool witness);
     void on_dead_letter(const Row& row);
     void on_acknowledged(const Row& row);
     // A full queue dropped a message, which an old holder may still deliver late.
@@ -51,6 +53,7 @@ class Checker {
     std::string violation_;
     std::map<Key, std::string> ids_;
     std::map<std::string, uint64_t> newest_;  // serial, by stream
+    std::map<Key, bool> witnesses_;           // stored only as such; true: it has overtaken
     std::set<Key> dead_;
     uint64_t repeats_ = 0;
     uint64_t trace_ = 0;

@@ -27,6 +27,8 @@ void FarSide::serve(Link& link, Time now) {
     } else if (const auto* update = std::get_if<CursorUpdate>(&*link.request)) {
         link.reply = begin(link, *update);
     } else if (const auto* rows = std::get_if<Store>(&*link.request)) {
+        if (std::ranges::find(rows->rows, kFatal, &Row::topic) != rows->rows.end())
+            return cut(link);
         link.reply = store(link, *rows);
     } else {
         link.reply = Reply{};
@@ -70,11 +72,15 @@ std::optional<Reply> FarSide::begin(Link& link, const CursorUpdate& update) {
 
 Reply FarSide::store(Link& link, const Store& request) {
     const std::optional<CursorUpdate> update = std::exchange(link.open, std::nullopt);
-    if (std::ranges::find(request.rows, kRefused, &Row::topic) != request.rows.end())
+    if (broken_setup_) ++counts_.refused_for_setup;
+    if (broken_setup_ ||
+        std::ranges::find(request.rows, kRefused, &Row::topic) != request.rows.end())
         return {std::nullopt, "23514"};
+    if (request.probe) ++counts_.accepted_probes;
+    if (request.rolled_back) return {};
     if (update) commit(*update);
     for (const Row& row : request.rows)
-        checker_.on_stored(row);
+        checker_.on_stored(row, request.probe);
     if (link.closed) ++counts_.late_stores;
     return {};
 }

@@ -23,6 +23,8 @@ struct Hello {};
 // After a CursorUpdate it also commits.
 struct Store {
     std::vector<Row> rows;
+    bool probe = false;
+    bool rolled_back = false;
 };
 using Request = std::variant<Hello, broker::connector::postgres::CursorClaim,
                              broker::connector::postgres::CursorUpdate, Store>;
@@ -50,6 +52,8 @@ class FarSide {
         uint64_t terminations = 0;
         uint64_t lost_confirmations = 0;
         uint64_t late_stores = 0;  // after the client had closed
+        uint64_t refused_for_setup = 0;
+        uint64_t accepted_probes = 0;
     };
 
     // Without `may_terminate`, a claim has to wait for an open batch.
@@ -65,6 +69,8 @@ class FarSide {
     void cut(Link& link);
     void set_down(bool down);
     [[nodiscard]] bool is_down() const { return down_; }
+    // While it is broken, every request for rows is refused as a bad row would be.
+    void set_broken_setup(bool broken) { broken_setup_ = broken; }
     void forget_broken_links();
     [[nodiscard]] const Counts& counts() const { return counts_; }
 
@@ -91,6 +97,7 @@ class FarSide {
     std::map<std::string, CursorRow> cursors_;
     Counts counts_;
     bool down_ = false;
+    bool broken_setup_ = false;
 };
 
 }  // namespace quorate::sim::sinks

@@ -41,12 +41,15 @@ void Holder::ask_pump(Time now) {
         case SinkPump::Step::Kind::Wait:
             return;
         case SinkPump::Step::Kind::Connect:
+            if (link_ != nullptr) link_->closed = true;
             link_ = &around_.far_side.open_link();
             ++connects_;
             return send(Phase::Connecting,
                         around_.has_cursor ? Request(cursor_.claim()) : Request(Hello{}), now);
         case SinkPump::Step::Kind::Write:
+        case SinkPump::Step::Kind::Probe:
             batch_ = next.batch;
+            probing_ = next.kind == SinkPump::Step::Kind::Probe;
             return begin_write(now);
         case SinkPump::Step::Kind::Stop:
             return kill();
@@ -76,7 +79,8 @@ void Holder::begin_write(Time now) {
         if (batch_[i].content.topic == kUnrenderable) named.rejected.push_back({i, "no JSON"});
     }
     if (!named.rejected.empty()) return finish_write(named, now);
-    if (around_.has_cursor) return send(Phase::Advancing, cursor_.advance(batch_), now);
+    if (around_.has_cursor && !probing_)
+        return send(Phase::Advancing, cursor_.advance(batch_), now);
     send(Phase::Storing, rows_of_batch(), now);
 }
 
@@ -91,13 +95,15 @@ void Holder::on_store_reply(const Result<Reply>& reply, Time now) {
     const std::string sqlstate = reply.ok() ? reply->sqlstate : std::string();
     Status status;
     if (!reply.ok() || !sqlstate.empty()) status = Error{ErrorCode::Unavailable, "not stored"};
-    if (around_.has_cursor) return finish_write(cursor_.on_finished(status, sqlstate), now);
+    if (around_.has_cursor && !probing_)
+        return finish_write(cursor_.on_finished(status, sqlstate), now);
     if (status.ok()) return finish_write({}, now);
-    finish_write({reply.ok() ? WriteResult::Kind::Rejected : WriteResult::Kind::Retry}, now);
+    finish_write({reply.ok() ? WriteResult::Kind::Refused : WriteResult::Kind::Failed}, now);
 }
 
 void Holder::finish_write(const WriteResult& result, Time now) {
-    if (result.kind == WriteResult::Kind::Retry) link_->closed = true;
+    if (result.kind == WriteResult::Kind::Retry || result.kind == WriteResult::Kind::Failed)
+        link_->closed = true;
     pump_.on_written(now, result);
 }
 
@@ -107,7 +113,7 @@ Row Holder::row_of(const connector::Message& message) const {
 }
 
 Store Holder::rows_of_batch() const {
-    Store store;
+    Store store{{}, probing_, probing_ && around_.has_cursor};
     for (const connector::Message& message : batch_)
         store.rows.push_back(row_of(message));
     return store;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/connector/postgres/cursor.h"
+#include "broker/connector/sink/sink_pump.h"
 #include "tests/sim/sinks/far_side.h"
 #include "tests/sim/sinks/session_shard.h"
 
@@ -43,6 +44,9 @@ class Holder final : private connector::Session, private connector::Reporter {
     [[nodiscard]] bool is_current() const { return around_.shard.is_current(attachment_); }
     [[nodiscard]] bool has_acks() const { return !acks_.empty(); }
     [[nodiscard]] bool has_dead_letters() const { return !dead_letters_.empty(); }
+    [[nodiscard]] bool is_probing() const { return probing_; }
+    [[nodiscard]] bool is_retrying() const { return retrying_; }
+    [[nodiscard]] const Attachment& attachment() const { return attachment_; }
     [[nodiscard]] uint64_t connects() const { return connects_; }
     // Requires: it has begun to connect.
     [[nodiscard]] Link& link() { return *link_; }
@@ -60,8 +64,8 @@ class Holder final : private connector::Session, private connector::Reporter {
     std::size_t publish_backlog() const override { return 0; }
 
     void count(connector::Counter /*counter*/, uint64_t /*amount*/) override {}
-    void connected() override {}
-    void failed(std::string_view /*cause*/) override {}
+    void connected() override { retrying_ = false; }
+    void failed(std::string_view /*cause*/) override { retrying_ = true; }
     void warn(std::string_view /*cause*/) override {}
 
     void ask_pump(Time now);
@@ -83,6 +87,8 @@ class Holder final : private connector::Session, private connector::Reporter {
     Link* link_ = nullptr;
     Time sent_at_{0};
     std::span<const connector::Message> batch_;
+    bool probing_ = false;
+    bool retrying_ = false;
     uint64_t connects_ = 0;
     bool connected_when_superseded_ = false;
 

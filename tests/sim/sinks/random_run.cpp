@@ -24,6 +24,7 @@ void publish_something(World& world, Random& random) {
     if (!random.chance(1, 10)) return;
     const std::string_view topic =
         random.chance(9, 10) ? kGood : one_of(random, {kRefused, kUnrenderable, kFiltered});
+    if (random.chance(1, 200)) return world.publish(kFatal);
     Holder& newest = world.holders().back();
     if (random.chance(1, 8)) return world.publish_qos0(newest, topic);
     world.publish(topic, topic == kGood ? 1 + random.below(4) : 1);
@@ -61,6 +62,7 @@ void disturb_cluster(World& world, Random& random) {
 
 void heal(World& world) {
     world.far_side().set_down(false);
+    world.far_side().set_broken_setup(false);
     for (Link* link : world.far_side().live_links())
         link->delayed = false;
     for (Holder& holder : world.holders())
@@ -72,14 +74,19 @@ void heal(World& world) {
 }  // namespace
 
 Outcome run_seed(uint64_t seed) {
-    constexpr int kTicks = 2000;
+    constexpr uint64_t kTicks = 2000;
     World world(draw_setup(seed));
     Random load = named_random(seed, "load");
     Random faults = named_random(seed, "faults");
     Random schedule = named_random(seed, "schedule");
     const Checker& checker = world.checker();
+    // Once: a set-up that breaks again just after a witness cannot be told from a bad message.
+    const uint64_t breaks_at = faults.below(2 * kTicks);
+    const uint64_t corrected_at = breaks_at + faults.below(400);
     world.attach();
-    for (int i = 0; i < kTicks && checker.violation().empty(); ++i) {
+    for (uint64_t i = 0; i < kTicks && checker.violation().empty(); ++i) {
+        world.far_side().set_broken_setup(i >= breaks_at && i < corrected_at);
+        if (i % 20 == 0) world.skip_if_no_witness();
         publish_something(world, load);
         disturb_holders(world, faults);
         disturb_far_side(world, faults);
@@ -87,7 +94,11 @@ Outcome run_seed(uint64_t seed) {
         world.tick(&schedule);
     }
     heal(world);
-    world.await_drained(Time(120'000));
+    for (int i = 0; i < 1500 && world.shard().queued() != 0 && checker.violation().empty(); ++i) {
+        world.run_for(Time(200));
+        world.skip_if_no_witness();
+    }
+    world.await_drained(Time(0));
     return {checker.violation(),    checker.trace(),   checker.stored(),         checker.repeats(),
             checker.dead_letters(), world.overflows(), world.far_side().counts()};
 }

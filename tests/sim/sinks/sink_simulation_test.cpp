@@ -227,7 +227,7 @@ void publish_around(World& world, std::string_view bad_topic) {
 }
 
 TEST_CASE("one message is always rejected") {
-    const std::string_view topic = GENERATE(kRefused, kUnrenderable);
+    const std::string_view topic = GENERATE(kRefused, kFatal, kUnrenderable);
     const auto schedule = [topic](World& world) {
         attach_and_connect(world);
         publish_around(world, topic);
@@ -235,6 +235,88 @@ TEST_CASE("one message is always rejected") {
     };
     check_schedule({}, schedule, {6, 0, 1}, {{SinkMutant::RejectionRetried, kStuck}});
     check_schedule(without_cursor(), schedule, {6, 0, 1}, {{SinkMutant::RejectionRetried, kStuck}});
+}
+
+constexpr const char* kInnocent = "a dead letter without cause";
+
+TEST_CASE("the far side refuses everything for ten minutes, and then all arrives in order") {
+    const auto schedule = [](World& world) {
+        const Holder& holder = attach_and_connect(world);
+        world.publish(kGood, 2);
+        world.await_drained();
+        world.far_side().set_broken_setup(true);
+        world.publish(kGood, 50);
+        world.run_for(Time(600'000));
+        if (!holder.is_retrying()) world.checker().fail("the failure does not show");
+        world.await_phase(holder, Phase::Connecting);
+        world.far_side().set_broken_setup(false);
+        world.await_drained();
+        if (holder.is_retrying()) world.checker().fail("the recovery does not show");
+    };
+    for (const Setup& setup : {Setup(), without_cursor()})
+        check_schedule(setup, schedule, {52, 0, 0}, {{SinkMutant::BlameWithoutWitness, kInnocent}});
+}
+
+// The witness is on its way.
+Holder& correct_before_the_witness(World& world) {
+    Holder& holder = attach_and_connect(world);
+    world.far_side().set_broken_setup(true);
+    world.publish(kGood, 5);
+    world.await([&] { return holder.is_probing(); }, "it tries a witness");
+    world.far_side().set_broken_setup(false);
+    return holder;
+}
+
+TEST_CASE("the set-up is corrected between a refusal and its witness") {
+    const auto schedule = [](World& world) {
+        correct_before_the_witness(world);
+        world.await_drained();
+    };
+    check_schedule({}, schedule, {5, 0, 0}, {{SinkMutant::BlameAtWitness, kInnocent}});
+    check_schedule(without_cursor(), schedule, {5, 1, 0},
+                   {{SinkMutant::BlameAtWitness, kInnocent},
+                    {SinkMutant::OvertakerNotResent, "ahead of its turn"}});
+}
+
+TEST_CASE("a holder dies after its witness was accepted") {
+    const auto schedule = [](World& world) {
+        Holder& first = correct_before_the_witness(world);
+        world.await_phase(first, Phase::Idle);
+        first.commit_acks();
+        first.kill();
+        world.attach();
+        world.await_drained();
+    };
+    check_schedule({}, schedule, {5, 0, 0}, {});
+    check_schedule(without_cursor(), schedule, {5, 1, 0}, {});
+}
+
+TEST_CASE("a lone bad message waits, and a run of them ends with the next good one") {
+    const std::string_view topic = GENERATE(kRefused, kFatal);
+    const auto schedule = [topic](World& world) {
+        attach_and_connect(world);
+        world.publish(topic);
+        world.run_for(Time(60'000));
+        if (world.checker().dead_letters() != 0) world.checker().fail("it has no witness");
+        world.publish(topic, 14);
+        world.publish(kGood, 3);
+        world.await_drained();
+    };
+    check_schedule({}, schedule, {3, 0, 15}, {{SinkMutant::ProbeCountsAsStored, kLost}});
+    check_schedule(without_cursor(), schedule, {3, 0, 15}, {});
+}
+
+TEST_CASE("a run of bad messages that fills the window waits for the operator") {
+    const auto schedule = [](World& world) {
+        attach_and_connect(world);
+        world.publish(kRefused, 16);
+        world.publish(kGood);
+        world.run_for(Time(60'000));
+        if (world.shard().queued() != 17) world.checker().fail("they do not wait");
+        world.skip_if_no_witness();
+        world.await_drained();
+    };
+    check_schedule({}, schedule, {1, 0, 15}, {});
 }
 
 TEST_CASE("a holder dies before its dead letter is committed") {
@@ -310,12 +392,15 @@ TEST_CASE("random faults break no promise") {
         sum.far_side.terminations += outcome.far_side.terminations;
         sum.far_side.lost_confirmations += outcome.far_side.lost_confirmations;
         sum.far_side.late_stores += outcome.far_side.late_stores;
+        sum.far_side.refused_for_setup += outcome.far_side.refused_for_setup;
+        sum.far_side.accepted_probes += outcome.far_side.accepted_probes;
     }
     if (chosen != nullptr || !test::kWhole) return;
     CHECK(sum.stored > 50 * seeds);
     for (const uint64_t count :
          {sum.repeats, sum.dead_letters, sum.overflows, sum.far_side.lock_waits,
-          sum.far_side.terminations, sum.far_side.lost_confirmations, sum.far_side.late_stores})
+          sum.far_side.terminations, sum.far_side.lost_confirmations, sum.far_side.late_stores,
+          sum.far_side.refused_for_setup, sum.far_side.accepted_probes})
         CHECK(count >= 20);
 }
 
@@ -324,7 +409,7 @@ TEST_CASE("random faults find the mutants that lose or repeat messages", "[mutan
     for (const SinkMutant mutant :
          {AckBeforeWrite, CursorIgnored, NoFence, AckBeforeDeadLetter, WritePastDeadLetter,
           UncertainQos0Resent, ClaimAnyEpoch, ClaimBySelect, CursorByShard, CursorByCluster,
-          RowCountIgnored, UncertainConfirmed}) {
+          RowCountIgnored, UncertainConfirmed, BlameWithoutWitness, ProbeCountsAsStored}) {
         const MutantScope scope(mutant);
         uint64_t seed = 1;
         while (seed <= 400 && run_seed(seed).violation.empty())

@@ -1,5 +1,8 @@
 #include "tests/sim/sinks/world.h"
 
+#include <algorithm>
+#include <vector>
+
 namespace quorate::sim::sinks {
 
 World::World(const Setup& setup)
@@ -16,7 +19,9 @@ Holder& World::attach() {
             "dead",
             {Time(100), Time(2000)},
             setup_.batch,
-            holders_.size()});
+            holders_.size(),
+            connector::Decode::None,
+            !setup_.has_cursor});
 }
 
 void World::publish(std::string_view topic, std::size_t count) {
@@ -30,6 +35,15 @@ void World::publish(std::string_view topic, std::size_t count) {
 
 void World::publish_qos0(Holder& holder, std::string_view topic) {
     holder.deliver_qos0(topic, ++serial_);
+}
+
+void World::skip_if_no_witness() {
+    Holder& holder = holders_.back();
+    const std::vector<connector::Message> window = shard_.pull(holder.attachment(), 0);
+    const auto good = [](const connector::Message& each) { return each.content.topic == kGood; };
+    if (window.empty() || !holder.is_retrying() || std::ranges::any_of(window, good)) return;
+    const MessageNumber head(window.front().number);
+    if (shard_.acknowledge(shard_.attach(), {{head, cluster::AckKind::PubrecError}})) attach();
 }
 
 void World::tick(Random* random) {

@@ -32,6 +32,8 @@ class World {
     Holder& attach();
     void publish(std::string_view topic, std::size_t count = 1);
     void publish_qos0(Holder& holder, std::string_view topic);
+    // An operator's `connector skip`, only if no good message is in flight.
+    void skip_if_no_witness();
 
     // With `random`, each part skips some ticks and the broker refuses some dead letters.
     void tick(Random* random = nullptr);

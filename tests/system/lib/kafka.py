@@ -21,12 +21,18 @@ MISSING = "librdkafka or kcat is not installed"
 PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 3, 17, 18, 36
 UNKNOWN_TOPIC, MESSAGE_TOO_LARGE, NOT_ENOUGH_REPLICAS, TOPIC_AUTHORIZATION_FAILED = 3, 10, 19, 29
 OUT_OF_ORDER_SEQUENCE, SASL_AUTHENTICATION_FAILED, INVALID_RECORD = 45, 58, 87
+LOSE = object()
 
 Record = collections.namedtuple("Record", "partition timestamp key value headers")
 
 
 def installed():
     return bool(LIBRARY and shutil.which("kcat"))
+
+
+def library_version():
+    """Of the librdkafka that the broker loads too, as (major, minor, patch)."""
+    return tuple(ctypes.CDLL(LIBRARY).rd_kafka_version().to_bytes(4, "big")[:3])
 
 
 class MockKafka:
@@ -85,6 +91,10 @@ class MockKafka:
             self.cluster, ctypes.c_int16(PRODUCE), ctypes.c_size_t(len(codes)),
             (ctypes.c_int * len(codes))(*codes))
 
+    def accept_produce(self):
+        """Forgets the rest of fail_produce()."""
+        self.library.rd_kafka_mock_clear_request_errors(self.cluster, ctypes.c_int16(PRODUCE))
+
     def records(self, topic):
         """As kcat reads them: in order within each partition."""
         output = subprocess.run(
@@ -126,7 +136,7 @@ def sized(form, data):
     return struct.pack(form, len(data)) + data
 
 
-def scram_exchange(digest, first, users):
+def scram_exchange(digest, first, users, strict):
     """The server's side of RFC 5802: yields its messages, and last None for a wrong proof."""
     bare = first.split(b",", 2)[2]
     asked = dict(part.split(b"=", 1) for part in bare.split(b","))
@@ -137,15 +147,18 @@ def scram_exchange(digest, first, users):
     client_key = hmac.digest(salted, b"Client Key", digest)
     signature = hmac.digest(hashlib.new(digest, client_key).digest(), signed, digest)
     right = base64.b64decode(proof) == bytes(a ^ b for a, b in zip(client_key, signature))
+    if strict and final.split(b",")[1] != challenge.split(b",")[0]:
+        right = False
     verifier = hmac.digest(hmac.digest(salted, b"Server Key", digest), signed, digest)
     yield b"v=" + base64.b64encode(verifier) if right else None
 
 
 class Login:
-    """The SASL requests of one connection. `users`: passwords by name, both as bytes."""
+    """The SASL requests of one connection. `users`: passwords by name, both as bytes.
+    `strict`: SCRAM's last nonce must be the server's, as Kafka 4 demands."""
 
-    def __init__(self, users):
-        self.users, self.done = users, not users
+    def __init__(self, users, strict):
+        self.users, self.strict, self.done = users, strict, not users
         self.mechanism, self.scram = b"", None
 
     def handshake(self, body):
@@ -159,7 +172,8 @@ class Login:
             answer = b"" if self.users.get(user) == password else None
             self.done = answer is not None
         elif self.scram is None:
-            self.scram = scram_exchange(f"sha{self.mechanism[-3:].decode()}", message, self.users)
+            self.scram = scram_exchange(f"sha{self.mechanism[-3:].decode()}", message, self.users,
+                                        self.strict)
             answer = next(self.scram)
         else:
             answer = self.scram.send(message)
@@ -173,13 +187,15 @@ class Login:
 class KafkaRelay:
     """Stands before a MockKafka of one broker and advertises itself in its place.
 
-    `on_produce` sees each produce request before the mock does. `garble` may replace each
-    response, with its length prefix. `logins` lists the mechanisms of successful logins.
+    `on_produce` sees each produce request before the mock does, and loses it by returning LOSE.
+    `garble` may replace each response, with its length prefix. `logins` lists the mechanisms of
+    successful logins.
     """
 
     def __init__(self, kafka, tls=None, users=None):
         self.upstream = int(kafka.brokers[0].rpartition(":")[2])
         self.tls, self.users, self.logins = tls, users or {}, []
+        self.strict_nonce = False
         self.on_produce = lambda request: None
         self.garble = lambda response: response
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -210,7 +226,7 @@ class KafkaRelay:
                 threading.Thread(target=self.serve, args=(client,), daemon=True).start()
 
     def serve(self, client):
-        login = Login(self.users)
+        login = Login(self.users, self.strict_nonce)
         with (client, contextlib.suppress(OSError), client.makefile("rb") as requests,
               socket.create_connection(("127.0.0.1", self.upstream)) as mock,
               mock.makefile("rb") as responses):
@@ -219,7 +235,8 @@ class KafkaRelay:
                 return read_frame(responses)
             while True:
                 response = self.answer(read_frame(requests), login, forward)
-                client.sendall(self.garble(sized(">i", response)))
+                if response is not None:
+                    client.sendall(self.garble(sized(">i", response)))
 
     def answer(self, request, login, forward):
         key, version, _, name_size = struct.unpack_from(">hhih", request)
@@ -232,8 +249,8 @@ class KafkaRelay:
             return response
         if key != API_VERSIONS and not login.done:
             raise ConnectionError("not logged in")
-        if key == PRODUCE:
-            self.on_produce(request)
+        if key == PRODUCE and self.on_produce(request) is LOSE:
+            return None
         response = forward(request)
         if key == API_VERSIONS and version < 3:
             count = int.from_bytes(response[6:10], "big") + 2

@@ -51,6 +51,17 @@ TEST_CASE("a record has the topic as its key, the payload as its value, and the 
     CHECK(record_for("topic: t, timestamp: sent", "")->timestamp_ms == 0);
 }
 
+TEST_CASE("a record's time may come from the message, in the forms that every sink takes") {
+    const std::string keys = "topic: t, timestamp: '${json:/at}'";
+    for (const std::string at : {"1600000000.25", "1600000000250", R"("1600000000250000")",
+                                 R"("2020-09-13T14:26:40.25+02:00")"}) {
+        CAPTURE(at);
+        CHECK(record_for(keys, R"({"at":)" + at + "}").value().timestamp_ms == 1'600'000'000'250);
+    }
+    for (const char* payload : {"{}", R"({"at":"soon"})", R"({"at":0})", "no JSON"})
+        CHECK(record_for(keys, payload).error().message.starts_with("timestamp: "));
+}
+
 TEST_CASE("user properties cannot stand in for the connector's headers") {
     const auto record =
         record_for("topic: t, headers: {own: x, absent: '${user}'}", "",
@@ -99,6 +110,7 @@ TEST_CASE("a wrong kafka section is refused with its line and cause") {
                         {"topic: t, brokers: 'ssl://127.0.0.1:1'", "HOST:PORT"},
                         {"brokers: '127.0.0.1:1', topic: a/b", "249"},
                         {base + "headers: {quorate-id: x}", "other than"},
+                        {base + "timestamp: now", "received, sent or a placeholder"},
                         {base + "compression: brotli", "zstd"},
                         {base + "sasl: {mechanism: GSSAPI}", "PLAIN"},
                         {base + "sasl: {mechanism: PLAIN, username: a, password: b}", "no secrets"},

@@ -1,95 +1,8 @@
-#include "broker/connector/sink/sink_pump.h"
-
-#include <algorithm>
-#include <array>
-#include <set>
-
-#include "tests/unit/catch.h"
+#include "broker/connector/sink/batch_progress.h"
+#include "tests/unit/connector_sink/pump_scene.h"
 
 namespace quorate::broker::connector {
 namespace {
-
-using Time = SinkPump::Time;
-using Do = SinkPump::Step::Kind;
-using Outcome = WriteResult::Kind;
-using Numbers = std::vector<uint64_t>;
-
-// A message's packet ID is its number.
-struct PumpScene final : Session, Reporter {
-    SessionInfo session_info{"c", "c-0-1", 1, 0};
-    Numbers done;
-    Numbers discarded;
-    Numbers fences;
-    std::vector<Outgoing> letters;
-    std::array<uint64_t, kCounters> counts{};
-    bool working = false;
-    Time now{0};
-    SinkPump pump;
-
-    explicit PumpScene(const BatchSettings& batch = {}, Condition where = {},
-                       Decode decode = Decode::None)
-        : pump({std::move(where), "dead", {Time(100), Time(800)}, batch, 1, decode}, *this, *this) {
-    }
-
-    const SessionInfo& info() const override { return session_info; }
-    void acknowledge(uint16_t packet_id, Ack kind) override {
-        (kind == Ack::Done ? done : discarded).push_back(packet_id);
-    }
-    void fence(uint64_t token) override { fences.push_back(token); }
-    void publish(Outgoing outgoing) override { letters.push_back(std::move(outgoing)); }
-    void release(uint16_t /*packet_id*/) override {}
-    std::size_t publish_backlog() const override { return 0; }
-    void count(Counter counter, uint64_t amount) override {
-        counts.at(static_cast<std::size_t>(counter)) += amount;
-    }
-    void connected() override { working = true; }
-    void failed(std::string_view /*cause*/) override { working = false; }
-    void warn(std::string_view /*cause*/) override {}
-
-    [[nodiscard]] uint64_t counted(Counter counter) const {
-        return counts.at(static_cast<std::size_t>(counter));
-    }
-    void deliver(uint64_t number, std::string payload = "m") {
-        Message message;
-        message.number = number;
-        message.packet_id = static_cast<uint16_t>(number);
-        message.content.topic = "t";
-        message.content.payload = std::move(payload);
-        pump.on_event(now, Delivered{std::move(message)});
-    }
-    void deliver_through(uint64_t last) {
-        for (uint64_t number = 1; number <= last; ++number)
-            deliver(number);
-    }
-    // Returns how long it had to wait.
-    Time await_connect() {
-        const SinkPump::Step step = pump.next(now);
-        if (step.kind == Do::Connect) return Time(0);
-        now += step.wait;
-        REQUIRE(pump.next(now).kind == Do::Connect);
-        return step.wait;
-    }
-    void connect(uint64_t stored = 0) {
-        await_connect();
-        pump.on_connected(now, stored);
-        pump.on_event(now, Fenced{fences.back()});
-    }
-    // Empty: it does not write.
-    Numbers next_batch() {
-        Numbers numbers;
-        for (const Message& message : pump.next(now).batch)
-            numbers.push_back(message.number);
-        return numbers;
-    }
-    Numbers write(const WriteResult& result = {}) {
-        Numbers numbers = next_batch();
-        if (!numbers.empty()) pump.on_written(now, result);
-        return numbers;
-    }
-    void answer_letter(mqtt::ReasonCode reason = mqtt::ReasonCode::Success) {
-        pump.on_event(now, Published{letters.back().token, reason});
-    }
-};
 
 TEST_CASE("Messages are decoded only when their batch is written") {
     PumpScene scene({}, {}, Decode::SparkplugMetrics);
@@ -145,28 +58,6 @@ TEST_CASE("a batch waits for its delay unless it is full") {
     CHECK(scene.write() == Numbers{3, 4, 5});
 }
 
-TEST_CASE("splitting finds each rejected message in few writes and keeps the order") {
-    const std::set<uint64_t> bad =
-        GENERATE(std::set<uint64_t>{1}, std::set<uint64_t>{256}, std::set<uint64_t>{77, 78, 200});
-    PumpScene scene({256, 1U << 20U, Time(0)});
-    scene.connect();
-    scene.deliver_through(256);
-    std::size_t writes = 0;
-    for (Numbers batch = scene.next_batch(); !batch.empty(); batch = scene.next_batch()) {
-        const bool refused =
-            std::ranges::any_of(batch, [&](uint64_t each) { return bad.contains(each); });
-        scene.pump.on_written(scene.now, {refused ? Outcome::Rejected : Outcome::Confirmed, "no"});
-        REQUIRE(++writes <= 32 * bad.size());
-        if (scene.letters.size() == scene.discarded.size()) continue;
-        CHECK(scene.next_batch().empty());
-        scene.answer_letter();
-    }
-    CHECK(scene.discarded == Numbers(bad.begin(), bad.end()));
-    CHECK(scene.done.size() == 256 - bad.size());
-    CHECK(std::ranges::is_sorted(scene.done));
-    CHECK(scene.counted(Counter::DeadLettered) == bad.size());
-}
-
 TEST_CASE("a named rejection needs no splitting") {
     const Outcome kind = GENERATE(Outcome::Rejected, Outcome::Confirmed);
     PumpScene scene;
@@ -181,11 +72,47 @@ TEST_CASE("a named rejection needs no splitting") {
     CHECK(scene.discarded == Numbers{2});
 }
 
+TEST_CASE("what earlier requests of a failed write have stored is not sent again") {
+    PumpScene scene;
+    scene.connect();
+    scene.deliver_through(4);
+    BatchProgress progress(4);
+    progress.confirm(std::array<std::size_t, 1>{0});
+    progress.reject(2, "bad");
+    CHECK(progress.next_open(2) == 3);
+    scene.write(progress.fail(Outcome::Retry, "down"));
+    CHECK(scene.done == Numbers{1});
+    scene.answer_letter();
+    scene.connect();
+    CHECK(scene.write() == Numbers{2, 4});
+    CHECK(scene.discarded == Numbers{3});
+}
+
+TEST_CASE("a rejected metric becomes a dead letter, and its neighbours are written") {
+    PumpScene scene({}, {}, Decode::SparkplugMetrics);
+    scene.connect();
+    scene.deliver(1, "\x12\x05\x0a\x01p\x58\x07\x12\x05\x0a\x01q\x58\x08");
+    scene.write({Outcome::Rejected, "", {{0, "odd", 1}}});
+    REQUIRE(scene.letters.size() == 1);
+    CHECK(scene.letters[0].message.payload.find('q') != std::string::npos);
+    CHECK(scene.letters[0].message.payload.find('p') == std::string::npos);
+    CHECK(scene.letters[0].original.number == 0);
+    CHECK(scene.next_batch().empty());
+    scene.answer_letter();
+    const SinkPump::Step step = scene.pump.next(scene.now);
+    REQUIRE(step.batch.size() == 1);
+    REQUIRE(step.batch[0].records() == 1);
+    CHECK(step.batch[0].payload(0).find("\"p\"") != std::string::npos);
+    scene.pump.on_written(scene.now, {});
+    CHECK(scene.done == Numbers{1});
+    CHECK(scene.discarded.empty());
+}
+
 TEST_CASE("a refused dead letter is sent again, unless the refusal is permanent") {
     PumpScene scene;
     scene.connect();
     scene.deliver(1);
-    scene.write({Outcome::Rejected, "bad"});
+    scene.write({Outcome::Rejected, "", {{0, "bad"}}});
     scene.deliver(2);
     scene.answer_letter(mqtt::ReasonCode::QuotaExceeded);
     scene.now += scene.pump.next(scene.now).wait;
