@@ -1,3 +1,3 @@
 quorate_library(quorate_connector_sink
-    SOURCES inquiry.cpp sink.cpp sink_pump.cpp
+    SOURCES inquiry.cpp pending_letters.cpp sink.cpp sink_pump.cpp
     DEPS quorate_connector_definition)

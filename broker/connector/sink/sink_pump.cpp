@@ -1,17 +1,16 @@
 #include "broker/connector/sink/sink_pump.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
-#include "broker/connector/api/dead_letter.h"
 #include "broker/connector/sink/mutants.h"
 
 namespace quorate::broker::connector {
 namespace {
 
 constexpr SinkPump::Time kIdleWait = std::chrono::hours(1);
-constexpr SinkPump::Time kDeadLetterRetry{1000};
 constexpr SinkPump::Time kRetryAfterMax = std::chrono::minutes(10);
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
 constexpr std::size_t kCauseBytesEnough = 512;
@@ -62,13 +61,15 @@ SinkPump::SinkPump(Options options, Session& session, Reporter& reporter)
       reporter_(reporter),
       backoff_(options_.retry, options_.seed),
       limit_(options_.batch),
-      inquiry_(options_.probes_store) {}
+      inquiry_(options_.probes_store),
+      dead_letters_(options_.dead_letter, session, reporter) {}
 
 void SinkPump::on_event(Time now, SessionEvent event) {
     if (auto* delivered = std::get_if<Delivered>(&event)) {
         take(now, std::move(delivered->message));
     } else if (const auto* published = std::get_if<Published>(&event)) {
-        on_published(now, *published);
+        if (const auto message = dead_letters_.on_published(now, *published))
+            settle(*message, Ack::Discarded);
     } else if (const auto* fenced = std::get_if<Fenced>(&event)) {
         if (state_ != State::Fencing || fenced->token != fence_) return;
         state_ = State::Ready;
@@ -130,7 +131,7 @@ bool SinkPump::is_stored(const Message& message) const {
 }
 
 SinkPump::Step SinkPump::next(Time now) {
-    const Time resend = resend_dead_letters(now);
+    const Time resend = dead_letters_.resend(now, kIdleWait);
     switch (state_) {
         case State::Stopped:
             return {Step::Kind::Stop};
@@ -191,7 +192,7 @@ bool SinkPump::add_to_batch(Entry& entry, std::size_t& bytes) {
     }
     if (history.verdict) {
         if (history.failure != Inquiry::Failure::None) on_progress();
-        reject({std::move(message), *history.verdict});
+        dead_letters_.send(std::move(message), *history.verdict);
         return true;
     }
     // A dead letter is committed before anything behind it is written.
@@ -211,7 +212,9 @@ SinkPump::Step SinkPump::next_probe(Time now) {
     }
     // A copy, so that the queue does not keep the documents of every witness.
     Message witness = queue_.message(at);
-    if (queue_.history(at).stored || is_stored(witness)) {
+    if (is_stored(witness)) {
+        settle(queue_.take(at).message, Ack::Done);
+    } else if (queue_.history(at).stored) {
         inquiry_.on_witness_failed(now, witness.ordinal, Inquiry::Failure::None);
         seek_witness(now);
     } else if (options_.decode == Decode::None || !witness.documents.empty() ||
@@ -222,7 +225,7 @@ SinkPump::Step SinkPump::next_probe(Time now) {
     } else if (Entry useless = queue_.take(at); prepare(useless.message)) {
         // It leaves out of turn, or such messages could fill the window.
         std::string cause = useless.message.decode_error;
-        reject({std::move(useless.message), std::move(cause)});
+        dead_letters_.send(std::move(useless.message), std::move(cause));
     }
     return {Step::Kind::Wait, Time(0)};
 }
@@ -236,8 +239,7 @@ void SinkPump::on_connected(Time now, const Result<uint64_t>& stored) {
     }
     stored_ = mutated(SinkMutant::CursorIgnored) ? 0 : *stored;
     state_ = mutated(SinkMutant::NoFence) ? State::Ready : State::Fencing;
-    fence_ = next_token_++;
-    session_.fence(fence_);
+    session_.fence(++fence_);
 }
 
 void SinkPump::on_written(Time now, const WriteResult& result) {
@@ -318,14 +320,15 @@ bool SinkPump::survives(Message& message, WriteResult::Kind kind,
         if (each.record) records.insert(*each.record);
     }
     if (whole || records.size() >= message.records()) {
-        reject({std::move(message), std::move(cause)});
+        dead_letters_.send(std::move(message), std::move(cause));
         return false;
     }
     Message part = with_only_records(message, std::vector(records.begin(), records.end()));
     part.outbound = message.outbound;
     const bool reduced = part.content.payload != message.content.payload;
-    reject({std::move(part), std::move(cause),
-            reduced ? DeadLetter::Scope::Records : DeadLetter::Scope::RecordsInWhole});
+    dead_letters_.send(
+        std::move(part), std::move(cause),
+        reduced ? PendingLetters::Scope::Records : PendingLetters::Scope::RecordsInWhole);
     std::vector<std::string> documents = std::exchange(message.documents, {});
     for (std::size_t record = 0; record < documents.size(); ++record) {
         if (!records.contains(record)) message.documents.push_back(std::move(documents[record]));
@@ -452,56 +455,6 @@ void SinkPump::disconnect(Time until) {
 void SinkPump::settle(const Message& message, Ack kind) {
     live_bytes_ -= live_cost(message);
     if (message.number != 0) session_.acknowledge(message.packet_id, kind);
-}
-
-void SinkPump::reject(DeadLetter letter) {
-    reporter_.warn("a message was rejected: " + letter.cause);
-    if (mutated(SinkMutant::AckBeforeDeadLetter))
-        session_.acknowledge(letter.message.packet_id, Ack::Discarded);
-    const uint64_t token = next_token_++;
-    send_dead_letter(token, dead_letters_[token] = std::move(letter));
-}
-
-void SinkPump::send_dead_letter(uint64_t token, const DeadLetter& letter) {
-    Outgoing outgoing =
-        dead_letter_of(letter.message, options_.dead_letter, session_.info().stream, letter.cause);
-    outgoing.token = token;
-    // With its number, a later holder would not get the rest of the message.
-    if (letter.scope != DeadLetter::Scope::Whole) outgoing.original.number = 0;
-    outgoing.original.partial = letter.scope == DeadLetter::Scope::RecordsInWhole;
-    session_.publish(std::move(outgoing));
-}
-
-void SinkPump::on_published(Time now, const Published& answer) {
-    const auto found = dead_letters_.find(answer.token);
-    if (found == dead_letters_.end()) return;
-    const bool refused = mqtt::is_failure(answer.reason);
-    if (refused) {
-        reporter_.warn(std::string("the broker refused a dead letter: ") +
-                       mqtt::to_string(answer.reason));
-    }
-    if (refused && !is_permanent(answer.reason)) {
-        found->second.resend_at = now + kDeadLetterRetry;
-        return;
-    }
-    reporter_.count(refused ? Counter::Dropped : Counter::DeadLettered, 1);
-    if (found->second.scope == DeadLetter::Scope::Whole)
-        settle(found->second.message, Ack::Discarded);
-    dead_letters_.erase(found);
-}
-
-SinkPump::Time SinkPump::resend_dead_letters(Time now) {
-    Time wait = kIdleWait;
-    for (auto& [token, letter] : dead_letters_) {
-        if (!letter.resend_at) continue;
-        if (now < *letter.resend_at) {
-            wait = std::min(wait, *letter.resend_at - now);
-            continue;
-        }
-        letter.resend_at.reset();
-        send_dead_letter(token, letter);
-    }
-    return wait;
 }
 
 }  // namespace quorate::broker::connector

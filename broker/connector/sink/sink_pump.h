@@ -16,7 +16,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -28,6 +27,7 @@
 #include "broker/connector/api/session.h"
 #include "broker/connector/sink/batch_limit.h"
 #include "broker/connector/sink/inquiry.h"
+#include "broker/connector/sink/pending_letters.h"
 #include "broker/connector/sink/sink_queue.h"
 #include "broker/connector/sink/write_result.h"
 #include "broker/connector/template/condition.h"
@@ -72,18 +72,6 @@ class SinkPump {
   private:
     enum class State : uint8_t { Disconnected, Fencing, Ready, Stopped };
     using Entry = SinkQueue::Entry;
-    struct DeadLetter {
-        // With the last two, the other records of the message go on.
-        enum class Scope : uint8_t {
-            Whole,
-            Records,         // the payload has only the rejected ones
-            RecordsInWhole,  // it could not be reduced to them
-        };
-        Message message;
-        std::string cause;
-        Scope scope = Scope::Whole;
-        std::optional<Time> resend_at{};  // none: it awaits its answer
-    };
     // The messages of a failed request that are back in the queue.
     struct Suspects {
         std::vector<std::size_t> positions;
@@ -116,10 +104,6 @@ class SinkPump {
     void seek_witness(Time now);
 
     void settle(const Message& message, Ack kind);
-    void reject(DeadLetter letter);
-    void send_dead_letter(uint64_t token, const DeadLetter& letter);
-    void on_published(Time now, const Published& answer);
-    [[nodiscard]] Time resend_dead_letters(Time now);
 
     void on_outage(Time now, std::string_view cause);
     void pause(Time until, std::string_view cause);
@@ -132,10 +116,10 @@ class SinkPump {
     Backoff backoff_;
     BatchLimit limit_;
     Inquiry inquiry_;
+    PendingLetters dead_letters_;
     State state_ = State::Disconnected;
     Time connect_at_{0};
     Time retry_after_{0};  // what the far side asked for, as a point in time
-    uint64_t next_token_ = 1;
     uint64_t fence_ = 0;
     uint64_t stored_ = 0;  // the far side's cursor at the last connect
     bool failing_ = false;
@@ -152,8 +136,6 @@ class SinkPump {
     std::string head_cause_;
     bool lone_head_ = false;      // a new message ends the pause, since it can be a witness
     std::size_t overtakers_ = 0;  // entries with WriteHistory::stored
-
-    std::map<uint64_t, DeadLetter> dead_letters_;  // by token
 };
 
 }  // namespace quorate::broker::connector
