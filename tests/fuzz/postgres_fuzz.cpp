@@ -25,18 +25,27 @@ std::string unescaped(std::string_view field) {
     return out;
 }
 
+void check_field(const Value& value, postgres::ColumnType type) {
+    std::string field;
+    const bool fits = postgres::append_field(field, value, type, value.text.size() % 2 == 0).ok();
+    const std::string read = unescaped(field);
+    ASSERT(fits || field.empty(), "a refused value leaves bytes");
+    if (!fits) return;
+    ASSERT(type.array || type.scalar != postgres::ScalarType::Other || read == value.text,
+           "a text has changed");
+    const auto fields = postgres::split_row(field + "\n");
+    ASSERT(fields.size() == 1 && fields[0] == read, "a parameter differs from its field");
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-    using enum postgres::ColumnType;
+    using enum postgres::ScalarType;
     const std::string text(reinterpret_cast<const char*>(data), size);
     for (const auto kind : {Value::Kind::Text, Value::Kind::Integer, Value::Kind::Real}) {
-        for (const auto type : {Other, Integer, Number, Time, Json, Bytea}) {
-            std::string field;
-            const bool fits = postgres::append_field(field, {kind, text}, type, size % 2 == 0).ok();
-            const std::string read = unescaped(field);
-            ASSERT(fits || field.empty(), "a refused value leaves bytes");
-            ASSERT(!fits || type != Other || read == text, "a text has changed");
+        for (const auto type : {Other, Integer, Number, Boolean, Time, Json, Bytea}) {
+            check_field({kind, text}, {type, false});
+            if (kind == Value::Kind::Text) check_field({kind, text}, {type, true});
         }
     }
     if (const auto dsn = postgres::Dsn::parse(text); dsn.ok()) {

@@ -4,24 +4,18 @@ import contextlib
 import datetime
 import json
 import os
-import re
 import socket
 import struct
 import threading
 import time
 
 from lib import certs
-from lib.broker import ROOT
-from lib.connectors import ConnectorCase, manual_example
-from lib.postgres import PASSWORD, Postgres
+from lib.connectors import manual_example
+from lib.postgres import PASSWORD
+from lib.postgres_cases import PAGE, PostgresCase, manual_sql
 from lib.wait import wait_until
 
-PAGE = "connectors/postgresql.md"
-
-
-def manual_sql(number):
-    with open(os.path.join(ROOT, "docs", PAGE), encoding="utf-8") as page:
-        return re.findall(r"^```sql\n(.*?)^```", page.read(), re.S | re.M)[number]
+TAGS = ["NULL", "", "a,b", "{\"}", "\\", "\t\n"]
 
 
 class Server:
@@ -57,6 +51,7 @@ class Relay(Server):
 
     def __init__(self, port, withhold_rows):
         self.target, self.withhold_rows, self.struck = port, withhold_rows, False
+        self.sent_rows = False
         super().__init__(self.upward)
 
     def upward(self, client):
@@ -64,6 +59,7 @@ class Relay(Server):
         self.sockets.append(server)
         self.spawn(self.downward, server, client)
         while data := client.recv(65536):
+            self.sent_rows |= b"FROM STDIN" in data or b"excluded." in data
             server.sendall(data)
             if self.withhold_rows and not self.struck and b"FROM STDIN" in data:
                 self.struck = True
@@ -72,7 +68,8 @@ class Relay(Server):
 
     def downward(self, server, client):
         while data := server.recv(65536):
-            if not self.withhold_rows and not self.struck and b"COPY 1\0" in data:
+            if not self.withhold_rows and not self.struck and self.sent_rows and (
+                    b"COMMIT\0" in data):
                 self.struck = True
                 break
             client.sendall(data)
@@ -111,54 +108,7 @@ def send_a_huge_row(peer):
         peer.sendall(bytes(1 << 20))
 
 
-class PostgresConnector(ConnectorCase):
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.db = Postgres({"synchronous_commit": "off"})
-        cls.addClassCleanup(cls.db.close)
-
-    def setUp(self):
-        super().setUp()
-        self.db.sql("DROP TABLE IF EXISTS t")
-        self.publisher = self.client("publisher")
-
-    def create(self, columns):
-        self.db.sql(f"CREATE TABLE t ({columns}); GRANT INSERT ON t TO quorate")
-
-    def define(self, columns=None, dsn=None, common=None, **keys):
-        self.put({"pg": {
-            "from": ["in/#"], "queue": {"bytes": "64MiB"}, "dead_letter": "dead",
-            "retry": {"min": "20ms", "max": "100ms"}, **(common or {}),
-            "postgres": {"dsn_file": self.file("pg.dsn", dsn or self.db.dsn()), "table": "t",
-                         "columns": columns or {"v": "${payload}"}, **keys}}})
-
-    def publish(self, *payloads, topic="in/a"):
-        for payload in payloads:
-            data = payload if isinstance(payload, bytes) else payload.encode()
-            self.assertEqual(self.publisher.publish(topic, data, qos=1).code, 0)
-
-    def await_rows(self, count, table="t", name="pg"):
-        wait_until(lambda: int(self.db.sql(f"SELECT count(*) FROM {table}")) >= count,
-                   lambda: f"{count} rows: {self.show(name)}")
-        return self.db.rows(f"SELECT * FROM {table}")
-
-    def await_values(self, *values):
-        self.assertCountEqual([row["v"] for row in self.await_rows(len(values))], values)
-
-    def await_error(self, text):
-        wait_until(lambda: text in self.show("pg"), lambda: f"{text}: {self.show('pg')}")
-
-    def run_check(self):
-        code, out, err = self.ctl("test", "pg")
-        return code, out + err
-
-    def assert_test_fails(self, cause):
-        code, text = self.run_check()
-        self.assertNotEqual(code, 0, text)
-        self.assertIn(cause, text)
-        return text
-
+class PostgresConnector(PostgresCase):
     def serve(self, server):
         self.addCleanup(server.close)
         return self.db.dsn(port=server.port) + "?sslmode=disable"
@@ -186,6 +136,18 @@ class PostgresConnector(ConnectorCase):
             "tree": ("jsonb", '{"a": [1, "\\\\"]}', {"a": [1, "\\"]}),
             "string": ("document", '"[1]"', "[1]"),
             "bytes": ("bytea", '"\\\\x\\u0000"', "\\x5c7800"),
+            "digits": ("timestamptz", '"1700000000"', "2023-11-14T22:13:20+00:00"),
+            "basic": ("timestamptz", '"20240229T120000,5Z"', "2024-02-29T12:00:00.5+00:00"),
+            "day": ("date", '"20240229"', "2024-02-29"),
+            "switch": ("boolean", '"ON"', True),
+            "one": ("boolean", "1.0", True),
+            "samples": ("float8[]", "[1.5, null, true]", [1.5, None, 1]),
+            "grid": ("int[]", "[[1, 2.0], [3, 4]]", [[1, 2], [3, 4]]),
+            "empty": ("int[]", "[]", []),
+            "literal": ("int[]", '"{1,2}"', [1, 2]),
+            "tags": ("text[]", json.dumps(TAGS), TAGS),
+            "times": ("timestamptz[]", "[1700000000]", ["2023-11-14T22:13:20+00:00"]),
+            "trees": ("jsonb[]", '[{"a": "],"}, [1], "b"]', [{"a": "],"}, [1], "b"]),
             "nothing": ("text DEFAULT 'default'", "null", None),
         }
         self.create(", ".join(f"{name} {case[0]}" for name, case in cases.items()) + ", absent int")
@@ -271,6 +233,9 @@ class PostgresConnector(ConnectorCase):
         self.publish("")
         self.await_values("on")
         self.assertNotIn("chatter", self.nodes[0].output())
+        self.db.sql("ALTER ROLE quorate SET synchronous_commit = remote_apply")
+        self.publish_backlog("")
+        self.await_values("on", "remote_apply")
 
     def test_partitions_have_a_cursor_each(self):
         self.create("v text")
@@ -289,6 +254,32 @@ class PostgresConnector(ConnectorCase):
         self.publish("second")
         wait_until(lambda: "second" in self.db.sql("SELECT v FROM t"), "the next row")
         self.await_values("first", "second")
+
+    def test_an_upsert_whose_answer_is_lost_is_not_repeated(self):
+        self.create("k int PRIMARY KEY, v text")
+        self.db.sql("GRANT SELECT, UPDATE ON t TO quorate")
+        self.add_trigger("NEW.v = OLD.v || NEW.v", when="BEFORE UPDATE")
+        relay = Relay(self.db.port, withhold_rows=False)
+        self.define({"k": "1", "v": "${payload}"}, self.serve(relay), upsert_key="k")
+        self.publish("a")
+        wait_until(lambda: relay.struck, "the answer is lost")
+        self.publish("b" * 300_000)
+        wait_until(lambda: "b" in self.db.sql("SELECT v FROM t"), "the update")
+        self.await_values("a" + "b" * 300_000)
+
+    def test_the_upsert_of_the_manual(self):
+        self.db.sql(manual_sql(1))
+        self.put(manual_example(PAGE, 1).replace("pg.dsn", self.file("pg.dsn", self.db.dsn())))
+        self.publish('{"t": 1}', '{"t": 2}', topic="plant/press/state")
+        wait_until(lambda: self.db.sql("SELECT device, value FROM latest") == "press|2",
+                   lambda: self.show("latest"))
+
+    def test_a_placeholder_in_a_name_gets_a_warning(self):
+        self.addCleanup(self.remove_all)
+        code, out, err = self.try_put({"pg": self.definition(table="t_${topic[2]}")})
+        self.assertEqual(code, 0, err)
+        self.assertIn("postgres.table", out + err)
+        self.assertNotIn("postgres.columns", out + err)
 
     def test_a_successor_ends_the_transaction_that_its_predecessor_left_open(self):
         self.create("v text UNIQUE")
@@ -404,6 +395,55 @@ class PostgresConnector(ConnectorCase):
             seen = self.assert_test_fails(cause) + self.show("pg") + self.nodes[0].output()
             self.assertNotIn("hunter2", seen)
 
+    def test_errors_name_what_is_no_secret(self):
+        self.serve_tls()
+        self.define()
+        self.file("pg.dsn", self.db.dsn() + "_absent")
+        self.assert_test_fails('database "postgres_absent" does not exist')
+        absent = os.path.join(self.folder, "absent.crt")
+        self.file("pg.dsn", f"{self.db.dsn()}?sslmode=verify-ca&sslrootcert={absent}")
+        self.assert_test_fails(f'root certificate file "{absent}" does not exist')
+
+    def test_connector_test_fails_for_what_would_refuse_every_row(self):
+        self.create("k int, t timestamptz, v text, site varchar(2), id smallserial",
+                    options="PARTITION BY RANGE (t)")
+        self.define({"k": "${json:/k}", "t": "${received_at}", "v": "${payload}", "site": "north"},
+                    upsert_key=["k", "t"])
+        self.assertEqual(self.ctl("pause", "pg")[0], 0)
+        self.file("pg.dsn", self.db.dsn() + "?target_session_attrs=any")
+        self.db.sql("ALTER ROLE quorate SET default_transaction_read_only = on")
+        hashed = "CREATE TABLE h{0} PARTITION OF rest FOR VALUES WITH (MODULUS 2, REMAINDER {0})"
+        for cause, remedy in (
+                ("read-only", "ALTER ROLE quorate RESET ALL"),
+                ("lacks SELECT on column k", "GRANT SELECT ON t TO quorate"),
+                ("lacks UPDATE on column v", "GRANT UPDATE (v, site) ON t TO quorate"),
+                ("unique index on exactly (k, t)",
+                 "CREATE UNIQUE INDEX ON t (k, t) WHERE k > 0; ALTER TABLE t ADD UNIQUE (k, t, v)"),
+                ("unique index on exactly (k, t)", "ALTER TABLE t ADD UNIQUE (t, k)"),
+                ("GRANT USAGE ON SEQUENCE t_id_seq",
+                 "GRANT USAGE ON SEQUENCE t_id_seq TO quorate; SELECT setval('t_id_seq', 32767)"),
+                ("it has no partition", "CREATE TABLE old PARTITION OF t "
+                                        "FOR VALUES FROM (MINVALUE) TO ('2020-01-01')"),
+                ("no partition for the present time",
+                 "CREATE TABLE rest PARTITION OF t DEFAULT PARTITION BY HASH (k);"
+                 + hashed.format(0)),
+                ("lacks some of its hash partitions", hashed.format(1)),
+                ("too long for type character varying(2)", "ALTER TABLE t ALTER site TYPE text"),
+                ("t_id_seq of column id is exhausted", "SELECT setval('t_id_seq', 7);"
+                                                       "ALTER TABLE t ADD filled int NOT NULL")):
+            self.assert_test_fails(cause)
+            self.db.sql(remedy)
+        self.assert_test_fails("column filled is NOT NULL")
+        self.add_trigger("NEW.filled = nextval('t_id_seq')")
+        code, text = self.run_check()
+        self.assertEqual(code, 0, text)
+        self.assertIn("column filled is NOT NULL, and a trigger must fill it", text)
+        self.assertIn("not checked: duplicate keys, triggers, a partition for each row", text)
+        self.assertEqual(self.db.sql("SELECT last_value FROM t_id_seq"), "7")
+        self.assertEqual(self.ctl("resume", "pg")[0], 0)
+        self.publish('{"k": 1}')
+        self.await_values('{"k": 1}')
+
     def test_connector_test_names_what_is_missing_and_writes_nothing(self):
         self.db.add_role("guest")
         self.define(dsn="host=127.0.0.1 port=no", cursor_table="own_cursor")
@@ -417,15 +457,16 @@ class PostgresConnector(ConnectorCase):
                 ("row-level security", "ALTER TABLE t DISABLE ROW LEVEL SECURITY"),
                 ("has no column v", "ALTER TABLE t ADD v text"),
                 ("lacks INSERT on column v", "GRANT INSERT (v) ON t TO guest"),
+                ("column id is NOT NULL", "ALTER TABLE t DROP id"),
                 ("may not create it", "GRANT CREATE ON SCHEMA public TO guest")):
             self.assert_test_fails(cause)
             self.db.sql(remedy)
         code, text = self.run_check()
         self.assertEqual(code, 0, text)
         self.assertIn("own_cursor will be created", text)
-        self.assertIn("column id is NOT NULL", text)
-        self.db.sql("REVOKE CREATE ON SCHEMA public FROM guest; ALTER TABLE t DROP id")
-        self.db.sql(manual_sql(1).split(";")[0].replace("quorate_cursor", "own_cursor"))
+        self.assertIn("not checked: the values of messages", text)
+        self.db.sql("REVOKE CREATE ON SCHEMA public FROM guest")
+        self.db.sql(manual_sql(2).split(";")[0].replace("quorate_cursor", "own_cursor"))
         self.assert_test_fails("needs SELECT, INSERT and UPDATE")
         self.db.sql("GRANT SELECT, INSERT, UPDATE ON own_cursor TO guest")
         self.assertEqual(self.run_check()[0], 0)

@@ -14,6 +14,8 @@
 #include <fmt/format.h>
 
 #include "broker/connector/api/dialer.h"
+#include "broker/connector/postgres/copy_row.h"
+#include "proto/base/number.h"
 
 namespace quorate::broker::connector::postgres {
 namespace {
@@ -21,11 +23,28 @@ namespace {
 // Of each address, so that a dead one does not keep the next waiting.
 constexpr std::chrono::milliseconds kHandshakeTimeMax{5000};
 constexpr int kAddressesMax = 8;  // of each host
+// The server parses one piece while the next is sent.
+constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
 constexpr const char* kUnexpectedReply = "the server sent an unexpected reply";
 
 std::string_view error_field(const PGresult* result, int field, std::size_t bytes_max) {
     const char* text = PQresultErrorField(result, field);
     return std::string_view(text == nullptr ? "" : text).substr(0, bytes_max);
+}
+
+// Reads `COPY TABLE, line N, column NAME: "VALUE"`, or the same of a parameter. Anywhere but at the
+// start, these words may be part of a value.
+void read_error_context(std::string_view context, Failure& failure) {
+    constexpr std::string_view kLine = ", line ";
+    failure.in_value = context.starts_with("unnamed portal parameter $");
+    const std::size_t line = context.find(kLine);
+    if (!context.starts_with("COPY ") || line >= context.find(": \"")) return;
+    context.remove_prefix(line + kLine.size());
+    const std::string_view digits = context.substr(0, context.find_first_not_of("0123456789"));
+    const std::size_t number = parse_number<std::size_t>(digits).value_or(0);
+    if (number == 0) return;
+    failure.row = number - 1;
+    failure.in_value = context.substr(digits.size()).starts_with(", column ");
 }
 
 Rows rows_of(const PGresult* result) {
@@ -138,9 +157,7 @@ Result<Rows> Connection::begin_copy(const std::string& sql) {
     return std::move(reply->rows);
 }
 
-Status Connection::finish_copy(std::string_view data) {
-    // The server parses one piece while the next is sent.
-    constexpr std::size_t kPieceBytes = std::size_t{64} << 10U;
+Status Connection::finish_copy(std::string_view data, std::string_view last) {
     begin_exchange(timeout_, data.size());
     while (!data.empty()) {
         const std::size_t size = std::min(data.size(), kPieceBytes);
@@ -151,16 +168,65 @@ Status Connection::finish_copy(std::string_view data) {
         if (Status sent = flush(); !sent.ok()) return sent;
     }
     if (PQputCopyEnd(handle_.get(), nullptr) != 1) return fail_as_libpq_says();
+    return read_ending(last);
+}
+
+Status Connection::execute_each(const std::string& statement, std::string_view data,
+                                std::span<const std::string> closing) {
+    constexpr std::size_t kRowBytes = 32;  // of the messages that carry a row
+    const auto rows = static_cast<std::size_t>(std::ranges::count(data, '\n'));
+    begin_exchange(timeout_, data.size() + rows * kRowBytes);
+    // Without a name, the statement also works through a pooler.
+    if (PQenterPipelineMode(handle_.get()) != 1 ||
+        PQsendPrepare(handle_.get(), "", statement.c_str(), 0, nullptr) != 1)
+        return fail_as_libpq_says();
+    if (Status sent = send_each(data); !sent.ok()) return sent;
+    for (const std::string& command : closing) {
+        if (PQsendQueryParams(handle_.get(), command.c_str(), 0, nullptr, nullptr, nullptr, nullptr,
+                              0) != 1)
+            return fail_as_libpq_says();
+    }
+    if (PQpipelineSync(handle_.get()) != 1) return fail_as_libpq_says();
+    Status ended = read_ending(closing.back());
+    // The first command has prepared the statement.
+    failure_.row.reset();
+    if (!ended.ok() && completed_ >= 1 && completed_ <= rows) failure_.row = completed_ - 1;
+    return ended;
+}
+
+Status Connection::send_each(std::string_view data) {
+    std::vector<const char*> values;
+    std::size_t unflushed = 0;
+    while (!data.empty()) {
+        const std::string_view line = data.substr(0, data.find('\n') + 1);
+        data.remove_prefix(line.size());
+        const std::vector<std::optional<std::string>> fields = split_row(line);
+        values.clear();
+        for (const std::optional<std::string>& field : fields)
+            values.push_back(field ? field->c_str() : nullptr);
+        if (PQsendQueryPrepared(handle_.get(), "", static_cast<int>(values.size()), values.data(),
+                                nullptr, nullptr, 0) != 1)
+            return fail_as_libpq_says();
+        unflushed += line.size();
+        if (unflushed < kPieceBytes) continue;
+        unflushed = 0;
+        if (Status sent = flush(); !sent.ok()) return sent;
+    }
+    return {};
+}
+
+// The COMMIT of a transaction that has failed is answered with ROLLBACK.
+Status Connection::read_ending(std::string_view last) {
     const Result<Reply> reply = read_reply();
     if (!reply.ok()) return reply.error();
-    if (!reply->committed) return fail(kUnexpectedReply);
+    if (reply->command != last) return fail(kUnexpectedReply);
     return {};
 }
 
 void Connection::begin_exchange(std::chrono::milliseconds limit, std::size_t sent_bytes) {
     constexpr uint64_t kReplyBytesMax = uint64_t{1} << 20U;
-    sqlstate_.clear();
-    error_context_.clear();
+    failure_ = {};
+    completed_ = 0;
     deadline_ = std::chrono::steady_clock::now() + limit;
     // An error may quote a value several times.
     received_max_ = received_bytes() + kReplyBytesMax + 4 * sent_bytes;
@@ -191,6 +257,8 @@ Result<Connection::Reply> Connection::exchange(const std::string& sql,
 Result<Connection::Reply> Connection::read_reply() {
     if (const Status sent = flush(); !sent.ok()) return sent.error();
     Reply reply;
+    // In a pipeline, a null result stands between two commands.
+    bool more = false;
     while (!reply.awaits_copy) {
         while (PQisBusy(handle_.get()) == 1) {
             const Status received = receive(POLLIN);
@@ -200,12 +268,18 @@ Result<Connection::Reply> Connection::read_reply() {
         }
         const std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(handle_.get()),
                                                                    PQclear);
+        if (result == nullptr && std::exchange(more, false)) continue;
         if (result == nullptr) break;
+        more = PQpipelineStatus(handle_.get()) != PQ_PIPELINE_OFF;
+        if (PQresultStatus(result.get()) == PGRES_PIPELINE_SYNC) break;
         if (take_result(result.get(), reply)) continue;
         if (!reply.refusal.empty()) return fail(reply.refusal);
         if (PQresultStatus(result.get()) == PGRES_FATAL_ERROR) return fail_as_libpq_says();
         return fail(kUnexpectedReply);
     }
+    if (PQpipelineStatus(handle_.get()) != PQ_PIPELINE_OFF &&
+        (PQstatus(handle_.get()) != CONNECTION_OK || PQexitPipelineMode(handle_.get()) != 1))
+        return fail(reply.refusal.empty() ? kUnexpectedReply : reply.refusal);
     // Nothing listens, but libpq would keep them for ever.
     while (PGnotify* notification = PQnotifies(handle_.get()))
         PQfreemem(notification);
@@ -215,13 +289,16 @@ Result<Connection::Reply> Connection::read_reply() {
 
 bool Connection::take_result(pg_result* result, Reply& reply) {
     constexpr std::size_t kFieldBytesMax = 200;
-    reply.committed = false;
+    reply.command.clear();
     switch (PQresultStatus(result)) {
         case PGRES_TUPLES_OK:
             reply.rows = rows_of(result);
             return true;
         case PGRES_COMMAND_OK:
-            reply.committed = std::string_view(PQcmdStatus(result)) == "COMMIT";
+            reply.command = PQcmdStatus(result);
+            ++completed_;
+            return true;
+        case PGRES_PIPELINE_ABORTED:
             return true;
         case PGRES_COPY_IN:
             reply.awaits_copy = true;
@@ -231,13 +308,17 @@ bool Connection::take_result(pg_result* result, Reply& reply) {
         default:
             return false;
     }
-    sqlstate_ = error_field(result, PG_DIAG_SQLSTATE, 5);
-    if (sqlstate_.empty()) return false;
-    reply.refusal =
-        fmt::format("{} (SQLSTATE {})",
-                    error_field(result, PG_DIAG_MESSAGE_PRIMARY, kFieldBytesMax), sqlstate_);
-    error_context_ = error_field(result, PG_DIAG_CONTEXT, kFieldBytesMax);
-    if (!error_context_.empty()) reply.refusal += fmt::format("; {}", error_context_);
+    failure_ = {std::string(error_field(result, PG_DIAG_SQLSTATE, 5)),
+                std::string(error_field(result, PG_DIAG_SOURCE_FUNCTION, kFieldBytesMax)),
+                std::string(error_field(result, PG_DIAG_SCHEMA_NAME, kFieldBytesMax)),
+                std::string(error_field(result, PG_DIAG_TABLE_NAME, kFieldBytesMax))};
+    if (failure_.sqlstate.empty()) return false;
+    reply.refusal = fmt::format("{} (SQLSTATE {})",
+                                error_field(result, PG_DIAG_MESSAGE_PRIMARY, kFieldBytesMax),
+                                failure_.sqlstate);
+    const std::string_view context = error_field(result, PG_DIAG_CONTEXT, kFieldBytesMax);
+    if (!context.empty()) reply.refusal += fmt::format("; {}", context);
+    read_error_context(context, failure_);
     return true;
 }
 
@@ -263,7 +344,10 @@ Status Connection::await(short events) {
     const auto left =
         std::chrono::ceil<std::chrono::milliseconds>(deadline_ - std::chrono::steady_clock::now());
     if (left.count() > 0 && interrupt_.wait(PQsocket(handle_.get()), events, left)) return {};
-    return fail(interrupt_.requested() ? "interrupted" : "the server did not answer in time");
+    if (interrupt_.requested()) return fail("interrupted");
+    Error late = fail("the server did not answer in time");
+    failure_.timed_out = true;
+    return late;
 }
 
 // libpq buffers whatever arrives and does not say how much. 0 for a Unix socket.
@@ -276,8 +360,7 @@ uint64_t Connection::received_bytes() const {
 
 Error Connection::fail(std::string cause) {
     close();
-    sqlstate_.clear();
-    error_context_.clear();
+    failure_ = {};
     return {ErrorCode::Unavailable, std::move(cause)};
 }
 

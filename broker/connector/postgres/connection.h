@@ -15,6 +15,7 @@
 
 #include "broker/connector/api/interrupt.h"
 #include "broker/connector/postgres/dsn.h"
+#include "broker/connector/postgres/failure.h"
 #include "proto/base/result.h"
 
 struct pg_conn;
@@ -42,13 +43,15 @@ class Connection {
                                      std::span<const std::string> parameters = {});
     // Runs `sql` up to its COPY FROM STDIN, and returns the rows before that.
     [[nodiscard]] Result<Rows> begin_copy(const std::string& sql);
-    // Sends the data, and succeeds if the rest of that `sql` ends with a COMMIT.
-    [[nodiscard]] Status finish_copy(std::string_view data);
+    // Sends the data, and succeeds if the rest of that `sql` ends with the command `last`.
+    [[nodiscard]] Status finish_copy(std::string_view data, std::string_view last);
+    // In one round trip: `statement` for each row of the COPY data, with its fields as parameters,
+    // and then the commands `closing`. Requires: a transaction is open, which they end.
+    [[nodiscard]] Status execute_each(const std::string& statement, std::string_view data,
+                                      std::span<const std::string> closing);
 
-    // Of the last exchange, if the server refused it.
-    [[nodiscard]] const std::string& sqlstate() const { return sqlstate_; }
-    // Where the server met the error of sqlstate().
-    [[nodiscard]] const std::string& error_context() const { return error_context_; }
+    // Of the last exchange, if it failed.
+    [[nodiscard]] const Failure& failure() const { return failure_; }
     [[nodiscard]] std::string server_version() const;
 
   private:
@@ -59,7 +62,7 @@ class Connection {
         Rows rows;
         std::string refusal;  // the server's error
         bool awaits_copy = false;
-        bool committed = false;
+        std::string command;  // the tag of the last result, if that has no rows
     };
 
     [[nodiscard]] Status open_server(const Dsn::Server& server);
@@ -68,6 +71,8 @@ class Connection {
     [[nodiscard]] Result<Reply> exchange(const std::string& sql,
                                          std::span<const std::string> parameters);
     [[nodiscard]] Result<Reply> read_reply();
+    [[nodiscard]] Status send_each(std::string_view data);
+    [[nodiscard]] Status read_ending(std::string_view last);
     [[nodiscard]] bool take_result(pg_result* result, Reply& reply);
     [[nodiscard]] Status flush();
     [[nodiscard]] Status receive(short events);
@@ -81,8 +86,8 @@ class Connection {
     const std::chrono::milliseconds timeout_;
     std::unique_ptr<pg_conn, Close> handle_;
     Dsn dsn_;
-    std::string sqlstate_;
-    std::string error_context_;
+    Failure failure_;
+    std::size_t completed_ = 0;  // commands of this exchange
     std::chrono::steady_clock::time_point deadline_;
     uint64_t received_max_ = 0;
 };

@@ -1,14 +1,12 @@
 #include "broker/connector/postgres/copy_row.h"
 
-#include <chrono>
+#include <algorithm>
 #include <cmath>
-#include <cstdlib>
-#include <iterator>
-#include <optional>
-#include <string_view>
 
 #include <fmt/format.h>
 
+#include "broker/connector/template/json_document.h"
+#include "broker/connector/template/value_readers.h"
 #include "proto/base/hex.h"
 #include "proto/base/json_string.h"
 #include "proto/base/json_text.h"
@@ -34,85 +32,138 @@ void append_escaped(std::string& out, std::string_view text) {
     out.append(text, begin);
 }
 
-// The unit follows from the magnitude, which is unambiguous from March 1973 to the year 5138.
-std::optional<int64_t> unix_microseconds(const Value& value) {
-    const std::optional<double> real = parse_number<double>(value.text);
-    if (!real || !(std::abs(*real) < 9e18)) return std::nullopt;
-    const std::optional<int64_t> whole = parse_number<int64_t>(value.text);
-    const double size = std::abs(*real);
-    if (size >= 1e17) return whole ? *whole / 1000 : std::llround(*real / 1000);
-    const int64_t scale = size < 1e11 ? 1'000'000 : size < 1e14 ? 1000 : 1;
-    return whole ? *whole * scale : std::llround(*real * static_cast<double>(scale));
-}
-
-Status append_unix_time(std::string& out, const Value& value) {
-    namespace chrono = std::chrono;
-    const std::optional<int64_t> since_epoch = unix_microseconds(value);
-    if (!since_epoch) return unfit("the number is not a Unix time");
-    const chrono::sys_time<chrono::microseconds> time{chrono::microseconds(*since_epoch)};
-    const chrono::sys_days day = chrono::floor<chrono::days>(time);
-    const chrono::year_month_day date(day);
-    if (date.year() < chrono::year(1)) return unfit("the number is not a Unix time");
-    const chrono::hh_mm_ss<chrono::microseconds> clock(time - day);
-    fmt::format_to(std::back_inserter(out), "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}Z",
-                   static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                   static_cast<unsigned>(date.day()), clock.hours().count(),
-                   clock.minutes().count(), clock.seconds().count(), clock.subseconds().count());
+// ISO 8601 stays as it is: the column's type decides what an offset, or the lack of one, means.
+Status convert_time(const Value& value, std::string& out) {
+    const std::optional<Instant> time = read_time(value.text);
+    if (!time && value.kind != Value::Kind::Text) return unfit("the value is not a time");
+    if (!time) return {};
+    const std::size_t begin = value.text.find_first_not_of(" \t\r\n");
+    const std::size_t end = value.text.find_last_not_of(" \t\r\n") + 1;
+    if (!time->zoneless &&
+        parse_number<double>(std::string_view(value.text).substr(begin, end - begin))) {
+        out = time_text(*time);
+    } else if (value.text.find(',') != std::string::npos) {
+        out = value.text;
+        std::ranges::replace(out, ',', '.');
+    }
     return {};
 }
 
 // JSON has one kind of number, so 21.0 is an integer. The server refuses 21.5.
-void append_whole(std::string& out, std::string_view text) {
+void convert_whole(std::string_view text, std::string& out) {
     constexpr double kExactMax = 9'007'199'254'740'991.0;
     const std::optional<double> real = parse_number<double>(text);
-    if (real && std::abs(*real) <= kExactMax && std::trunc(*real) == *real) {
-        out += std::to_string(static_cast<int64_t>(*real));
-    } else {
-        append_escaped(out, text);
-    }
+    if (real && std::abs(*real) <= kExactMax && std::trunc(*real) == *real)
+        out = std::to_string(static_cast<int64_t>(*real));
 }
 
-Status append_json(std::string& out, const Value& value, bool document) {
+Status convert_json(const Value& value, bool document, std::string& out) {
     if (value.kind == Value::Kind::Time || (value.kind == Value::Kind::Text && !document)) {
-        std::string json;
-        append_json_string(json, value.text, JsonEscapes::LowerHex);
-        append_escaped(out, json);
-        return {};
-    }
-    // The server answers deep nesting with a stack error, which would be retried for ever.
-    if (scan_json(value.text) == JsonScan::TooDeep)
+        append_json_string(out, value.text, JsonEscapes::LowerHex);
+    } else if (scan_json(value.text) == JsonScan::TooDeep) {
         return unfit(fmt::format("the JSON nests more than {} levels deep", kJsonNestingMax));
-    append_escaped(out, value.text);
+    }
     return {};
 }
 
-}  // namespace
-
-Status append_field(std::string& out, const Value& value, ColumnType type, bool document) {
+// Puts the text for the server into `out`, or leaves that empty if the value's own text is right.
+Status convert(const Value& value, ScalarType type, bool document, std::string& out) {
     using Kind = Value::Kind;
-    const bool is_number = value.kind == Kind::Integer || value.kind == Kind::Real;
-    const bool wants_number = type == ColumnType::Integer || type == ColumnType::Number;
-    if (value.kind == Kind::Null) {
-        out += "\\N";
-    } else if (type == ColumnType::Bytea) {
-        out += "\\\\x";
+    const bool wants_number = type == ScalarType::Integer || type == ScalarType::Number;
+    if (type == ScalarType::Bytea) {
+        out = "\\x";
         append_hex(out, value.text);
     } else if (value.kind == Kind::Bytes) {
         return unfit("the value is not UTF-8, which only bytea can hold");
     } else if (value.text.find('\0') != std::string::npos) {
         return unfit("the value contains a NUL byte, which only bytea can hold");
-    } else if (type == ColumnType::Json) {
-        return append_json(out, value, document);
-    } else if (type == ColumnType::Time && is_number) {
-        return append_unix_time(out, value);
+    } else if (type == ScalarType::Json) {
+        return convert_json(value, document, out);
+    } else if (type == ScalarType::Time && value.kind != Kind::Time) {
+        return convert_time(value, out);
+    } else if (type == ScalarType::Boolean) {
+        if (const std::optional<bool> flag = read_boolean(value.text)) out = *flag ? "t" : "f";
     } else if (wants_number && (value.text == "true" || value.text == "false")) {
-        out += value.text == "true" ? '1' : '0';
-    } else if (type == ColumnType::Integer && value.kind != Kind::Integer) {
-        append_whole(out, value.text);  // also text, which ${payload} is
-    } else {
-        append_escaped(out, value.text);
+        out = value.text == "true" ? "1" : "0";
+    } else if (type == ScalarType::Integer && value.kind != Kind::Integer) {
+        convert_whole(value.text, out);  // also text, which ${payload} is
     }
     return {};
+}
+
+// The size of the first of these elements of a JSON array, which have no white space.
+std::size_t element_size(std::string_view elements) {
+    std::size_t depth = 0;
+    bool in_string = false;
+    for (std::size_t i = 0; i < elements.size(); ++i) {
+        const char each = elements[i];
+        if (each == '"') in_string = !in_string;
+        if (each == '\\') ++i;
+        if (in_string) continue;
+        if (each == '[' || each == '{') ++depth;
+        if (each == ']' || each == '}') --depth;
+        if (each == ',' && depth == 0) return i;
+    }
+    return elements.size();
+}
+
+Status append_element(std::string& out, std::string_view json, ScalarType type) {
+    const Result<JsonDocument> parsed = JsonDocument::parse(json);
+    if (!parsed.ok()) return parsed.error();
+    const Value value = parsed->find("");
+    if (value.kind == Value::Kind::Null) {
+        out += "NULL";
+        return {};
+    }
+    std::string converted;
+    if (Status fits = convert(value, type, false, converted); !fits.ok()) return fits;
+    out += '"';
+    for (const char each : converted.empty() ? value.text : converted) {
+        if (each == '"' || each == '\\') out += '\\';
+        out += each;
+    }
+    out += '"';
+    return {};
+}
+
+// `json` is an array as JsonDocument writes it, which limits its depth.
+Status append_array(std::string& out, std::string_view json, ScalarType type) {
+    out += '{';
+    for (std::string_view rest = json.substr(1, json.size() - 2); !rest.empty();) {
+        const std::string_view element = rest.substr(0, element_size(rest));
+        rest.remove_prefix(std::min(element.size() + 1, rest.size()));
+        const bool dimension = element.starts_with('[') && type != ScalarType::Json;
+        Status fits =
+            dimension ? append_array(out, element, type) : append_element(out, element, type);
+        if (!fits.ok()) return fits;
+        if (!rest.empty()) out += ',';
+    }
+    out += '}';
+    return {};
+}
+
+// What is no JSON array may be one in PostgreSQL's own syntax.
+Status convert_array(const Value& value, ScalarType type, std::string& out) {
+    if (const Result<JsonDocument> parsed = JsonDocument::parse(value.text); parsed.ok()) {
+        const Value whole = parsed->find("");
+        if (whole.kind == Value::Kind::Json && whole.text.starts_with('['))
+            return append_array(out, whole.text, type);
+    }
+    return convert(value, ScalarType::Other, false, out);
+}
+
+}  // namespace
+
+Status append_field(std::string& out, const Value& value, ColumnType type, bool document) {
+    if (value.kind == Value::Kind::Null) {
+        out += "\\N";
+        return {};
+    }
+    std::string converted;
+    Status fits = type.array ? convert_array(value, type.scalar, converted)
+                             : convert(value, type.scalar, document, converted);
+    if (fits.ok()) append_escaped(out, converted.empty() ? value.text : converted);
+    return fits;
 }
 
 Status append_row(std::string& out, Fields& fields, std::span<const Column> columns,
@@ -129,6 +180,27 @@ Status append_row(std::string& out, Fields& fields, std::span<const Column> colu
     }
     out += '\n';
     return {};
+}
+
+std::vector<std::optional<std::string>> split_row(std::string_view line) {
+    std::vector<std::optional<std::string>> fields;
+    while (!line.empty()) {
+        const std::string_view text = line.substr(0, line.find_first_of("\t\n"));
+        line.remove_prefix(std::min(text.size() + 1, line.size()));
+        fields.emplace_back();
+        if (text == "\\N") continue;
+        std::string& field = fields.back().emplace();
+        for (std::size_t i = 0; i < text.size(); ++i) {
+            const bool escaped = text[i] == '\\' && i + 1 < text.size();
+            const char each = escaped ? text[++i] : text[i];
+            field += !escaped      ? each
+                     : each == 't' ? '\t'
+                     : each == 'n' ? '\n'
+                     : each == 'r' ? '\r'
+                                   : each;
+        }
+    }
+    return fields;
 }
 
 }  // namespace quorate::broker::connector::postgres

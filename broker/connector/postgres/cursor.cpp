@@ -9,21 +9,6 @@ namespace {
 
 constexpr uint64_t kAnyEpoch = INT64_MAX;
 
-// A data exception or an integrity constraint violation: the fault of a row.
-bool is_bad_row(std::string_view sqlstate) {
-    // 54000: a value is too large, as for an index entry.
-    return sqlstate.starts_with("22") || sqlstate.starts_with("23") || sqlstate == "54000";
-}
-
-// The parsers of some types, such as tsvector, ltree and hstore, report a bad value as a syntax,
-// internal or stack error. Only the context tells these from a broken trigger or server.
-bool is_bad_value(std::string_view sqlstate, std::string_view context) {
-    if (sqlstate != "42601" && sqlstate != "XX000" && sqlstate != "54001") return false;
-    // COPY TABLE, line N, column NAME: "VALUE"
-    return context.starts_with("COPY ") &&
-           context.substr(0, context.find(": \"")).find(", column ") != std::string_view::npos;
-}
-
 }  // namespace
 
 Cursor::Cursor(const SessionInfo& session) : stream_(session.stream), epoch_(session.epoch) {
@@ -60,17 +45,15 @@ std::optional<WriteResult> Cursor::on_advanced(const Result<std::size_t>& change
     return WriteResult{WriteResult::Kind::Retry, "the cursor was changed by another transaction"};
 }
 
-WriteResult Cursor::on_finished(const Status& status, std::string_view sqlstate,
-                                std::string_view context) {
-    if (status.ok() || (mutated(SinkMutant::UncertainConfirmed) && sqlstate.empty())) {
+WriteResult Cursor::on_finished(const Status& status, const Failure& failure) {
+    if (status.ok() || (mutated(SinkMutant::UncertainConfirmed) && failure.sqlstate.empty())) {
         last_ = pending_;
         return {};
     }
-    if (is_bad_row(sqlstate) || is_bad_value(sqlstate, context))
-        return {WriteResult::Kind::Rejected, status.error().message};
+    WriteResult result{failure.kind(), status.error().message};
     // Even an error of the server can follow the commit, as when it is shut down at that moment.
-    WriteResult result{WriteResult::Kind::Retry, status.error().message};
-    result.drop_qos0 = true;
+    result.drop_qos0 = failure.sqlstate.empty() ||
+                       (result.kind == WriteResult::Kind::Retry && failure.sqlstate != "40P01");
     return result;
 }
 

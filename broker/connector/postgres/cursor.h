@@ -14,7 +14,10 @@
 #include <string>
 #include <string_view>
 
-#include "broker/connector/sink/sink_pump.h"
+#include "broker/connector/api/session.h"
+#include "broker/connector/postgres/failure.h"
+#include "broker/connector/sink/write_result.h"
+#include "proto/base/result.h"
 
 namespace quorate::broker::connector::postgres {
 
@@ -43,13 +46,15 @@ class Cursor {
     // `last`: of the row that the claim changed, if any. Returns what Sink::connect() returns.
     [[nodiscard]] Result<uint64_t> on_claimed(std::optional<uint64_t> last);
 
-    // The first statement of a batch. Requires: a claim has succeeded since the last Retry.
+    // The first statement of a batch. Requires: a claim has succeeded on this connection.
     [[nodiscard]] CursorUpdate advance(std::span<const Message> batch);
     // Nothing: the rows and COMMIT follow. Otherwise the transaction must be abandoned.
     [[nodiscard]] std::optional<WriteResult> on_advanced(const Result<std::size_t>& changed) const;
-    // The answer to the rows and COMMIT. The last two are empty unless the server sent the error.
-    [[nodiscard]] WriteResult on_finished(const Status& status, std::string_view sqlstate,
-                                          std::string_view context = {});
+    // The answer to the rows and COMMIT.
+    [[nodiscard]] WriteResult on_finished(const Status& status, const Failure& failure);
+    [[nodiscard]] WriteResult on_finished(const Status& status, std::string_view sqlstate) {
+        return on_finished(status, Failure{std::string(sqlstate)});
+    }
 
   private:
     std::string stream_;

@@ -6,6 +6,7 @@
 #include <libpq-fe.h>
 #include <sys/stat.h>
 
+#include "proto/base/number.h"
 #include "proto/base/text_file.h"
 
 namespace quorate::broker::connector::postgres {
@@ -13,6 +14,26 @@ namespace {
 
 Error bad_dsn(std::string cause) {
     return {ErrorCode::InvalidArgument, std::move(cause)};
+}
+
+// In a URI whose password is not escaped, parts of it become the host, the port or the database.
+// After a key without a value, the next pair becomes that value.
+bool is_garbled(std::string_view text, const Dsn& dsn) {
+    const std::size_t scheme = text.find("://");
+    const std::size_t at = text.rfind('@');
+    if (scheme != text.npos && at != text.npos && text.find_first_of("@/?", scheme + 3) != at)
+        return true;
+    const auto holds_pair = [](const std::string& value) {
+        return value.find("password") != value.npos || value.find("://") != value.npos;
+    };
+    const auto odd_server = [&](const Dsn::Server& each) {
+        return holds_pair(each.host) || holds_pair(each.address) ||
+               (!each.port.empty() && !parse_number<uint16_t>(each.port));
+    };
+    return std::ranges::any_of(dsn.servers, odd_server) ||
+           std::ranges::any_of(dsn.options, [&](const auto& each) {
+               return !each.first.ends_with("password") && holds_pair(each.second);
+           });
 }
 
 }  // namespace
@@ -55,6 +76,7 @@ Result<Dsn> Dsn::parse(const std::string& text) {
         if (hosts[i].empty() && addresses[i].empty()) return bad_dsn("a host is empty");
         dsn.servers.push_back({hosts[i], addresses[i], ports[i]});
     }
+    dsn.garbled = is_garbled(text, dsn);
     return dsn;
 }
 
@@ -62,7 +84,6 @@ void Dsn::decode_files(pem::Mirror& mirror) {
     for (auto& [key, value] : options) {
         if (key != "sslrootcert" && key != "sslcert" && key != "sslkey" && key != "sslcrl")
             continue;
-        // A value that names no file may be a misplaced password.
         struct stat file {};
         if (::stat(value.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
         // libpq refuses a key that others can read, which a copy must not hide.
@@ -74,7 +95,6 @@ void Dsn::decode_files(pem::Mirror& mirror) {
     }
 }
 
-// Not only the password goes: in a URI that is not escaped, parts of it become the host or port.
 std::string Dsn::redact(std::string_view message) const {
     constexpr std::string_view kFailed = " failed: ";
     constexpr std::size_t kBytesMax = 1000;
@@ -89,14 +109,15 @@ std::string Dsn::redact(std::string_view message) const {
              at = out.find(value, at + 3))
             out.replace(at, value.size(), "***");
     }
-    if (const std::size_t first = out.find('"'); first != std::string::npos) {
+    if (const std::size_t first = out.find('"'); garbled && first != std::string::npos) {
         const std::size_t last = out.rfind('"');
         out.replace(first, last == first ? std::string::npos : last - first + 1, "\"...\"");
     }
     const auto file = std::ranges::find_if(files, [&](const auto& each) {
         return message.find(each.first) != std::string_view::npos;
     });
-    return out.substr(0, kBytesMax) + (file == files.end() ? "" : " (" + file->second + ")");
+    const bool named = file == files.end() || out.find(file->second) != std::string::npos;
+    return out.substr(0, kBytesMax) + (named ? "" : " (" + file->second + ")");
 }
 
 }  // namespace quorate::broker::connector::postgres

@@ -29,13 +29,16 @@ struct Dsn {
     // Points the TLS options at plain PEM. What is not PEM stays, since libpq may not need the
     // file, and also takes DER keys, engines and `system`.
     void decode_files(pem::Mirror& mirror);
-    // The first line of an error of libpq. Of what it quotes, only the name of a TLS file is kept.
+    // The first line of an error of libpq, without passwords. If `garbled`, it also loses what it
+    // quotes.
     [[nodiscard]] std::string redact(std::string_view message) const;
 
     std::vector<Server> servers;                               // not empty
     std::vector<std::pair<std::string, std::string>> options;  // all others
     // By the quoted path that libpq has: the name of the file, or why it is not PEM.
     std::vector<std::pair<std::string, std::string>> files;
+    // A part of the password may have been read as another value.
+    bool garbled = false;
 };
 
 }  // namespace quorate::broker::connector::postgres

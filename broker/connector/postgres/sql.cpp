@@ -1,6 +1,9 @@
 #include "broker/connector/postgres/sql.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "proto/base/hash.h"
 #include "proto/mqtt/utf8.h"
@@ -9,9 +12,11 @@ namespace quorate::broker::connector::postgres {
 namespace {
 
 // At READ COMMITTED, an UPDATE that has waited for the lock sees the row as it was committed.
+// Of the values of synchronous_commit, only remote_apply promises more than `on`.
 constexpr std::string_view kBegin =
-    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; "
-    "SET LOCAL client_min_messages = error; ";
+    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL client_min_messages = error; "
+    "SELECT pg_catalog.set_config('synchronous_commit', 'on', true) "
+    "WHERE pg_catalog.current_setting('synchronous_commit') <> 'remote_apply'; ";
 
 std::string quote_literal(std::string_view text) {
     std::string out = "E'";
@@ -34,6 +39,13 @@ std::string update_sql(const Tables& tables, const CursorUpdate& update) {
         update.last ? fmt::format(", last = {}", *update.last) : "", quote_literal(update.stream),
         update.epoch_min, update.epoch_max,
         update.last_was ? fmt::format(" AND last = {}", *update.last_was) : "");
+}
+
+std::string column_list(const std::vector<std::string>& names) {
+    std::string out;
+    for (const std::string& name : names)
+        out += (out.empty() ? "" : ", ") + quote_identifier(name);
+    return out;
 }
 
 }  // namespace
@@ -101,15 +113,51 @@ std::string claim_sql(const Tables& tables, const CursorClaim& claim) {
         update_sql(tables, claim.update));
 }
 
-std::string batch_sql(const Tables& tables, const CursorUpdate& update) {
-    std::string columns;
-    for (const std::string& column : tables.columns) {
-        if (!columns.empty()) columns += ", ";
-        columns += quote_identifier(column);
+std::string begin_batch_sql(const Tables& tables, const CursorUpdate& update) {
+    return fmt::format("{}; {}", begin_trial_sql(update), update_sql(tables, update));
+}
+
+std::string begin_trial_sql(const CursorUpdate& claim) {
+    return fmt::format("{}SET LOCAL application_name = {}", kBegin,
+                       batch_name(claim.stream, claim.epoch));
+}
+
+std::vector<std::string> commit_sql() {
+    return {"COMMIT"};
+}
+
+std::vector<std::string> end_trial_sql() {
+    return {"SET CONSTRAINTS ALL IMMEDIATE", "ROLLBACK"};
+}
+
+std::string copy_sql(const Tables& tables, std::string_view opening,
+                     std::span<const std::string> closing) {
+    return fmt::format("{}; COPY {} ({}) FROM STDIN; {}", opening, tables.rows.quoted(),
+                       column_list(tables.columns), fmt::join(closing, "; "));
+}
+
+// Like COPY, it may set an identity column.
+std::string insert_sql(const Tables& tables, std::span<const std::string> values) {
+    std::string sql =
+        fmt::format("INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ({})", tables.rows.quoted(),
+                    column_list(tables.columns), fmt::join(values, ", "));
+    if (tables.upsert_key.empty()) return sql;
+    std::string updates;
+    for (const std::string& name : tables.columns) {
+        if (std::ranges::count(tables.upsert_key, name) != 0) continue;
+        updates += fmt::format("{0} {1} = excluded.{1}", updates.empty() ? "UPDATE SET" : ",",
+                               quote_identifier(name));
     }
-    return fmt::format("{}SET LOCAL application_name = {}; {}; COPY {} ({}) FROM STDIN; COMMIT",
-                       kBegin, batch_name(update.stream, update.epoch), update_sql(tables, update),
-                       tables.rows.quoted(), columns);
+    return fmt::format("{} ON CONFLICT ({}) DO {}", sql, column_list(tables.upsert_key),
+                       updates.empty() ? "NOTHING" : updates);
+}
+
+// A statement for each row lets the index decide which keys are equal, so the last value wins.
+std::string upsert_sql(const Tables& tables) {
+    std::vector<std::string> values;
+    while (values.size() < tables.columns.size())
+        values.push_back(fmt::format("${}", values.size() + 1));
+    return insert_sql(tables, values);
 }
 
 }  // namespace quorate::broker::connector::postgres

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,13 +33,27 @@ struct Tables {
     TableName rows;
     std::vector<std::string> columns;
     TableName cursor;
+    std::vector<std::string> upsert_key{};  // some of `columns`; empty: rows are only added
 };
 
 [[nodiscard]] std::string create_cursor_table_sql(const Tables& tables);
 [[nodiscard]] std::string terminate_sql(const CursorClaim& claim);
 // A whole transaction. It returns `last` if it has changed the row.
 [[nodiscard]] std::string claim_sql(const Tables& tables, const CursorClaim& claim);
-// A whole transaction. It returns a row if it has moved the cursor, and then waits for COPY data.
-[[nodiscard]] std::string batch_sql(const Tables& tables, const CursorUpdate& update);
+
+// Begins a transaction, and returns a row if it has moved the cursor.
+[[nodiscard]] std::string begin_batch_sql(const Tables& tables, const CursorUpdate& update);
+// Begins one that leaves the cursor alone, and that the next claim ends like a batch.
+[[nodiscard]] std::string begin_trial_sql(const CursorUpdate& claim);
+// The statements that end these.
+[[nodiscard]] std::vector<std::string> commit_sql();
+[[nodiscard]] std::vector<std::string> end_trial_sql();
+// A whole transaction that waits for COPY data after `opening`.
+[[nodiscard]] std::string copy_sql(const Tables& tables, std::string_view opening,
+                                   std::span<const std::string> closing);
+// Of one row, with an SQL expression for each column. With an upsert key, it updates as well.
+[[nodiscard]] std::string insert_sql(const Tables& tables, std::span<const std::string> values);
+// The same with a parameter for each column.
+[[nodiscard]] std::string upsert_sql(const Tables& tables);
 
 }  // namespace quorate::broker::connector::postgres

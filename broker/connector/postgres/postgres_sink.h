@@ -1,0 +1,75 @@
+// Writes batches to the table, and tells the pump what a refusal means.
+//
+// Thread: the connector's.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/connector/postgres/catalog.h"
+#include "broker/connector/postgres/connection.h"
+#include "broker/connector/postgres/cursor.h"
+#include "broker/connector/postgres/partition_wait.h"
+#include "broker/connector/postgres/row_batch.h"
+#include "broker/connector/postgres/row_search.h"
+#include "broker/connector/postgres/settings.h"
+#include "broker/connector/sink/sink.h"
+
+namespace quorate::broker::connector::postgres {
+
+// Connects with the first line of `file`.
+[[nodiscard]] Status open_from_file(Connection& connection, const Secrets& secrets,
+                                    const std::string& file);
+
+class PostgresSink final : public Sink {
+  public:
+    // Both outlive it.
+    PostgresSink(const PostgresSettings& settings, const RunContext& context);
+
+    [[nodiscard]] Result<uint64_t> connect() override;
+    [[nodiscard]] WriteResult write(std::span<const Message> batch) override;
+    [[nodiscard]] bool probes_store() const override { return false; }
+    // In a transaction that is rolled back. It succeeds if the server takes any row.
+    [[nodiscard]] WriteResult probe(std::span<const Message> batch) override;
+
+  private:
+    [[nodiscard]] Status prepare();
+    [[nodiscard]] Result<uint64_t> claim();
+    [[nodiscard]] WriteResult render(std::span<const Message> batch);
+    [[nodiscard]] WriteResult finish(WriteResult result);
+
+    // A transaction has two round trips. `opening` begins it, and returns the rows of the first.
+    [[nodiscard]] Result<Rows> begin_rows(const std::string& opening,
+                                          std::span<const std::string> closing);
+    [[nodiscard]] Status finish_rows(std::string_view data, std::span<const std::string> closing);
+    [[nodiscard]] WriteResult commit(std::span<const Message> batch);
+    [[nodiscard]] WriteResult try_rows(std::string_view data);
+    // Tries some of rows_, for the time of one `timeout`. Any outcome but a refusal that ends the
+    // search is left in `ended`.
+    [[nodiscard]] RowTrial row_trial(std::optional<WriteResult>& ended);
+
+    // Retry if the table is at fault, or has changed since the rows were rendered.
+    [[nodiscard]] std::optional<WriteResult> check_table();
+    [[nodiscard]] WriteResult examine(std::span<const Message> batch, WriteResult refusal);
+    // Becomes Retry while the row is to wait for its partition.
+    [[nodiscard]] WriteResult examine_gap(WriteResult refusal, const Failure& failure,
+                                          std::size_t row);
+    // Of a batch that is one message: rejects some records if the server takes others.
+    [[nodiscard]] WriteResult examine_records(WriteResult refusal);
+
+    const PostgresSettings& settings_;
+    const RunContext& context_;
+    const std::string upsert_sql_;  // empty: the rows are copied
+    Connection connection_;
+    Cursor cursor_;
+    PartitionWait partition_wait_;
+    TableDescription table_;
+    std::vector<std::string> proven_types_;  // TableDescription::declared at the last commit
+    RowBatch rows_;
+};
+
+}  // namespace quorate::broker::connector::postgres
