@@ -1,6 +1,7 @@
 """The HTTP sink on three nodes, under faults."""
 
 from lib.connectors import ConnectorCase, Faults
+from lib.http_cases import HttpBlameCase, HttpBlameRules
 from lib.webhook import Webhook
 
 
@@ -13,3 +14,7 @@ class HttpFaults(Faults, ConnectorCase):
     def definition(self):
         return {"from": ["load/#"], "queue": {"bytes": "64MiB"},
                 "http": {"url": self.far_side.url}}
+
+
+class Blame(HttpBlameRules, HttpBlameCase):
+    count = 3

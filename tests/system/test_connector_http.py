@@ -10,6 +10,7 @@ import unittest
 from lib import influxdb
 from lib.certs import Certificates, make_authority
 from lib.connectors import manual_example
+from lib.http_cases import HttpBlameCase, HttpBlameRules
 from lib.sink_case import SinkCase, server_context, tls_files, user_properties, utf16_tls_files
 from lib.wait import wait_until
 from lib.webhook import Webhook, reply
@@ -103,6 +104,26 @@ class Formats(HttpCase):
         self.assertEqual(user_properties(results.message()),
                          {"quorate-id": first["id"], "quorate-last-id": last["id"]})
 
+    def test_the_object_and_the_body_of_the_manual(self):
+        server = self.webhook()
+        url = self.file("chat.url", server.url + "/chat\n")
+        self.put(manual_example(PAGE, 3).replace("chat.url", url))
+        self.put(manual_example(PAGE, 4).replace("https://tickets.example.com", server.url))
+        self.publish('plant/a"b/alarm', b'{"t": 81, "note": "\\"},\\n"}', b'{"t": 82}')
+        bodies = {"/chat": [], "/new": []}
+        for request in server.await_accepted(4):
+            self.assertEqual(request.headers["Content-Type"], "application/json")
+            bodies[request.path].append(json.loads(request.body))
+        self.assertEqual(bodies, {
+            "/chat": [{"text": f'a"b is at {t}', "details": {"t": t, "labels": ["plant", 'a"b']}}
+                      for t in (81, 82)],
+            "/new": [{"title": 'a"b: "},\n', "t": 81, "urgent": True},
+                     {"title": 'a"b: ', "t": 82, "urgent": True}]})
+
+
+class Blame(HttpBlameRules, HttpBlameCase):
+    pass
+
 
 class Answers(HttpCase):
     def test_rejected_messages_become_dead_letters_and_the_rest_keeps_its_order(self):
@@ -118,7 +139,7 @@ class Answers(HttpCase):
         self.assertEqual([user_properties(each)["quorate-error"] for each in dead.messages(4)],
                          [f"HTTP status {each}: not this" for each in (400, 413, 422, 409)])
 
-    def test_all_other_answers_are_retried_with_the_same_id(self):
+    def test_a_lone_message_is_retried_with_the_same_id_after_any_failure(self):
         elsewhere = self.webhook()
         endless_headers = itertools.chain([b"HTTP/1.1 200 OK\r\n"],
                                           itertools.repeat(b"A: " + b"b" * 999 + b"\r\n"))
@@ -179,6 +200,42 @@ class Security(HttpCase):
         self.file("password", "new-word\n")
         self.assertEqual(server.await_accepted(1)[0].headers["X-Key"], "key-word")
 
+    def test_a_url_in_a_file_is_read_again_and_never_shown(self):
+        def check(request):
+            quoted = f"Cannot POST {request.path}, {json.dumps(request.path.split('/'))}"
+            return 200 if "new" in request.path else reply(404, quoted.encode())
+        server = self.webhook(check)
+        code, text = self.try_out({"url_file": self.file("url", "hooks/WORDOFPATH\n")})
+        self.assertEqual(code, 1)
+        self.assertIn("url must begin with", text)
+        self.file("url", server.url + "/hooks/WORDOFPATH?key=WORDOFQUERY\n")
+        self.publish("in/a", b"1")
+        self.await_error(r"HTTP status 404: Cannot POST \*+")
+        self.assertNotIn("WORDOF", text + self.show(self.name) + self.ctl("list")[1]
+                         + "".join(self.ctl("test", self.name)[1:]) + self.nodes[0].output())
+        self.file("url", server.url + "/new/${topic[2]}\n")
+        self.assertEqual(server.await_accepted(1)[0].path, "/new/a")
+
+    def test_the_test_command_finds_a_missing_client_certificate(self):
+        certificates = Certificates(self.folder)
+        server = self.webhook(tls=server_context(certificates))
+        files = tls_files(certificates)
+        self.assertEqual(self.try_out({"url": server.url, "tls": files})[0], 0)
+        self.define({"url": server.url, "tls": {"ca": files["ca"]}})
+        wait_until(lambda: "client certificate" in self.ctl("test", self.name)[1], "a refusal")
+        self.assertEqual(server.requests, [])
+
+    def test_the_test_command_tells_an_empty_write_from_a_wrong_one(self):
+        answers = {"/2.0": reply(400, b'{"message": "writing requires points"}'),
+                   "/3": reply(400, b"incoming write was empty"),
+                   "/org": reply(400, b'{"message": "Please provide either orgID or org"}'),
+                   "/token": reply(401), "/page": reply(200, b"<html>", Content_Type="text/html")}
+        server = self.webhook(lambda request: answers[request.path])
+        codes = [self.try_out({"url": server.url + path, "format": "influx", "measurement": "m",
+                               "fields": {"v": "1"}})[0] for path in answers]
+        self.assertEqual(codes, [0, 0, 1, 1, 1])
+        self.assertEqual({each.body for each in server.requests}, {b""})
+
     def test_tls_checks_both_sides(self):
         certificates = Certificates(self.folder)
         server = self.webhook(tls=server_context(certificates))
@@ -205,6 +262,7 @@ class Security(HttpCase):
         code, text = self.try_out({"url": server.url + "/hook"})
         self.assertEqual((code, server.requests), (0, []), text)
         self.assertIn(f"connected to {server.url}", text)
+        self.assertIn("not checked: the path and query of the URL, credentials", text)
         server.stop()
         self.assertNotEqual(self.ctl("test", self.name)[0], 0)
 
@@ -264,7 +322,15 @@ class Influx(HttpCase):
         self.define(self.section(measurement="timed", fields={"v": "1"}, time="${json:/at}",
                                  time_unit="s"))
         self.publish("in/a", b'{"at": 1700000000.1}')
-        self.assertEqual(self.await_rows("timed", 1)[0]["time"], 1700000000_100000000)
+        self.publish("in/a", b'{"at": "1700000001"}', b'{"at": "2023-11-14T23:13:22+01:00"}')
+        self.assertEqual([row["time"] for row in self.await_rows("timed", 3)],
+                         [1700000000_100000000, 1700000001_000000000, 1700000002_000000000])
+
+    def test_a_field_can_be_named_by_the_topic(self):
+        self.define(self.section(measurement="named", fields={"${topic[2]}": "${payload}"},
+                                 types={"${topic[2]}": "boolean"}))
+        self.publish("in/door", b"ON", b"0")
+        self.assertEqual([row["door"] for row in self.await_rows("named", 2)], [True, False])
 
     def test_the_test_command_finds_a_missing_database(self):
         section = self.section(measurement="m", fields={"v": "1"})
@@ -272,3 +338,6 @@ class Influx(HttpCase):
         code, text = self.try_out({**section, "url": self.influx.url + "/write?db=none"})
         self.assertNotEqual(code, 0)
         self.assertIn("database not found", text)
+        code, text = self.try_out({**section, "url": self.influx.url + "/write"})
+        self.assertNotEqual(code, 0)
+        self.assertIn("database is required", text)

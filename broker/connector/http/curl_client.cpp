@@ -4,6 +4,7 @@
 #include <array>
 
 #include <curl/curl.h>
+#include <poll.h>
 
 namespace quorate::broker::connector {
 namespace {
@@ -11,8 +12,11 @@ namespace {
 constexpr std::size_t kResponseHeaderBytesMax = std::size_t{64} << 10U;
 constexpr curl_off_t kRetryAfterSecondsMax = 86'400;
 
-Error transfer_failed(std::string cause) {
-    return {ErrorCode::Unavailable, std::move(cause)};
+CurlClient::Response transfer_failed(CurlClient::Failure failure, std::string cause) {
+    CurlClient::Response response;
+    response.failure = failure;
+    response.cause = std::move(cause);
+    return response;
 }
 
 CURLM* make_curl_multi() {
@@ -58,6 +62,12 @@ class CurlClient::Transfer {
         }
     }
 
+    ~Transfer() {
+        if (added_) curl_multi_remove_handle(client_.pool_->multi.get(), easy_.get());
+    }
+    Transfer(const Transfer&) = delete;
+    Transfer& operator=(const Transfer&) = delete;
+
     template <typename T>
     void set(CURLoption option, T value) {
         usable_ = usable_ && easy_ && curl_easy_setopt(easy_.get(), option, value) == CURLE_OK;
@@ -69,18 +79,19 @@ class CurlClient::Transfer {
         if (!headers_) headers_.reset(list);
     }
 
-    Result<Response> perform() {
+    Response perform() {
         CURLM* const multi = client_.pool_->multi.get();
         set(CURLOPT_HTTPHEADER, headers_.get());
-        if (!usable_ || multi == nullptr || curl_multi_add_handle(multi, easy_.get()) != CURLM_OK)
-            return transfer_failed("cannot set up libcurl");
+        added_ =
+            usable_ && multi != nullptr && curl_multi_add_handle(multi, easy_.get()) == CURLM_OK;
+        if (!added_) return transfer_failed(Failure::NotSent, "cannot set up libcurl");
         const CURLcode code = await(multi);
-        curl_multi_remove_handle(multi, easy_.get());
-        if (code == CURLE_ABORTED_BY_CALLBACK) return transfer_failed("no answer from the server");
+        if (code == CURLE_ABORTED_BY_CALLBACK)
+            return transfer_failed(failure_of(code), "no answer from the server");
         if (header_bytes_ > kResponseHeaderBytesMax)
-            return transfer_failed("the response has more than 64 KiB of headers");
+            return transfer_failed(Failure::Broken, "the response has more than 64 KiB of headers");
         if (code != CURLE_OK && !response_.truncated)
-            return transfer_failed(detail_[0] != '\0' ? detail_.data() : curl_easy_strerror(code));
+            return transfer_failed(failure_of(code), detail(code));
         const char* content_type = nullptr;
         curl_off_t seconds = 0;
         curl_easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &response_.status);
@@ -92,7 +103,40 @@ class CurlClient::Transfer {
         return std::move(response_);
     }
 
+    // Requires: perform() has only connected.
+    Status await_refusal(std::chrono::milliseconds time) {
+        constexpr std::chrono::milliseconds kStep{50};
+        curl_socket_t socket = CURL_SOCKET_BAD;
+        curl_easy_getinfo(easy_.get(), CURLINFO_ACTIVESOCKET, &socket);
+        for (; time.count() > 0 && socket != CURL_SOCKET_BAD; time -= kStep) {
+            (void)client_.interrupt_.wait(socket, POLLIN, kStep);
+            char byte = 0;
+            std::size_t count = 0;
+            const CURLcode code = curl_easy_recv(easy_.get(), &byte, 1, &count);
+            if (code == CURLE_AGAIN) continue;
+            if (code != CURLE_RECV_ERROR) break;
+            return Error{ErrorCode::Unavailable,
+                         "the server ended the connection after the handshake, as for a missing or "
+                         "wrong client certificate: " +
+                             detail(code)};
+        }
+        return {};
+    }
+
   private:
+    [[nodiscard]] std::string detail(CURLcode code) const {
+        return detail_[0] != '\0' ? detail_.data() : curl_easy_strerror(code);
+    }
+
+    [[nodiscard]] Failure failure_of(CURLcode code) const {
+        long sent_bytes = 0;
+        curl_easy_getinfo(easy_.get(), CURLINFO_REQUEST_SIZE, &sent_bytes);
+        // The bytes may have gone to a kept connection that the server had closed.
+        if (sent_bytes == 0 || code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST)
+            return Failure::NotSent;
+        return code == CURLE_OPERATION_TIMEDOUT ? Failure::TimedOut : Failure::Broken;
+    }
+
     CURLcode await(CURLM* multi) {
         const Interrupt& interrupt = client_.interrupt_;
         while (!interrupt.requested()) {
@@ -128,6 +172,7 @@ class CurlClient::Transfer {
     std::size_t header_bytes_ = 0;
     std::array<char, CURL_ERROR_SIZE> detail_{};
     bool usable_ = true;
+    bool added_ = false;
     std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers_{nullptr,
                                                                          curl_slist_free_all};
     // Last, because it points to the others.
@@ -145,17 +190,18 @@ CurlClient::CurlClient(Options options, const Interrupt& interrupt)
 
 CurlClient::~CurlClient() = default;
 
-Status CurlClient::probe(const std::string& url) {
+Status CurlClient::probe(const std::string& url, std::chrono::milliseconds listen) {
     // Its connection is of no use for a request, and closes with this client.
     const CurlClient own(options_, interrupt_);
     Transfer transfer(own, url);
     transfer.set(CURLOPT_CONNECT_ONLY, 1L);
-    const Result<Response> response = transfer.perform();
-    return response ? Status() : response.error();
+    const Response response = transfer.perform();
+    if (response.failure) return Error{ErrorCode::Unavailable, response.cause};
+    return transfer.await_refusal(listen);
 }
 
-Result<CurlClient::Response> CurlClient::send(const std::string& url, const Headers& headers,
-                                              std::string_view body) {
+CurlClient::Response CurlClient::send(const std::string& url, const Headers& headers,
+                                      std::string_view body) {
     Transfer transfer(*this, url);
     transfer.add_header("Expect:");  // removes it
     for (const Headers* list : {&options_.headers, &headers}) {

@@ -6,7 +6,9 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,7 +34,11 @@ class CurlClient {
         std::chrono::milliseconds timeout{0};
         std::size_t body_bytes_max = 0;
     };
+    // Of a request that has no complete response.
+    enum class Failure : uint8_t { NotSent, TimedOut, Broken };
     struct Response {
+        std::optional<Failure> failure;  // then only `cause` has a meaning
+        std::string cause;
         long status = 0;
         std::string body;
         bool truncated = false;  // the body was longer than body_bytes_max
@@ -45,11 +51,12 @@ class CurlClient {
     CurlClient(const CurlClient&) = delete;
     CurlClient& operator=(const CurlClient&) = delete;
 
-    // Connects, with the TLS handshake, and sends nothing.
-    [[nodiscard]] Status probe(const std::string& url);
+    // Connects, with the TLS handshake, and sends nothing. Then it listens for a refusal, since in
+    // TLS 1.3 the handshake ends before the server has judged the client's certificate.
+    [[nodiscard]] Status probe(const std::string& url, std::chrono::milliseconds listen);
     // Requires: no control characters in `headers`.
-    [[nodiscard]] Result<Response> send(const std::string& url, const Headers& headers,
-                                        std::string_view body);
+    [[nodiscard]] Response send(const std::string& url, const Headers& headers,
+                                std::string_view body);
 
   private:
     class Transfer;

@@ -13,7 +13,7 @@ class HttpSinkDriver final : public SinkDriver {
     HttpSinkDriver(const HttpSinkSettings& http, ResponseLink* session)
         : SinkDriver(http.sink), http_(http), session_(session) {}
 
-    [[nodiscard]] std::string target() const override { return http_.target; }
+    [[nodiscard]] std::string target() const override { return http_.target(); }
     [[nodiscard]] Result<std::string> test(const Secrets& secrets,
                                            const Interrupt& interrupt) const override {
         return HttpSink(http_, secrets, interrupt, nullptr).test();

@@ -27,20 +27,58 @@ std::string literal_shape(const Template& source) {
 }
 
 void read_http_url(Section& http, HttpSinkSettings& out) {
-    const std::string text = http.text("url");
-    out.url = http.templated("url");
-    if (!text.starts_with("http://") && !text.starts_with("https://"))
-        return http.fail("url", "url must begin with http:// or https://");
-    out.origin = text.substr(0, text.find_first_of("/?#", text.find("//") + 2));
-    out.target = text.substr(0, text.find('?'));
-    const std::string shape = literal_shape(out.url);
-    if (out.origin.find('$') != std::string::npos) {
-        http.fail("url", "url takes placeholders only in its path and query");
-    } else if (out.origin.find('@') != std::string::npos) {
-        http.fail("url", "url must not hold credentials; use username and password_file");
-    } else if (out.origin.ends_with('/') || !is_request_url(shape) || !check_url_limits(shape)) {
-        http.fail("url", "url is malformed, or has a space, a fragment or a dot segment");
+    out.url_file = http.text("url_file", "");
+    if (!out.url_file.empty()) {
+        if (http.has("url")) http.fail("url", "use either url or url_file");
+        if (out.url_file.find("://") != std::string::npos)
+            http.fail("url_file", "url_file: expected the name of a file that holds the URL");
+        return;
     }
+    (void)http.templated("url");  // for its messages, which may quote a placeholder
+    const Status set = out.set_url(http.text("url"));
+    if (!set) http.fail("url", set.error().message);
+}
+
+void read_http_format(Section& connector, Section& http, HttpSinkSettings& out) {
+    const bool body = http.has("body");
+    out.format = static_cast<HttpFormat>(
+        http.choice("format", {"json", "raw", "influx", "object"}, body ? 1 : 0));
+    if (body && out.format != HttpFormat::Raw)
+        http.fail("body", "body takes the place of a format; remove format");
+    if (!out.one_message_a_request()) return;
+    if (out.sink.decode == Decode::SparkplugMetrics)
+        connector.fail("decode", "decode: sparkplug_metrics needs the format json or influx");
+    if (connector.has("batch") && out.sink.batch.messages != 1)
+        connector.fail("batch", "body and the formats raw and object send no batches");
+    out.sink.batch.messages = 1;
+}
+
+std::string_view default_content_type(Section& http, HttpFormat format) {
+    constexpr std::string_view kJson = "application/json";
+    constexpr std::string_view kText = "text/plain; charset=utf-8";
+    if (format == HttpFormat::Influx) return kText;
+    if (format != HttpFormat::Raw) return kJson;
+    if (http.shape("body") != Section::Shape::Scalar) return "application/octet-stream";
+    const std::string body = http.text("body");
+    return body.find_first_of("{[") == body.find_first_not_of(" \t\r\n") ? kJson : kText;
+}
+
+// Requires: the headers are read.
+void read_http_body(Section& http, HttpSinkSettings& out) {
+    if (!http.has("body")) return;
+    if (http.shape("body") == Section::Shape::Map) {
+        return http.fail("body",
+                         "body: expected a text; put JSON in single quotes, or use "
+                         "format: object with fields");
+    }
+    const auto type = std::ranges::find_if(out.headers, [](const auto& header) {
+        return equals_without_case(header.first, "content-type");
+    });
+    if (type == out.headers.end() || !type->second.constant())
+        return http.fail("body", "body needs a Content-Type in headers, without placeholders");
+    auto body = BodyTemplate::make(http.templated("body"), literal_shape(type->second));
+    if (!body) return http.fail("body", "body: " + body.error().message);
+    out.body = std::move(body).value();
 }
 
 void check_header_name(Section& map, const std::string& name, std::set<std::string>& seen) {
@@ -81,10 +119,8 @@ void read_http_headers(Section& http, HttpSinkSettings& out) {
         if (!seen.contains(lower_case(name)))
             out.headers.emplace_back(name, Template::parse(value).value());
     };
-    constexpr std::array<std::string_view, 3> kContentTypes{
-        "application/json", "application/octet-stream", "text/plain; charset=utf-8"};
-    by_default("Content-Type", kContentTypes.at(static_cast<std::size_t>(out.format)));
-    if (out.format != HttpFormat::Raw) return;
+    by_default("Content-Type", default_content_type(http, out.format));
+    if (!out.one_message_a_request()) return;
     by_default("Quorate-Id", "${id}");
     by_default("Quorate-Topic", "${topic}");
 }
@@ -103,18 +139,32 @@ void read_http_credentials(Section& http, HttpSinkSettings& out) {
         http.fail("username", "username must not hold a colon");
     if (!out.username.empty() && !out.token_file.empty())
         http.fail("token_file", "use either token_file or username");
-    if (http.has("tls") && !out.origin.starts_with("https:"))
+    if (http.has("tls") && out.url_file.empty() && !out.origin.starts_with("https:"))
         http.fail("tls", "tls needs a url that begins with https://");
     Section tls = http.section("tls");
     out.tls = read_tls_files(tls);
 }
 
+// The reader of YAML bounds the recursion.
+JsonRecord::Members read_json_members(Section map) {
+    using Kind = JsonRecord::Member::Kind;
+    JsonRecord::Members members;
+    for (const std::string& name : map.keys()) {
+        const Section::Shape shape = map.shape(name);
+        if (shape == Section::Shape::Map) {
+            members.push_back({name, {}, Kind::Object, read_json_members(map.section(name))});
+        } else if (shape == Section::Shape::List) {
+            members.push_back({name, {}, Kind::Array, read_json_members(map.items(name))});
+        } else {
+            members.push_back({name, map.templated(name)});
+        }
+    }
+    return members;
+}
+
 JsonRecord read_json_record(Section& http) {
     if (!http.has("fields")) return JsonRecord::standard();
-    Section fields = http.section("fields");
-    JsonRecord::Members members;
-    for (const std::string& name : fields.keys())
-        members.emplace_back(name, fields.templated(name));
+    JsonRecord::Members members = read_json_members(http.section("fields"));
     if (members.empty()) http.fail("fields", "fields needs at least one field");
     return JsonRecord(std::move(members));
 }
@@ -124,7 +174,8 @@ std::vector<InfluxPoint::Column> read_influx_columns(Section map) {
     for (const std::string& key : map.keys()) {
         if (!is_influx_name(key) || key == "time")
             map.fail(key, "InfluxDB does not take this name for a tag or field");
-        columns.push_back({key, map.templated(key)});
+        columns.push_back(
+            {key, map.templated(key), InfluxPoint::Type::Float, map.templated_key(key)});
     }
     return columns;
 }
@@ -139,7 +190,7 @@ bool asks_for_coarse_precision(const std::string& url) {
     return value != "n" && value != "ns" && value != "nanosecond";
 }
 
-InfluxPoint read_influx_point(Section& http, const Template& url) {
+InfluxPoint read_influx_point(Section& http) {
     InfluxPoint point;
     point.measurement = http.templated("measurement");
     const std::string shape = literal_shape(point.measurement);
@@ -153,15 +204,14 @@ InfluxPoint read_influx_point(Section& http, const Template& url) {
     for (InfluxPoint::Column& field : point.values) {
         field.type = static_cast<InfluxPoint::Type>(
             types.choice(field.key, {"float", "integer", "string", "boolean"}, 0));
+        (void)types.templated_key(field.key);  // it names the field, so it needs no warning
     }
     if (http.has("time")) {
-        constexpr std::array<int64_t, 4> kUnits{1'000'000'000, 1'000'000, 1000, 1};
         point.timestamp = http.templated("time");
-        point.unit_ns = kUnits.at(http.choice("time_unit", {"s", "ms", "us", "ns"}));
+        point.unit =
+            static_cast<TimeUnit>(http.choice("time_unit", {"auto", "s", "ms", "us", "ns"}, 0));
         if (point.timestamp.constant()) http.fail("time", "time needs a placeholder");
     }
-    if (asks_for_coarse_precision(literal_shape(url)))
-        http.fail("url", "timestamps are sent in nanoseconds; remove precision from url");
     return point;
 }
 
@@ -186,8 +236,39 @@ void read_http_responses(Section& http, HttpSinkSettings& out) {
 
 }  // namespace
 
+Status HttpSinkSettings::set_url(const std::string& text) {
+    const auto wrong = [](const char* cause) { return Error{ErrorCode::InvalidArgument, cause}; };
+    if (!text.starts_with("http://") && !text.starts_with("https://"))
+        return wrong("url must begin with http:// or https://");
+    Result<Template> parsed = Template::parse(text);
+    if (!parsed) return wrong("url has a wrong placeholder; write $$ for a literal $");
+    const std::string server = text.substr(0, text.find_first_of("/?#", text.find("//") + 2));
+    const std::string shape = literal_shape(*parsed);
+    if (server.find('$') != std::string::npos)
+        return wrong("url takes placeholders only in its path and query");
+    if (server.find('@') != std::string::npos)
+        return wrong("url must not hold credentials; use username and password_file");
+    if (server.ends_with('/') || !is_request_url(shape) || !check_url_limits(shape))
+        return wrong("url is malformed, or has a space, a fragment or a dot segment");
+    if (format == Format::Influx && asks_for_coarse_precision(shape))
+        return wrong("timestamps are sent in nanoseconds; remove precision from url");
+    if ((!tls.ca.empty() || !tls.cert.empty()) && !server.starts_with("https:"))
+        return wrong("tls needs a url that begins with https://");
+    url = std::move(parsed).value();
+    origin = server;
+    path = shape.substr(server.size());
+    return {};
+}
+
+std::string HttpSinkSettings::target() const {
+    if (!url_file.empty()) return "the URL in " + url_file;
+    return origin + (path.empty() || path == "/" ? path : "/...");
+}
+
 bool HttpSinkSettings::needs_origin() const {
-    return url.needs_origin() || response_topic.needs_origin() || record.needs_origin() ||
+    // The file is read too late to know.
+    return !url_file.empty() || (body && body->needs_origin()) || url.needs_origin() ||
+           response_topic.needs_origin() || record.needs_origin() ||
            (format == Format::Influx && point.needs_origin()) ||
            std::ranges::any_of(headers,
                                [](const auto& each) { return each.second.needs_origin(); });
@@ -203,19 +284,16 @@ HttpSinkSettings read_http_settings(Section& connector) {
     HttpSinkSettings out;
     out.sink = read_sink_settings(connector);
     Section http = connector.section("http");
+    read_http_format(connector, http, out);
     read_http_url(http, out);
     out.put = http.choice("method", {"POST", "PUT"}, 0) == 1;
-    out.format = static_cast<HttpFormat>(http.choice("format", {"json", "raw", "influx"}, 0));
-    if (out.format == HttpFormat::Raw && out.sink.decode == Decode::SparkplugMetrics)
-        connector.fail("decode", "decode: sparkplug_metrics needs the format json or influx");
-    if (out.format == HttpFormat::Json) out.record = read_json_record(http);
-    if (out.format == HttpFormat::Influx) out.point = read_influx_point(http, out.url);
-    if (out.format == HttpFormat::Raw) {
-        if (connector.has("batch")) connector.fail("batch", "format raw sends no batches");
-        out.sink.batch.messages = 1;
-    }
+    if (out.format == HttpFormat::Json || out.format == HttpFormat::Object)
+        out.record = read_json_record(http);
+    if (out.format == HttpFormat::Influx) out.point = read_influx_point(http);
+    out.point.rounds = out.sink.decode == Decode::SparkplugMetrics;
     read_http_credentials(http, out);
     read_http_headers(http, out);
+    read_http_body(http, out);
     read_http_responses(http, out);
     out.connect_timeout = http.duration("connect_timeout", {100ms, 600'000ms}, out.connect_timeout);
     out.timeout = http.duration("timeout", {100ms, 600'000ms}, out.timeout);

@@ -4,11 +4,48 @@
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/http/status_rules.h"
+#include "proto/base/ascii.h"
 #include "proto/base/base64.h"
+#include "proto/base/hex.h"
 #include "proto/base/text_file.h"
 #include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector {
+namespace {
+
+// What may be a token in `path`. Short parts stay visible, or errors would become unreadable, and
+// so do the values of a query that the definition shows, such as the name of a database.
+void add_url_secrets(std::string_view path, bool from_file, std::vector<std::string>& secrets) {
+    constexpr std::size_t kSecretBytesMin = 8;
+    const auto add = [&secrets](std::string_view part) {
+        if (part.size() < kSecretBytesMin) return;
+        secrets.emplace_back(part);
+        secrets.push_back(percent_decoded(part));
+    };
+    const std::size_t query = std::min(path.find('?'), path.size());
+    add(path);
+    add(path.substr(0, query));
+    add(path.substr(std::min(query + 1, path.size())));
+    for (std::string_view rest = from_file ? path : path.substr(0, query); !rest.empty();) {
+        const std::string_view part = rest.substr(0, rest.find_first_of("/?&="));
+        add(part);
+        rest.remove_prefix(std::min(rest.size(), part.size() + 1));
+    }
+}
+
+// InfluxDB 2 and proxies answer an unknown path with 200 and their start page.
+bool is_web_page(const CurlClient::Response& response) {
+    return !response.body.empty() && lower_case(response.content_type).starts_with("text/html");
+}
+
+// As InfluxDB 2.0 and 3 answer, once they have checked the rest of the request.
+bool misses_only_points(const CurlClient::Response& response) {
+    return response.status == 400 && (response.body.find("requires points") != std::string::npos ||
+                                      response.body.find("write was empty") != std::string::npos);
+}
+
+}  // namespace
 
 Result<std::string> HttpSink::read_secret(const std::string& file) {
     Result<std::string> secret = secrets_.line(file);
@@ -22,7 +59,6 @@ Result<std::string> HttpSink::read_secret(const std::string& file) {
 }
 
 Result<CurlClient::Headers> HttpSink::read_secret_headers() {
-    hidden_.clear();
     CurlClient::Headers headers;
     for (const auto& [name, file] : settings_.header_files) {
         const Result<std::string> value = read_secret(file);
@@ -43,50 +79,83 @@ Result<CurlClient::Headers> HttpSink::read_secret_headers() {
     return headers;
 }
 
-Result<uint64_t> HttpSink::connect() {
+Status HttpSink::read_url() {
+    const bool from_file = !settings_.url_file.empty();
+    if (from_file) {
+        const Result<std::string> url = read_secret(settings_.url_file);
+        if (!url) return url.error();
+        if (const Status set = settings_.set_url(std::string(trim_blanks(*url))); !set)
+            return Error{set.error().code, settings_.url_file + ": " + set.error().message};
+    }
+    add_url_secrets(settings_.path, from_file, hidden_);
+    return {};
+}
+
+Status HttpSink::prepare() {
+    hidden_.clear();
+    if (Status read = read_url(); !read) return read;
     Result<CurlClient::Headers> headers = read_secret_headers();
     if (!headers) return headers.error();
     TlsFiles tls = settings_.tls;
     client_.reset();
-    if (const Status read = secrets_.prepare(tls, mirror_.emplace()); !read) return read.error();
+    if (Status read = secrets_.prepare(tls, mirror_.emplace()); !read) return read;
     client_.emplace(CurlClient::Options{std::move(tls), std::move(*headers), settings_.put,
                                         settings_.connect_timeout, settings_.timeout,
                                         settings_.response_bytes_max},
                     interrupt_);
+    return {};
+}
+
+Result<uint64_t> HttpSink::connect() {
+    if (const Status prepared = prepare(); !prepared) return prepared.error();
     // Later on, the write that follows shows whether the server is back.
     if (!reached_) {
-        if (const Status probed = client_->probe(settings_.origin); !probed) return probed.error();
+        if (const Status probed = client_->probe(settings_.origin, {}); !probed)
+            return probed.error();
         reached_ = true;
     }
     return uint64_t{0};
 }
 
+std::optional<WriteResult::Kind> HttpSink::failure_of(const CurlClient::Response& response) const {
+    if (response.failure == CurlClient::Failure::NotSent) return WriteResult::Kind::Retry;
+    if (response.failure == CurlClient::Failure::TimedOut) return WriteResult::Kind::TimedOut;
+    if (response.failure) return WriteResult::Kind::Failed;
+    if (response.status / 100 != 2) return kind_of_status(settings_, response.status);
+    if (settings_.format == HttpSinkSettings::Format::Influx && is_web_page(response))
+        return WriteResult::Kind::Retry;
+    return std::nullopt;
+}
+
 WriteResult HttpSink::write(std::span<const Message> batch) {
-    progress_.begin(batch);
-    while (!progress_.done()) {
+    BatchProgress progress(batch.size());
+    while (!progress.done()) {
         const EncodedRequest request =
-            encode_request(settings_, batch, session_->info().stream, progress_);
-        if (request.members.empty()) continue;
-        Result<CurlClient::Response> response =
-            client_->send(request.route.url, request.route.headers, request.body);
-        if (!response) return {WriteResult::Kind::Retry, response.error().message};
-        if (std::ranges::count(settings_.reject_statuses, response->status) != 0) {
-            progress_.suspect(request.members, describe(*response));
-            continue;
+            encode_request(settings_, batch, session_->info().stream, progress);
+        if (const auto& odd = request.odd_records; !odd.empty()) {
+            WriteResult result = progress.fail(WriteResult::Kind::Rejected, odd.front().cause);
+            result.rejected.insert(result.rejected.end(), odd.begin(), odd.end());
+            return result;
         }
-        if (response->status / 100 != 2)
-            return {WriteResult::Kind::Retry, describe(*response), {}, response->retry_after};
-        const Status responded = respond(request, batch, std::move(*response));
+        if (request.members.empty()) continue;
+        CurlClient::Response response =
+            client_->send(request.route.url, request.route.headers, request.body);
+        if (const std::optional<WriteResult::Kind> kind = failure_of(response)) {
+            WriteResult result = progress.fail(*kind, describe(response), request.members);
+            result.retry_after = response.retry_after;
+            return result;
+        }
+        const Status responded = respond(request, batch, std::move(response));
         if (responded) {
-            progress_.confirm(request.members);
+            progress.confirm(request.members);
         } else if (responded.error().code == ErrorCode::Unavailable) {
-            return {WriteResult::Kind::Retry, responded.error().message};
+            return progress.fail(WriteResult::Kind::Retry, responded.error().message);
         } else {
             for (const std::size_t index : request.members)
-                progress_.reject(index, responded.error().message);
+                progress.reject(index, responded.error().message);
         }
     }
-    return progress_.finish();
+    return progress.finish();
 }
 
 Status HttpSink::respond(const EncodedRequest& request, std::span<const Message> batch,
@@ -102,8 +171,11 @@ Status HttpSink::respond(const EncodedRequest& request, std::span<const Message>
 
 std::string HttpSink::describe(const CurlClient::Response& response) const {
     constexpr std::size_t kQuotedBytesMax = 300;
+    if (response.failure) return response.cause;
     const std::string status = "HTTP status " + std::to_string(response.status);
     if (response.status / 100 == 3) return status + "; redirects are not followed";
+    if (response.status / 100 == 2 && is_web_page(response))
+        return status + " with a web page, which is no answer of InfluxDB; check the URL";
     std::string quoted = response.body.substr(0, kQuotedBytesMax);
     for (const std::string& secret : hidden_) {
         for (std::size_t at = response.body.find(secret); at < quoted.size();
@@ -116,22 +188,34 @@ std::string HttpSink::describe(const CurlClient::Response& response) const {
     return quoted.empty() ? status : status + ": " + std::string(trim_blanks(quoted));
 }
 
-Result<std::string> HttpSink::test() {
-    if (const Result<uint64_t> connected = connect(); !connected) return connected.error();
-    const std::string found = "connected to " + settings_.origin;
-    // A webhook may act on any request, but an empty write changes nothing in InfluxDB.
-    if (settings_.format != HttpSinkSettings::Format::Influx || !settings_.constant_route())
-        return found + "; no request was sent";
+Result<std::string> HttpSink::try_empty_write() {
     const Message none;
     Fields fields(none, {});
     const Result<RequestRoute> route = route_of(settings_, fields);
     if (!route) return route.error();
-    const Result<CurlClient::Response> response = client_->send(route->url, route->headers, {});
-    if (!response) return response.error();
-    // Some versions answer 400 to a write without points.
-    if (response->status / 100 != 2 && response->status != 400)
-        return Error{ErrorCode::Unavailable, describe(*response)};
-    return found + "; an empty write got " + describe(*response);
+    const CurlClient::Response response = client_->send(route->url, route->headers, {});
+    if (failure_of(response) && !misses_only_points(response))
+        return Error{ErrorCode::Unavailable, describe(response)};
+    return "an empty write got " + describe(response);
+}
+
+Result<std::string> HttpSink::test() {
+    using namespace std::chrono_literals;
+    if (const Status prepared = prepare(); !prepared) return prepared.error();
+    const bool tls = settings_.origin.starts_with("https:");
+    if (const Status probed = client_->probe(settings_.origin, tls ? 500ms : 0ms); !probed)
+        return probed.error();
+    const std::string found = "connected to " + settings_.origin;
+    // A webhook may act on any request, but an empty write changes nothing in InfluxDB.
+    if (settings_.format != HttpSinkSettings::Format::Influx || !settings_.constant_route()) {
+        return with_unchecked(found + "; no request was sent",
+                              {"the path and query of the URL", "credentials",
+                               "whether the server takes the method, headers and body"});
+    }
+    const Result<std::string> written = try_empty_write();
+    if (!written) return written.error();
+    return with_unchecked(found + "; " + *written,
+                          {"the types of existing fields", "the retention period"});
 }
 
 }  // namespace quorate::broker::connector

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/connector/http/curl_client.h"
@@ -16,10 +17,13 @@ namespace quorate::broker::connector {
 
 class HttpSink final : public Sink {
   public:
-    // All outlive it. Without `session` it cannot write.
-    HttpSink(const HttpSinkSettings& settings, const Secrets& secrets, const Interrupt& interrupt,
+    // The references outlive it. Without `session` it cannot write.
+    HttpSink(HttpSinkSettings settings, const Secrets& secrets, const Interrupt& interrupt,
              ResponseLink* session)
-        : settings_(settings), secrets_(secrets), interrupt_(interrupt), session_(session) {}
+        : settings_(std::move(settings)),
+          secrets_(secrets),
+          interrupt_(interrupt),
+          session_(session) {}
 
     [[nodiscard]] Result<uint64_t> connect() override;
     [[nodiscard]] WriteResult write(std::span<const Message> batch) override;
@@ -27,13 +31,20 @@ class HttpSink final : public Sink {
     [[nodiscard]] Result<std::string> test();
 
   private:
+    // Reads the files, and makes a new client.
+    [[nodiscard]] Status prepare();
+    [[nodiscard]] Status read_url();
     [[nodiscard]] Result<CurlClient::Headers> read_secret_headers();
     [[nodiscard]] Result<std::string> read_secret(const std::string& file);
     [[nodiscard]] Status respond(const EncodedRequest& request, std::span<const Message> batch,
                                  CurlClient::Response response);
+    // None: the server has taken the request.
+    [[nodiscard]] std::optional<WriteResult::Kind> failure_of(
+        const CurlClient::Response& response) const;
+    [[nodiscard]] Result<std::string> try_empty_write();
     [[nodiscard]] std::string describe(const CurlClient::Response& response) const;
 
-    const HttpSinkSettings& settings_;
+    HttpSinkSettings settings_;  // with the URL of url_file
     const Secrets& secrets_;
     const Interrupt& interrupt_;
     ResponseLink* session_;
@@ -41,7 +52,6 @@ class HttpSink final : public Sink {
     std::optional<CurlClient> client_;
     std::vector<std::string> hidden_;  // secrets, which a server may quote in an error
     bool reached_ = false;
-    BatchProgress progress_;
 };
 
 }  // namespace quorate::broker::connector

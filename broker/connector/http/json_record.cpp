@@ -16,24 +16,6 @@ void append_json_base64(std::string& out, std::string_view bytes) {
     out += '"';
 }
 
-void append_json_value(std::string& out, const Value& value) {
-    switch (value.kind) {
-        case Value::Kind::Null:
-            out += "null";
-            return;
-        case Value::Kind::Text:
-        case Value::Kind::Time:
-            return append_json_string(out, value.text, JsonEscapes::UpperHex);
-        case Value::Kind::Bytes:
-            return append_json_base64(out, value.text);
-        case Value::Kind::Boolean:
-        case Value::Kind::Integer:
-        case Value::Kind::Real:
-        case Value::Kind::Json:
-            out += value.text;
-    }
-}
-
 // The parser skips a byte order mark and stops at NUL; neither may stand inside a document.
 bool is_embeddable_json(std::string_view text) {
     return !text.starts_with('\xEF') && text.find('\0') == std::string_view::npos &&
@@ -53,38 +35,77 @@ void append_payload_members(std::string& out, std::string_view payload) {
     }
 }
 
+// Without the brackets around them.
+Status append_members(const JsonRecord::Members& members, bool named, Fields& fields,
+                      std::string& out) {
+    using Kind = JsonRecord::Member::Kind;
+    for (const JsonRecord::Member& member : members) {
+        if (&member != members.data()) out += ',';
+        if (named) {
+            append_json_string(out, member.name, JsonEscapes::UpperHex);
+            out += ':';
+        }
+        if (member.kind == Kind::Scalar) {
+            const Result<Value> value = member.value.evaluate(fields);
+            if (!value)
+                return Error{value.error().code, member.name + ": " + value.error().message};
+            append_json_value(out, *value);
+            continue;
+        }
+        const bool object = member.kind == Kind::Object;
+        out += object ? '{' : '[';
+        if (const Status inner = append_members(member.members, object, fields, out); !inner)
+            return Error{inner.error().code, member.name + "." + inner.error().message};
+        out += object ? '}' : ']';
+    }
+    return {};
+}
+
+bool member_needs_origin(const JsonRecord::Member& member) {
+    return member.value.needs_origin() || std::ranges::any_of(member.members, member_needs_origin);
+}
+
 }  // namespace
+
+void append_json_value(std::string& out, const Value& value) {
+    switch (value.kind) {
+        case Value::Kind::Null:
+            out += "null";
+            return;
+        case Value::Kind::Text:
+        case Value::Kind::Time:
+            return append_json_string(out, value.text, JsonEscapes::UpperHex);
+        case Value::Kind::Bytes:
+            return append_json_base64(out, value.text);
+        case Value::Kind::Boolean:
+        case Value::Kind::Integer:
+        case Value::Kind::Real:
+        case Value::Kind::Json:
+            out += value.text;
+    }
+}
 
 JsonRecord JsonRecord::standard() {
     JsonRecord record;
     for (const std::string name : {"id", "topic", "received_at", "client_id"})
-        record.members_.emplace_back(name, Template::parse("${" + name + "}").value());
+        record.members_.push_back({name, Template::parse("${" + name + "}").value()});
     record.with_payload_ = true;
     return record;
 }
 
 Status JsonRecord::append(Fields& fields, std::string& out) const {
     out += '{';
-    for (const auto& [name, source] : members_) {
-        const Result<Value> value = source.evaluate(fields);
-        if (!value) return Error{value.error().code, name + ": " + value.error().message};
-        append_json_string(out, name, JsonEscapes::UpperHex);
-        out += ':';
-        append_json_value(out, *value);
-        out += ',';
-    }
+    if (Status appended = append_members(members_, true, fields, out); !appended) return appended;
     if (with_payload_) {
+        out += ',';
         append_payload_members(out, fields.payload());
-    } else if (!members_.empty()) {
-        out.pop_back();
     }
     out += '}';
     return {};
 }
 
 bool JsonRecord::needs_origin() const {
-    return std::ranges::any_of(members_,
-                               [](const auto& member) { return member.second.needs_origin(); });
+    return std::ranges::any_of(members_, member_needs_origin);
 }
 
 }  // namespace quorate::broker::connector

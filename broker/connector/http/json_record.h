@@ -3,6 +3,7 @@
 // Pure. Errors: InvalidArgument when a template has no value for the message.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,9 +12,20 @@
 
 namespace quorate::broker::connector {
 
+// With its type. Bytes become a string in Base64.
+void append_json_value(std::string& out, const Value& value);
+
 class JsonRecord {
   public:
-    using Members = std::vector<std::pair<std::string, Template>>;
+    struct Member {
+        enum class Kind : uint8_t { Scalar, Object, Array };
+
+        std::string name;  // in an array, its index
+        Template value;    // of a scalar
+        Kind kind = Kind::Scalar;
+        std::vector<Member> members{};
+    };
+    using Members = std::vector<Member>;
 
     // id, topic, received_at, client_id, payload_encoding and payload.
     [[nodiscard]] static JsonRecord standard();

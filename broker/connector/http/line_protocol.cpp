@@ -33,11 +33,11 @@ bool only_digits(std::string_view text) {
 }
 
 // Each of these returns why the value does not fit, or null.
-const char* append_float_field(std::string& out, std::string_view text) {
+const char* append_float_field(std::string& out, std::string_view text, bool rounds) {
     const std::optional<double> real = parse_number<double>(text);
     if (!real || !std::isfinite(*real))
         return "the value is not a number; `types` declares fields of other types";
-    if (only_digits(text.substr(text.starts_with('-') ? 1 : 0))) {
+    if (!rounds && only_digits(text.substr(text.starts_with('-') ? 1 : 0))) {
         const std::optional<int64_t> whole = parse_number<int64_t>(text);
         if (!whole || *whole > kExactInDoubleMax || *whole < -kExactInDoubleMax)
             return "a float would round this integer";
@@ -69,20 +69,43 @@ const char* append_string_field(std::string& out, std::string_view text) {
     return nullptr;
 }
 
-const char* append_typed_field(std::string& out, InfluxPoint::Type type, std::string_view text) {
+std::string_view as_number(std::string_view text) {
+    if (text == "true") return "1";
+    return text == "false" ? "0" : text;
+}
+
+const char* append_typed_field(std::string& out, InfluxPoint::Type type, std::string_view text,
+                               bool rounds) {
     switch (type) {
         case InfluxPoint::Type::Float:
-            return append_float_field(out, text);
+            return append_float_field(out, as_number(text), rounds);
         case InfluxPoint::Type::Integer:
-            return append_integer_field(out, text);
+            return append_integer_field(out, as_number(text));
         case InfluxPoint::Type::String:
             return append_string_field(out, text);
         case InfluxPoint::Type::Boolean:
             break;
     }
-    if (text != "true" && text != "false") return "the value is not true or false";
-    out += text;
+    const std::optional<bool> flag = read_boolean(text);
+    if (!flag) return "the value is not a boolean such as true, off or 1";
+    out += *flag ? "true" : "false";
     return nullptr;
+}
+
+// With its equals sign. `what` is "tag " or "field ".
+Status append_column_name(const InfluxPoint::Column& column, const char* what, Fields& fields,
+                          std::string& out) {
+    if (column.name) {
+        const Result<Value> name = column.name->evaluate(fields);
+        if (!name) return inexpressible(what + column.key, name.error().message);
+        if (!is_influx_name(name->text) || name->text == "time")
+            return inexpressible(what + column.key, "InfluxDB does not take the name");
+        append_backslashed(out, name->text, kNameSpecials);
+    } else {
+        append_backslashed(out, column.key, kNameSpecials);
+    }
+    out += '=';
+    return {};
 }
 
 Status append_series(const InfluxPoint& point, Fields& fields, std::string& out) {
@@ -99,8 +122,7 @@ Status append_series(const InfluxPoint& point, Fields& fields, std::string& out)
         if (value->text.empty()) continue;
         if (!is_influx_name(value->text)) return inexpressible("tag " + tag.key, kCause);
         out += ',';
-        append_backslashed(out, tag.key, kNameSpecials);
-        out += '=';
+        if (Status named = append_column_name(tag, "tag ", fields, out); !named) return named;
         append_backslashed(out, value->text, kNameSpecials);
     }
     return {};
@@ -114,28 +136,20 @@ Status append_field_set(const InfluxPoint& point, Fields& fields, std::string& o
         if (value->kind == Value::Kind::Null) continue;
         out += separator;
         separator = ',';
-        append_backslashed(out, field.key, kNameSpecials);
-        out += '=';
-        if (const char* const fault = append_typed_field(out, field.type, value->text))
+        if (Status named = append_column_name(field, "field ", fields, out); !named) return named;
+        if (const char* const fault =
+                append_typed_field(out, field.type, value->text, point.rounds))
             return inexpressible("field " + field.key, fault);
     }
-    if (separator == ' ') return inexpressible("fields", "the message has none of them");
+    if (separator == ' ') return Error{ErrorCode::NotFound, "fields: the message has none of them"};
     return {};
 }
 
-// By decimal digits, since a double would turn 1700000000.1 into 1700000000.099999905.
-std::optional<int64_t> scaled_to_ns(std::string_view text, int64_t unit_ns) {
-    const std::string_view digits = text.substr(0, text.find('.'));
-    const std::string_view fraction = text.substr(std::min(text.size(), digits.size() + 1));
-    const std::optional<int64_t> whole = parse_number<int64_t>(digits);
-    if (!whole || !only_digits(digits) || !only_digits(fraction) || *whole >= INT64_MAX / unit_ns)
-        return std::nullopt;
-    int64_t total = *whole * unit_ns;
-    for (const char digit : fraction) {
-        unit_ns /= 10;
-        total += (digit - '0') * unit_ns;
-    }
-    return total;
+std::optional<int64_t> nanoseconds_of(std::string_view text, TimeUnit unit) {
+    constexpr int64_t kSecondNs = 1'000'000'000;
+    const std::optional<Instant> time = read_time(text, unit);
+    if (!time || time->seconds < 0 || time->seconds >= INT64_MAX / kSecondNs) return std::nullopt;
+    return time->seconds * kSecondNs + time->nanoseconds;
 }
 
 Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t ordinal,
@@ -144,8 +158,10 @@ Result<int64_t> timestamp_of(const InfluxPoint& point, Fields& fields, uint64_t 
         const Result<Value> value = point.timestamp.evaluate(fields);
         if (!value) return inexpressible("time", value.error().message);
         if (value->kind != Value::Kind::Time) {
-            if (const auto scaled = scaled_to_ns(value->text, point.unit_ns)) return *scaled;
-            return inexpressible("time", "the value is not a time from 1970 to 2262 in time_unit");
+            if (const auto scaled = nanoseconds_of(value->text, point.unit)) return *scaled;
+            return inexpressible("time",
+                                 "the value is not a time from 1970 to 2262, in ISO 8601 or as a "
+                                 "number in time_unit");
         }
     }
     // InfluxDB merges points of equal time. The queue number keeps apart messages that arrived in
@@ -180,7 +196,9 @@ Status InfluxPoint::append(Fields& fields, std::string& out, uint64_t ordinal,
 }
 
 bool InfluxPoint::needs_origin() const {
-    const auto needs = [](const Column& column) { return column.value.needs_origin(); };
+    const auto needs = [](const Column& column) {
+        return column.value.needs_origin() || (column.name && column.name->needs_origin());
+    };
     return timestamp.empty() || timestamp.needs_origin() || measurement.needs_origin() ||
            std::ranges::any_of(tags, needs) || std::ranges::any_of(values, needs);
 }

@@ -1,14 +1,17 @@
 // A message as one line of InfluxDB's line protocol.
 //
 // Pure. Errors: InvalidArgument when the line protocol cannot express a value of the message.
+// NotFound when the message has none of the fields.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/connector/template/template.h"
+#include "broker/connector/template/value_readers.h"
 
 namespace quorate::broker::connector {
 
@@ -21,14 +24,17 @@ struct InfluxPoint {
     struct Column {
         std::string key;  // passes is_influx_name()
         Template value;
-        Type type = Type::Float;  // not of tags
+        Type type = Type::Float;         // not of tags
+        std::optional<Template> name{};  // `key`, if that has placeholders
     };
 
     Template measurement;
     std::vector<Column> tags;
     std::vector<Column> values;
     Template timestamp;  // empty: the receive time
-    int64_t unit_ns = 1;
+    TimeUnit unit = TimeUnit::Automatic;
+    // Whether a float field takes an integer beyond 2^53. Metrics of all types share one field.
+    bool rounds = false;
 
     // With its line end. After a failure `out` may end in a part of the line. `ordinal` stands in
     // for the queue number of a message that has none.

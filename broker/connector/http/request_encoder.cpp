@@ -1,6 +1,7 @@
 #include "broker/connector/http/request_encoder.h"
 
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "broker/connector/api/dead_letter.h"
@@ -12,7 +13,7 @@
 namespace quorate::broker::connector {
 namespace {
 
-// Common servers answer longer ones with 414 or 431, which would be retried for ever.
+// Common servers answer longer ones with 414 or 431.
 constexpr std::size_t kUrlBytesMax = 8000;
 constexpr std::size_t kHeaderValueBytesMax = 4096;
 // Templates and escaping can make a body much larger than its messages.
@@ -39,17 +40,19 @@ Result<std::string> url_of(const Template& source, Fields& fields) {
     return url;
 }
 
-Status append_body_part(const HttpSinkSettings& settings, Fields& fields, uint64_t ordinal,
-                        std::string& body) {
+Status append_body_part(const HttpSinkSettings& settings, Fields& fields, std::string& body) {
     switch (settings.format) {
         case HttpSinkSettings::Format::Json:
             body += body.empty() ? '[' : ',';
             return settings.record.append(fields, body);
         case HttpSinkSettings::Format::Influx:
-            return settings.point.append(fields, body, ordinal);
+            return settings.point.append(fields, body, fields.message().ordinal);
+        case HttpSinkSettings::Format::Object:
+            return settings.record.append(fields, body);
         case HttpSinkSettings::Format::Raw:
             break;
     }
+    if (settings.body) return settings.body->append(fields, body);
     body += fields.payload();
     return {};
 }
@@ -70,34 +73,96 @@ class SeriesRepeats {
     std::map<std::string, uint64_t> seen_;
 };
 
-// They share a request, so that a message is confirmed or rejected as a whole.
-Status append_further_records(const HttpSinkSettings& settings, const Message& message,
-                              std::string_view stream, uint64_t ordinal, std::size_t first_at,
-                              EncodedRequest& request) {
-    const bool points =
-        settings.format == HttpSinkSettings::Format::Influx && message.records() > 1;
-    SeriesRepeats repeats;
-    if (points) repeats.count(std::string_view(request.body).substr(first_at));
-    for (std::size_t record = 1; record < message.records(); ++record) {
-        Fields fields(message, stream, record);
-        if (!settings.constant_route()) {
-            const Result<RequestRoute> route = route_of(settings, fields);
-            if (!route) return route.error();
-            if (*route != request.route)
+// Adds messages to a request. The records of one message share it, so that they are confirmed
+// together.
+class RequestBuilder {
+  public:
+    RequestBuilder(const HttpSinkSettings& settings, std::string_view stream,
+                   EncodedRequest& request)
+        : settings_(settings),
+          stream_(stream),
+          request_(request),
+          constant_route_(settings.constant_route()) {}
+
+    // False: it needs another request. An error rejects the whole message.
+    Result<bool> add(std::size_t index, const Message& message) {
+        Draft draft;
+        const std::size_t before = request_.body.size();
+        for (std::size_t record = 0; record < message.records(); ++record) {
+            Fields fields(message, stream_, record);
+            Status added = take_route(fields, draft);
+            if (draft.routes_differ) {
+                request_.body.resize(before);
                 return unroutable("the metrics of one message need the same URL and headers");
+            }
+            if (draft.route && !request_.members.empty() && *draft.route != request_.route)
+                return false;
+            if (added) added = append_record(fields, draft);
+            if (added) continue;
+            // A metric without any of the fields, such as a text among numbers, loses nothing.
+            if (added.error().code == ErrorCode::NotFound) {
+                draft.empty = added.error();
+            } else {
+                draft.odd.push_back({index, cause_of(fields, added.error()), record});
+            }
         }
-        const std::size_t at = request.body.size();
-        if (Status part = append_body_part(settings, fields, ordinal, request.body); !part)
-            return part;
-        const uint64_t later_us =
-            points ? repeats.count(std::string_view(request.body).substr(at)) : 0;
-        if (later_us == 0) continue;
-        request.body.resize(at);
-        if (Status part = settings.point.append(fields, request.body, ordinal, later_us); !part)
-            return part;
+        if (request_.body.size() == before && !draft.odd.empty())
+            return unroutable(std::move(draft.odd.front().cause));
+        if (request_.body.size() == before && draft.empty) return *draft.empty;
+        if (draft.route) request_.route = std::move(*draft.route);
+        request_.members.push_back(index);
+        request_.odd_records.insert(request_.odd_records.end(), draft.odd.begin(), draft.odd.end());
+        return true;
     }
-    return {};
-}
+
+  private:
+    // Of the message that is being added.
+    struct Draft {
+        std::optional<RequestRoute> route;
+        bool routes_differ = false;
+        SeriesRepeats repeats;
+        std::vector<WriteResult::Rejection> odd;
+        std::optional<Error> empty;
+    };
+
+    Status take_route(Fields& fields, Draft& draft) const {
+        if (constant_route_ && (draft.route || !request_.members.empty())) return {};
+        Result<RequestRoute> route = route_of(settings_, fields);
+        if (!route) return route.error();
+        draft.routes_differ = draft.route && *draft.route != *route;
+        draft.route = std::move(*route);
+        return {};
+    }
+
+    // A failure leaves the body as it was.
+    Status append_record(Fields& fields, Draft& draft) {
+        std::string& body = request_.body;
+        const std::size_t at = body.size();
+        Status part = append_body_part(settings_, fields, body);
+        if (part && settings_.format == HttpSinkSettings::Format::Influx &&
+            fields.message().records() > 1) {
+            if (const uint64_t later_us = draft.repeats.count(std::string_view(body).substr(at))) {
+                body.resize(at);
+                part = settings_.point.append(fields, body, fields.message().ordinal, later_us);
+            }
+        }
+        if (!part) body.resize(at);
+        return part;
+    }
+
+    [[nodiscard]] std::string cause_of(Fields& fields, const Error& error) const {
+        constexpr std::size_t kNameBytesMax = 100;
+        if (settings_.sink.decode != Decode::SparkplugMetrics) return error.message;
+        const Result<Value> name = fields.json("/name");
+        if (!name || name->text.empty()) return error.message;
+        return "metric " + printable(name->text, kNameBytesMax) + ": " + error.message;
+    }
+
+    const HttpSinkSettings& settings_;
+    std::string_view stream_;
+    EncodedRequest& request_;
+    bool constant_route_;
+};
 
 }  // namespace
 
@@ -148,31 +213,14 @@ Result<RequestRoute> route_of(const HttpSinkSettings& settings, Fields& fields) 
 EncodedRequest encode_request(const HttpSinkSettings& settings, std::span<const Message> batch,
                               std::string_view stream, BatchProgress& progress) {
     EncodedRequest request;
-    const bool constant = settings.constant_route();
-    const std::size_t limit =
-        settings.format == HttpSinkSettings::Format::Raw ? 1 : progress.limit();
+    RequestBuilder builder(settings, stream, request);
     for (std::size_t i = progress.next_open(0); i < batch.size(); i = progress.next_open(i + 1)) {
-        if (request.members.size() == limit || request.body.size() >= kBodyBytesEnough) break;
-        Fields fields(batch[i], stream);
-        if (request.members.empty() || !constant) {
-            Result<RequestRoute> route = route_of(settings, fields);
-            if (!route) {
-                progress.reject(i, route.error().message);
-                continue;
-            }
-            if (!request.members.empty() && *route != request.route) break;
-            request.route = std::move(*route);
-        }
-        const std::size_t before = request.body.size();
-        const uint64_t ordinal = progress.ordinal(i);
-        Status appended = append_body_part(settings, fields, ordinal, request.body);
-        if (appended)
-            appended = append_further_records(settings, batch[i], stream, ordinal, before, request);
-        if (appended) {
-            request.members.push_back(i);
-        } else {
-            request.body.resize(before);
-            progress.reject(i, appended.error().message);
+        const Result<bool> added = builder.add(i, batch[i]);
+        if (!added) {
+            progress.reject(i, added.error().message);
+        } else if (!*added || settings.one_message_a_request() ||
+                   request.body.size() >= kBodyBytesEnough) {
+            break;
         }
     }
     if (settings.format == HttpSinkSettings::Format::Json) request.body += ']';

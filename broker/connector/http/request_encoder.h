@@ -27,6 +27,9 @@ struct EncodedRequest {
     RequestRoute route;
     std::string body;
     std::vector<std::size_t> members;  // indexes in the batch
+    // Metrics that cannot be encoded, of messages that have others. The request lacks them, so it
+    // must not be sent before their dead letters are committed.
+    std::vector<WriteResult::Rejection> odd_records{};
 };
 
 // Refuses a URL that is too long, or whose path a client or server would shorten at . or ..

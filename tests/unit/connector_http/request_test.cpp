@@ -2,6 +2,7 @@
 
 #include "broker/connector/http/http.h"
 #include "broker/connector/http/request_encoder.h"
+#include "broker/connector/http/status_rules.h"
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::connector {
@@ -9,7 +10,7 @@ namespace {
 
 using namespace std::string_literals;
 
-Result<HttpSinkSettings> http_settings(const std::string& keys) {
+Result<HttpSinkSettings> http_settings(const std::string& keys, const std::string& common = "") {
     static HttpSinkSettings last;
     const std::array kinds{Kind{"http", Queues::Data,
                                 [](Section& connector, const Settings& settings) {
@@ -18,7 +19,8 @@ Result<HttpSinkSettings> http_settings(const std::string& keys) {
                                 },
                                 ""}};
     const std::string text =
-        "connectors:\n  c:\n    from: in/#\n    queue: {bytes: 1MiB}\n    http: {" + keys + "}\n";
+        "connectors:\n  c:\n    from: in/#\n    queue: {bytes: 1MiB}\n    http: {" + keys +
+        "}\n    " + common;
     const auto read = read_definitions({text, "f"}, kinds);
     if (!read) return read.error();
     return last;
@@ -39,8 +41,7 @@ EncodedRequest request_for(const std::string& keys, const Message& message) {
     const Result<HttpSinkSettings> settings = http_settings(keys);
     INFO((settings ? "" : settings.error().message));
     REQUIRE(settings.ok());
-    BatchProgress progress;
-    progress.begin({&message, 1});
+    BatchProgress progress(1);
     const EncodedRequest request = encode_request(*settings, {&message, 1}, "s", progress);
     return progress.done() ? EncodedRequest{{}, "rejected", {}} : request;
 }
@@ -85,8 +86,7 @@ TEST_CASE("a rejected message leaves no trace in its request") {
     const auto settings = http_settings("url: 'http://127.0.0.1/', fields: {a: x, n: '${json:}'}");
     const std::array batch{http_message("x"), http_message("1"), http_message("y"),
                            http_message("2")};
-    BatchProgress progress;
-    progress.begin(batch);
+    BatchProgress progress(batch.size());
     const EncodedRequest request = encode_request(*settings, batch, "s", progress);
     CHECK(request.body == R"([{"a":"x","n":1},{"a":"x","n":2}])");
     CHECK(request.members == std::vector<std::size_t>{1, 3});
@@ -106,20 +106,13 @@ TEST_CASE("QoS 0 messages of one microsecond get different times, which a repeat
         http_settings("url: 'http://127.0.0.1/', format: influx, measurement: m, fields: {v: '1'}");
     Message live = http_message("");
     live.number = 0;
-    const std::array batch{live, live};
-    BatchProgress progress;
-    progress.begin(batch);
+    std::array batch{live, live};
+    batch[1].ordinal = 1;
+    BatchProgress progress(batch.size());
     CHECK(encode_request(*settings, batch, "s", progress).body ==
           "m v=1 1700000000000001000\nm v=1 1700000000000001001\n");
     progress.confirm(std::array<std::size_t, 1>{0});
-    progress.begin(batch);
-    const EncodedRequest repeat = encode_request(*settings, batch, "s", progress);
-    CHECK(repeat.body == "m v=1 1700000000000001001\n");
-    progress.confirm(repeat.members);
-    (void)progress.finish();
-    progress.begin(batch);
-    CHECK(encode_request(*settings, batch, "s", progress).body ==
-          "m v=1 1700000000000001002\nm v=1 1700000000000001003\n");
+    CHECK(encode_request(*settings, batch, "s", progress).body == "m v=1 1700000000000001001\n");
 }
 
 TEST_CASE("a field has its declared type or is rejected") {
@@ -129,11 +122,15 @@ TEST_CASE("a field has its declared type or is rejected") {
     CHECK(influx_value("integer", "-9223372036854775808") == "-9223372036854775808i");
     CHECK(influx_value("boolean", "true") == "true");
     CHECK(influx_value("string", "\\\"") == R"("\\\"")");
-    for (const char* text : {"", "nan", "inf", "1e999", "1i", "1,x=2", "true", "9007199254740993"})
+    for (const char* text : {"", "nan", "inf", "1e999", "1i", "1,x=2", "on", "9007199254740993"})
         CHECK(influx_value("float", text) == "rejected");
     for (const char* text : {"1.5", "nan", "inf", "9223372036854775808", "1 2"})
         CHECK(influx_value("integer", text) == "rejected");
-    CHECK(influx_value("boolean", "1") == "rejected");
+    CHECK(influx_value("boolean", "1") == "true");
+    CHECK(influx_value("boolean", "OFF") == "false");
+    CHECK(influx_value("boolean", "2") == "rejected");
+    CHECK(influx_value("float", "true") == "1");
+    CHECK(influx_value("integer", "false") == "0i");
     for (const std::string& text : {"a\nb"s, "\xFF"s, "\0"s, std::string(65'536, 'x')})
         CHECK(influx_value("string", text) == "rejected");
 }
@@ -147,7 +144,7 @@ TEST_CASE("what the line protocol cannot express is rejected") {
     const std::string timed =
         "format: influx, measurement: m, fields: {v: '1'}, time: '${payload}', time_unit: ms";
     CHECK(body_for(timed, "1.0000019") == "m v=1 1000001\n");
-    for (const char* text : {"", "-1", "1e3", "1.x", "9223372036854"})
+    for (const char* text : {"", "-1", "2263-01-01", "1.x", "9223372036854"})
         CHECK(body_for(timed, text) == "rejected");
 }
 
@@ -190,7 +187,15 @@ TEST_CASE("a wrong http section is refused with its line and cause") {
         {url + "measurement: m", "measurement"},
         {url + influx + "types: {other: string}", "other"},
         {url + influx + "tags: {time: x}", "does not take this name"},
-        {url + influx + "time: '${payload}'", "time_unit"},
+        {url + "url_file: f", "either url or url_file"},
+        {"url_file: 'http://127.0.0.1/'", "name of a file"},
+        {url + "format: json, body: x", "remove format"},
+        {url + "body: {a: b}", "format: object"},
+        {url + "body: '{a: ${topic}}'", "expected JSON"},
+        {url + "body: '[-${qos}]'", "expected JSON"},
+        {url + R"(body: '["\${topic}"]')", "expected JSON"},
+        {url + "body: '${topic}', headers: {content-type: application/sql}", "cannot be escaped"},
+        {url + "body: x, headers: {Content-Type: '${topic}'}", "without placeholders"},
         {influx + "url: 'http://127.0.0.1/write?db=a&precision=s'", "nanoseconds"}};
     for (const auto& [keys, cause] : cases) {
         const Result<HttpSinkSettings> settings = http_settings(keys);
@@ -199,6 +204,97 @@ TEST_CASE("a wrong http section is refused with its line and cause") {
         CHECK(message.starts_with("f:5: "));
         CHECK(message.find(cause) != std::string::npos);
     }
+}
+
+TEST_CASE("the format object sends one message, whose fields may nest") {
+    CHECK(body_for("format: object, fields: {a: {b: ['${qos}', [x], {c: '${json:/c}'}], d: {}}}",
+                   R"({"c":"\""})") == R"({"a":{"b":[0,["x"],{"c":"\""}],"d":{}}})");
+    const auto settings = http_settings("url: 'http://127.0.0.1/', format: object");
+    const std::array batch{http_message("1"), http_message("2")};
+    BatchProgress progress(batch.size());
+    const EncodedRequest request = encode_request(*settings, batch, "s", progress);
+    CHECK(request.members == std::vector<std::size_t>{0});
+    CHECK(request.body.starts_with(R"({"id":"s-1007",)"));
+}
+
+TEST_CASE("values cannot leave their place in a body") {
+    const auto body = [](const std::string& type, const std::string& text,
+                         const std::string& payload) {
+        return body_for("headers: {Content-Type: '" + type + "'}, body: '" + text + "'", payload);
+    };
+    const std::string json = R"({"\"": "<${payload}>${user}", "v": ${payload}, "u": ${user}})";
+    CHECK(body("application/json", json, "\",\\\n") ==
+          R"({"\"": "<\",\\\n>", "v": "\",\\\u000A", "u": null})");
+    CHECK(body("application/cloudevents+JSON; charset=utf-8", json, "\xFF") ==
+          R"({"\"": "</w==>", "v": "/w==", "u": null})");
+    CHECK(body_for(R"(body: ' [${json:}, "${json:}", ${json:/0}]')", R"(["a\\"])") ==
+          R"( [["a\\"], "[\"a\\\\\"]", "a\\"])");
+    CHECK(body("application/x-www-form-urlencoded", "a=${payload}&b=1", "x&c=+ ") ==
+          "a=x%26c%3D%2B%20&b=1");
+    CHECK(body("text/xml", "<a>${payload}</a>", "</a>&\"") == "<a>&#60;/a&#62;&#38;&#34;</a>");
+    CHECK(body("text/xml", "<a>${payload}</a>", "\x01") == "rejected");
+    CHECK(body("text/csv", R"(${payload},"${payload}",${qos})", "a\",b") == R"("a"",b","a"",b",0)");
+    CHECK(body_for("body: '${topic} is ${payload}'", "\"hot\"") == "in/a is \"hot\"");
+    CHECK(body_for("body: '[${json:/t}]'", "not JSON") == "rejected");
+}
+
+TEST_CASE("a point takes its time in any form, and its names from the message") {
+    const std::string timed =
+        "format: influx, measurement: m, fields: {v: '1'}, time: '${payload}'";
+    for (const char* text : {"1700000000", "1700000000000", "2023-11-14T23:13:20+01:00"})
+        CHECK(body_for(timed, text) == "m v=1 1700000000000000000\n");
+    CHECK(body_for(timed + ", time_unit: s", "2023-11-14T22:13:20Z") ==
+          "m v=1 1700000000000000000\n");
+    const std::string named =
+        "format: influx, measurement: m, tags: {'${topic[1]}': x}, "
+        "fields: {'${payload}': '1', '${no}': '2'}, types: {'${payload}': integer}";
+    CHECK(body_for(named, "a=b").starts_with("m,in=x a\\=b=1i,${no}=2 "));
+    for (const char* name : {"", "time", "a\nb"})
+        CHECK(body_for(named, name) == "rejected");
+}
+
+TEST_CASE("an odd metric is rejected without its neighbours") {
+    const auto settings = http_settings(
+        "url: 'http://127.0.0.1/', format: influx, measurement: '${json:/name}', "
+        "fields: {v: '${json:/number}'}, time: '${qos}'",
+        "decode: sparkplug_metrics");
+    std::array batch{http_message(""), http_message("")};
+    batch[0].documents = {R"({"name":"#a","number":1})", R"({"name":"text"})",
+                          R"({"name":"large","number":9007199254740993})"};
+    batch[1].documents = {R"({"name":"#a","number":1})", R"({"name":"text"})"};
+    BatchProgress progress(batch.size());
+    const EncodedRequest request = encode_request(*settings, batch, "s", progress);
+    CHECK(request.body == "large v=9007199254740992 0\n");
+    REQUIRE(request.odd_records.size() == 1);
+    CHECK(request.odd_records[0].record == std::optional<std::size_t>(0));
+    CHECK(request.odd_records[0].cause.starts_with("metric #a: measurement: "));
+    CHECK(progress.next_open(1) == batch.size());
+}
+
+TEST_CASE("a status is ambiguous only if a message can have caused it") {
+    using enum WriteResult::Kind;
+    const auto kinds = [](const std::string& keys, std::initializer_list<long> statuses) {
+        const HttpSinkSettings settings = http_settings(keys).value();
+        std::vector<WriteResult::Kind> out;
+        for (const long status : statuses)
+            out.push_back(kind_of_status(settings, status));
+        return out;
+    };
+    const std::string url = "url: 'http://127.0.0.1/'";
+    CHECK(kinds(url + ", format: raw", {301, 401, 405, 429, 503}) == std::vector(5, Retry));
+    CHECK(kinds(url, {400, 409, 415, 422}) == std::vector(4, Refused));
+    CHECK(kinds(url, {404, 413, 500, 504}) == std::vector{Unroutable, TooLarge, Failed, TimedOut});
+    CHECK(kinds(url + ", reject_statuses: [404, 503]", {404, 503}) == std::vector(2, Refused));
+    CHECK(kinds("url: 'http://127.0.0.1/${topic}'", {301, 401}) == std::vector(2, Unroutable));
+    CHECK(kinds(url + ", format: influx, measurement: m, fields: {v: '1'}", {403, 404}) ==
+          std::vector(2, Retry));
+}
+
+TEST_CASE("the target has neither the path nor the query of the URL") {
+    CHECK(http_settings("url: 'http://127.0.0.1:1/'")->target() == "http://127.0.0.1:1/");
+    CHECK(http_settings("url: 'http://127.0.0.1/secret'")->target() == "http://127.0.0.1/...");
+    CHECK(http_settings("url: 'http://127.0.0.1?secret'")->target() == "http://127.0.0.1/...");
+    CHECK(http_settings("url_file: hook.url")->target() == "the URL in hook.url");
 }
 
 }  // namespace
