@@ -15,14 +15,18 @@ namespace {
 
 constexpr std::size_t kTestDetailBytesMax = 1024;
 
-std::string test_answer(const std::string& name, NodeId self, const Result<std::string>& found) {
+std::string test_answer(const connector::Definition& definition, NodeId self,
+                        const Result<std::string>& found) {
     v1::ConnectorTestReply out;
     v1::ConnectorTestReply::Entry& result = *out.add_results();
-    result.set_name(name);
+    result.set_name(definition.settings.name);
     result.set_node(self.value());
     result.set_ok(found.ok());
-    result.set_detail(
-        connector::printable(found.ok() ? *found : found.error().message, kTestDetailBytesMax));
+    std::string detail =
+        connector::printable(found.ok() ? *found : found.error().message, kTestDetailBytesMax);
+    for (const std::string& warning : definition.warnings)
+        detail += "; warning: " + connector::printable(warning, kTestDetailBytesMax);
+    result.set_detail(detail);
     return out.SerializeAsString();
 }
 
@@ -53,13 +57,13 @@ void ConnectorTester::run(const std::string& text, NodeId self, connector::Inter
     auto found = std::async(std::launch::async,
                             [&] { return definition.driver->test(secrets_, interrupt); });
     if (found.wait_for(kWithin) == std::future_status::ready)
-        return reply(test_answer(definition.settings.name, self, found.get()));
+        return reply(test_answer(definition, self, found.get()));
     // The driver may take another second, which the answer does not wait for.
     interrupt.request();
     const Error late{
         ErrorCode::Unavailable,
         fmt::format("{} did not answer within {} s", definition.driver->target(), kWithin.count())};
-    reply(test_answer(definition.settings.name, self, late));
+    reply(test_answer(definition, self, late));
 }
 
 void ConnectorTester::stop() {

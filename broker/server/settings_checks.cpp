@@ -103,7 +103,9 @@ void check_connectors(const ConnectorsConfig& config, std::vector<ConfigProblem>
     if (config.text.empty()) return;
     const auto read = connector::read_definitions({config.text, config.file, true, config.places},
                                                   connector::all_kinds());
-    if (!read.ok()) problems.push_back({"", read.error().message});
+    if (!read.ok()) return problems.push_back({"", read.error().message});
+    for (const connector::Definition& definition : *read)
+        add_warnings(definition.warnings, "", problems);
 }
 
 void check_ordered_topics(const Config& config, std::vector<ConfigProblem>& problems) {

@@ -55,6 +55,25 @@ class ConnectorConfig(unittest.TestCase):
                 f"{self.file}:6: connector hook: queue.bytes: expected a size"), output)
         self.assertEqual(os.listdir(self.folder), ["quorate.yaml"])
 
+    def test_a_placeholder_that_is_not_expanded_gets_a_warning_everywhere(self):
+        self.write_hook("1MiB")
+        with open(self.file, "a", encoding="utf-8") as out:
+            out.write("    dead_letter: dead/${topic}\n")
+        warning = "connector hook: dead_letter: a placeholder is not expanded"
+        code, output = self.run_quorate("--check-config")
+        self.assertEqual(code, 0, output)
+        self.assertIn(warning, output)
+        with open(self.file, encoding="utf-8") as text:
+            self.write(text.read().partition("\n")[2])
+        node = Standalone(1, {})
+        self.addCleanup(node.stop)
+        node.start()
+        code, _, err = node.ctl("connector", "put", self.file)
+        self.assertEqual(code, 0, err)
+        self.assertIn(f"warning: {warning}", err)
+        self.assertIn(warning, node.ctl("connector", "test", "hook")[1])
+        wait_until(lambda: warning in node.output(), "the log has it")
+
     def test_set_replaces_the_connectors_of_the_file(self):
         self.write_hook("plenty")
         self.assertEqual(self.run_quorate("--check-config", "--set", "connectors={}")[0], 0)

@@ -40,6 +40,14 @@ std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_of(const StoredConn
     return filters->empty() ? nullptr : filters;
 }
 
+void log_definition_warnings(const Log& log, const StoredConnector& stored) {
+    if (!stored.definition) return;
+    for (const std::string& warning : stored.definition->warnings) {
+        log.warn({"connector_definition_warning", "a connector's definition may be wrong"},
+                 {{"connector", stored.definition->settings.name}, {"detail", warning}});
+    }
+}
+
 }  // namespace
 
 Manager::Manager(Parts parts)
@@ -63,8 +71,12 @@ bool Manager::decodes_sparkplug() const {
 
 bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
     if (std::exchange(records_, records) == records) return false;
-    followed_ = std::make_shared<StoredConnectors>(Store::parse(*records));
+    const auto before =
+        std::exchange(followed_, std::make_shared<StoredConnectors>(Store::parse(*records)));
     for (const auto& [name, stored] : *followed_) {
+        const auto known = before->find(name);
+        if (known == before->end() || known->second.record.text != stored.record.text)
+            log_definition_warnings(parts_.log, stored);
         if (stored.definition) continue;
         parts_.log.error({"connector_unreadable", "this node cannot run a connector"},
                          {{"connector", name}, {"error", stored.error}});

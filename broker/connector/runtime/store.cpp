@@ -185,6 +185,7 @@ std::vector<std::string> Store::warnings_of(const std::vector<Definition>& defin
     }
     const auto summary = cluster_.summary();
     for (const Definition& each : definitions) {
+        warnings.insert(warnings.end(), each.warnings.begin(), each.warnings.end());
         queue_bytes[each.settings.name] = each.settings.queue.bytes_max;
         for (const std::string& node : each.settings.nodes) {
             if (!summary.ok() ||

@@ -300,5 +300,26 @@ TEST_CASE("The stored text keeps every character") {
     CHECK(first.text.find('\x1B') == std::string::npos);
 }
 
+TEST_CASE("a placeholder that nothing expands gets a warning, which quotes no value") {
+    const Definition definition = only_definition(R"(connectors:
+  c:
+    from: ["a/${topic}", "b/${topic}"]
+    where: ${json:/t} > 1
+    dead_letter: dead/${topic[2]}
+    queue: {bytes: 1MiB}
+    http:
+      url: a$b{c}${
+      columns: {v: "${payload}", "${topic}": x}
+      points: [{name: "secret${id}"}]
+)");
+    const std::string value =
+        ": a placeholder is not expanded in this value; it is taken literally";
+    CHECK(definition.warnings ==
+          std::vector<std::string>{"connector c: from" + value, "connector c: dead_letter" + value,
+                                   "connector c: http.columns.${topic}: a placeholder is not "
+                                   "expanded in this name; it is taken literally",
+                                   "connector c: http.points.name" + value});
+}
+
 }  // namespace
 }  // namespace quorate::broker::connector
