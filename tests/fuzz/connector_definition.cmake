@@ -4,3 +4,5 @@ quorate_fuzzer(connector_condition_fuzz SOURCES connector_condition_fuzz.cpp
     DEPS quorate_connector_template)
 quorate_fuzzer(connector_definition_fuzz SOURCES connector_definition_fuzz.cpp
     DEPS quorate_connector_kinds)
+quorate_fuzzer(connector_values_fuzz SOURCES connector_values_fuzz.cpp
+    DEPS quorate_connector_template)

@@ -12,6 +12,7 @@
 #include "proto/mqtt/utf8.h"
 #include "proto/sparkplug/metric_values.h"
 #include "proto/sparkplug/payload.h"
+#include "proto/sparkplug/records.h"
 #include "proto/sparkplug/topic.h"
 
 namespace {
@@ -46,6 +47,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     }
     require(metrics_in(to_json(with_timestamp(payload, 1).value(), &birth).value()) ==
             metrics_in(*json));
+    if (const auto record = to_record(payload, &birth, Members::Nested); record.ok())
+        require(record->json == *json);
+    if (const auto record = to_record(payload, &birth, Members::Listed); record.ok())
+        require(check_json(record->json, "record").ok());
     const MetricValues values = metric_values(payload, &birth, 16).value();
     for (const MetricValue& each : values.first) {
         require(mqtt::valid_utf8_payload(each.name));

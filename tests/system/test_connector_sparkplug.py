@@ -99,6 +99,15 @@ class Decoding(BacklogRule, SparkplugCase):
                          [(*each, "pump", 1_700_000_001.25) for each in (
                              ("mode", None, "eco"), ("on", 1, None), ("p", 1.5, None),
                              ("t", -4, None))])
+        self.send(self.edge(), self.ndata, sp.payload(
+            sp.metric("PUMP\0\0", "padded", datatype=sp.STRING), sp.metric(-87, "untyped"),
+            sp.template("motor", sp.metric(-3, "rpm", datatype=sp.INT16))))
+        query = ("SELECT name, number, text FROM metrics WHERE device IS NULL AND name <> 'motor' "
+                 "ORDER BY name")
+        rows = wait_until(lambda: database.rows(query), lambda: self.show("history"))
+        self.assertEqual([tuple(row.values()) for row in rows],
+                         [("motor/rpm", -3, None), ("padded", None, "PUMP"),
+                          ("untyped", None, "untyped:4294967209")])
 
     def test_the_points_of_the_manual(self):
         influx = influxdb.InfluxDb()
@@ -108,13 +117,24 @@ class Decoding(BacklogRule, SparkplugCase):
         self.put(manual_example(PAGE, 1).replace("http://db.example.com:8086", influx.url))
         self.run_pump()
 
-        def points():
+        def points(count=3):
             found = influx.query("SELECT * FROM sparkplug", "plant")
-            return len(found) >= 3 and found
+            return len(found) >= count and found
         self.assertEqual({(each["metric"], each["value"], each["time"])
                           for each in wait_until(points, lambda: self.show("trends"))},
                          {(*each, 1_700_000_001_250_000_000)
                           for each in (("on", 1), ("p", 1.5), ("t", -4))})
+        dead, odd = self.client(), sp.metric(1, "odd\\", datatype=sp.UINT64)
+        dead.subscribe("$dead-letter/trends", qos=1)
+        self.send(self.edge(), self.ndata, sp.payload(
+            odd, sp.metric(2**60 + 1, "large", datatype=sp.UINT64), sp.metric(-87, "untyped"),
+            sp.template("motor", sp.metric(-3, "rpm", datatype=sp.INT16)),
+            timestamp=1_700_000_002_000_000))
+        self.assertEqual({(each["metric"], float(each["value"]), each["time"]) for each in
+                          wait_until(lambda: points(5), lambda: self.show("trends"))[3:]},
+                         {(*each, 1_700_000_002_000_000_000)
+                          for each in (("large", 2.0**60), ("motor/rpm", -3))})
+        self.assertEqual(dead.message().payload, sp.payload(odd, timestamp=1_700_000_002_000_000))
 
 
 if __name__ == "__main__":

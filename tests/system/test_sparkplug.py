@@ -54,6 +54,15 @@ class Guarded(SparkplugCase):
         readers[1].silence(0.01)
         self.assertEqual(sorted(self.retained_topics()), [self.dbirth, self.nbirth])
 
+    def test_the_certificate_is_not_used_after_a_birth_that_was_refused(self):
+        server = self.webhook(decode="sparkplug_metrics", where='${topic[3]} == "NDATA"')
+        self.certify(self.edge(), self.nbirth, sp.payload(sp.metric(0, "old", 1, sp.INT16)))
+        edge = self.edge()
+        large = sp.payload(sp.metric("x" * 70_000, "new", 1, sp.STRING))
+        self.assertGreater(edge.publish(self.nbirth, large, qos=1, retain=True).code, 0x7F)
+        self.send(edge, self.ndata, sp.payload(sp.metric(5, alias=1)))
+        self.assertNotIn("name", server.await_records(1)[0]["payload"])
+
     def test_a_full_store_refuses_certificates_and_the_rest_survives_a_kill(self):
         edge, host = self.edge(), self.host()
         for number in range(3):

@@ -118,8 +118,8 @@ Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode
 }
 
 Message with_only_records(const Message& message, std::span<const std::size_t> records) {
-    Message out{message.number,      message.packet_id, message.dup, message.content,
-                message.received_us, message.client_id, message.user};
+    Message out = message;
+    out.documents.clear();
     // `where` has removed some documents, so the others are found again by their text.
     const auto all = decode_sparkplug(message, Decode::SparkplugMetrics);
     if (!all.ok()) return out;

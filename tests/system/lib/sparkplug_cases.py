@@ -201,15 +201,33 @@ class AwareRules:
         self.assertEqual({each.topic for each in watcher.messages(5 * 4)},
                          {sp.CERTIFICATES + topic for topic in topics[:5]})
 
+    def test_data_on_a_new_connection_gets_names_and_types_from_the_certificate(self):
+        server = self.webhook(decode="sparkplug_metrics", where='${topic[3]} == "DDATA"')
+        data = sp.payload(sp.metric(-87, "t"), sp.metric(-88, alias=1))
+        for name in ("u", "v"):
+            self.certify(self.edge(), self.dbirth, sp.payload(sp.metric(0, "t", 0, sp.INT16),
+                                                              sp.metric(0, name, 1, sp.INT16)))
+            self.send(self.edge("bridge", node=self.nodes[-1]), self.ddata, data)
+        self.send(self.edge(), self.ddata + "-unborn", data)
+        self.assertEqual([(each["payload"].get("name"), each["payload"].get("number"))
+                          for each in server.await_records(6)],
+                         [("t", -87), ("u", -88), ("t", -87), ("v", -88), ("t", None),
+                          (None, None)])
+        self.assertEqual(self.metric("untyped_values_total", "sp"), 2)
+
 
 class BacklogRule:
+    def aware(self):
+        return self.options.get("sparkplug.aware")
+
     def fill_backlog(self):
         """Alias 1 means something else after each birth. Returns the far side, which is down."""
         server = self.webhook(decode="sparkplug_metrics", where='${topic[3]} == "NDATA"')
         server.stop()
         edge = self.edge()
         for number, name in enumerate(("speed", "level")):
-            self.send(edge, self.nbirth, sp.payload(sp.metric(0, name, 1, sp.UINT64), seq=0))
+            birth = sp.payload(sp.metric(0, name, 1, sp.UINT64), seq=0)
+            (self.certify if self.aware() else self.send)(edge, self.nbirth, birth)
             self.send(edge, self.ndata, sp.payload(sp.metric(number, alias=1), seq=1))
         self.send(self.edge(), self.ndata, sp.payload(sp.metric(2, alias=1), seq=2))
         return server
@@ -219,4 +237,5 @@ class BacklogRule:
         wait_until(lambda: len(server.records()) >= 3, "the backlog arrives", 60)
         self.assertEqual([(each["payload"].get("name"), each["payload"]["alias"],
                            each["payload"]["value"]) for each in server.records()],
-                         [("speed", 1, 0), ("level", 1, 1), (None, 1, 2)])
+                         [("speed", 1, 0), ("level", 1, 1),
+                          ("level" if self.aware() else None, 1, 2)])

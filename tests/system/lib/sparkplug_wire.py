@@ -3,7 +3,7 @@
 import struct
 
 CERTIFICATES = "$sparkplug/certificates/"
-INT16, UINT64, DOUBLE, BOOLEAN, STRING = 2, 8, 10, 11, 12
+INT16, UINT64, DOUBLE, BOOLEAN, STRING, TEMPLATE = 2, 8, 10, 11, 12, 19
 
 
 def varint(number):
@@ -32,6 +32,10 @@ def metric(value, name=None, alias=None, datatype=None):
     if isinstance(value, int) and value < 0:
         return head + field(10, value % 2**32)
     return head + field({int: 11, float: 13, bool: 14, str: 15}[type(value)], value)
+
+
+def template(name, *members):
+    return field(1, name) + field(4, TEMPLATE) + field(18, payload(*members, timestamp=None))
 
 
 def payload(*metrics, seq=None, timestamp=1_700_000_000_000):

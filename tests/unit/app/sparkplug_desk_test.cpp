@@ -1,8 +1,10 @@
 #include <string>
 #include <vector>
 
+#include "proto/mqtt/encoder.h"
 #include "tests/unit/app/front_end_rig.h"
 #include "tests/unit/catch.h"
+#include "tests/unit/sparkplug_payload/wire.h"
 
 namespace quorate::broker::test {
 namespace {
@@ -24,6 +26,21 @@ class AwareRig : public FrontEndRig {
     void answer_write(std::size_t index, mqtt::ReasonCode code) {
         taken(port->publishes.at(index).ticket, 0, code);
     }
+    // A message whose only metric needs a birth.
+    static void send_data(Mqtt& edge, const std::string& topic) {
+        const std::string payload = sparkplug::wire::metric(sparkplug::wire::aliased(1));
+        mqtt::PublishFields fields;
+        fields.topic = topic;
+        fields.payload = payload;
+        std::string packet;
+        REQUIRE(mqtt::append_publish(packet, mqtt::ProtocolVersion::V5, fields, UINT16_MAX));
+        edge.socket().send(packet);
+    }
+    void answer_query(std::size_t index) {
+        cluster::RetainedPage page;
+        page.token = port->queries.at(index).token;
+        arrive([page](cluster::LoopSink& sink) { sink.on_retained(page); });
+    }
     void give_credit() {
         port->owner_full = false;
         arrive([](cluster::LoopSink& sink) { sink.on_credit(); });
@@ -33,6 +50,9 @@ class AwareRig : public FrontEndRig {
     static FrontEndOptions aware() {
         FrontEndOptions options = anonymous();
         options.sparkplug_aware = true;
+        const auto decoded = std::make_shared<mqtt::FilterTree<bool>>();
+        decoded->get_or_insert("spBv1.0/decoded/#") = true;
+        options.origin_filters = decoded;
         return options;
     }
 };
@@ -78,6 +98,37 @@ TEST_CASE("Only the latest certificate is sent again after a timeout, or deleted
     CHECK(rig.sent().at(4) == "certificate=");
     rig.answer_write(4, mqtt::ReasonCode::QuotaExceeded);
     CHECK(rig.sent().size() == 5);
+}
+
+TEST_CASE("Data without a birth waits once for the certificate, and keeps its order") {
+    AwareRig rig(true);
+    const auto edge = rig.memory_client("edge");
+    AwareRig::send_data(*edge, "spBv1.0/decoded/DDATA/e/d");
+    edge->send("PUBLISH behind b");
+    AwareRig::send_data(*edge, "spBv1.0/decoded/DDATA/e/d");
+    AwareRig::send_data(*edge, "spBv1.0/other/DDATA/e/d");
+    REQUIRE(rig.until([&] { return !rig.port->queries.empty(); }));
+    CHECK(rig.port->queries[0].filter == "$sparkplug/certificates/spBv1.0/decoded/DBIRTH/e/d");
+    CHECK(rig.port->publishes.empty());
+    rig.answer_query(0);
+    REQUIRE(rig.until([&] { return rig.port->publishes.size() == 4; }));
+    CHECK(rig.port->publishes[1].topic == "behind");
+}
+
+TEST_CASE("A shard that does not answer is asked again, and then holds up no more data") {
+    AwareRig rig(true);
+    const auto edge = rig.memory_client("edge");
+    AwareRig::send_data(*edge, "spBv1.0/decoded/NDATA/e");
+    REQUIRE(rig.until([&] { return !rig.port->queries.empty(); }));
+    rig.clock.skip(std::chrono::seconds(1));
+    REQUIRE(rig.until([&] { return rig.port->queries.size() > 1; }));
+    rig.clock.skip(std::chrono::seconds(5));
+    REQUIRE(rig.until([&] { return rig.port->publishes.size() == 1; }));
+    const auto other = rig.memory_client("other");
+    const uint64_t first = rig.port->queries.back().token;
+    AwareRig::send_data(*other, "spBv1.0/decoded/NDATA/e");
+    REQUIRE(rig.until([&] { return rig.port->queries.back().token != first; }));
+    CHECK(rig.port->publishes.size() == 2);
 }
 
 }  // namespace

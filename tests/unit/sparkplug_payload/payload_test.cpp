@@ -105,7 +105,7 @@ TEST_CASE("integers in their own width, or in the other field", "[sparkplug]") {
     CHECK(only(metric(typed(3) + integer(UINT64_MAX))) == "Int32 -1");
     CHECK(only(metric(typed(3) + number(11, UINT64_MAX))) == "Int32 -1");
     CHECK(only(metric(typed(7) + integer(UINT32_MAX))) == "UInt32 4294967295");
-    CHECK(only(metric(typed(99) + integer(UINT32_MAX))) == " 4294967295");
+    CHECK(only(metric(typed(99) + integer(UINT32_MAX))) == " \"untyped:4294967295\"");
 }
 
 TEST_CASE("arrays are packed little-endian", "[sparkplug]") {

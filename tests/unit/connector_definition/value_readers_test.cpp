@@ -1,0 +1,79 @@
+#include "broker/connector/template/value_readers.h"
+
+#include "tests/unit/catch.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+std::string time_read_from(std::string_view text, TimeUnit unit = TimeUnit::Automatic) {
+    const std::optional<Instant> time = read_time(text, unit);
+    return time ? time_text(*time) : "none";
+}
+
+TEST_CASE("a time is the same in every unit and spelling") {
+    for (const char* text :
+         {"1700000000.25", "1700000000250", "1700000000250000", "1700000000250000000",
+          "1.70000000025e9", "1.70000000025E+12", " 01700000000.25\n", "2023-11-14T22:13:20.25Z",
+          "2023-11-14t22:13:20,250z", "2023-11-14 23:13:20.25+01", "2023-11-14T16:43:20.25-05:30",
+          "2023-11-15 00:13:20.25 +0200", "20231114T221320.25Z", "2023-11-14 22:13:20.25 UTC"}) {
+        CAPTURE(text);
+        CHECK(read_time(text) == Instant{1'700'000'000, 250'000'000});
+    }
+    CHECK(read_time("1700000000.1234567891") == Instant{1'700'000'000, 123'456'789});
+    CHECK(read_time("2023-11-14T22:13:20") == Instant{1'700'000'000, 0, true});
+    CHECK(time_read_from("2024-02-29") == "2024-02-29T00:00:00.000000Z");
+    CHECK(time_read_from("20240229") == "2024-02-29T00:00:00.000000Z");
+    CHECK(time_read_from("2024-02-29 08:15") == "2024-02-29T08:15:00.000000Z");
+    CHECK(time_read_from("2016-12-31T23:59:60Z") == "2017-01-01T00:00:00.000000Z");
+    CHECK(time_read_from("-0.25") == "1969-12-31T23:59:59.750000Z");
+    CHECK(time_read_from("0") == "1970-01-01T00:00:00.000000Z");
+}
+
+TEST_CASE("a number's unit follows from its size unless it is given") {
+    CHECK(time_read_from("99999999999") == "5138-11-16T09:46:39.000000Z");
+    for (const char* text : {"1e11", "1e14", "1e17"})
+        CHECK(time_read_from(text) == "1973-03-03T09:46:40.000000Z");
+    CHECK(read_time("1500", TimeUnit::Milliseconds) == Instant{1, 500'000'000});
+    CHECK(read_time("15", TimeUnit::Nanoseconds) == Instant{0, 15});
+    CHECK(read_time("20240229", TimeUnit::Seconds) == Instant{20'240'229});
+    CHECK(read_time("2023-11-14T22:13:20Z", TimeUnit::Microseconds) == Instant{1'700'000'000});
+    CHECK(time_read_from("1700000000000", TimeUnit::Seconds) == "none");
+}
+
+TEST_CASE("what is no time is not guessed at") {
+    for (const char* text : {"",
+                             "-",
+                             "now",
+                             "1.x",
+                             "1e",
+                             "1e999",
+                             "0x10",
+                             "nan",
+                             "2023-02-29",
+                             "2023-13-01",
+                             "2023-1114",
+                             "0000-01-01",
+                             "14.11.2023",
+                             "2023-11-14T",
+                             "2023-11-14T24:00",
+                             "2023-11-14T22:13:20.Z",
+                             "2023-11-14T22:13:20+1",
+                             "2023-11-14T22:13:20 CET",
+                             "2023-11-14T22:13:20Zx",
+                             "9999-12-31T23:59:59-01:00"}) {
+        CAPTURE(text);
+        CHECK(time_read_from(text) == "none");
+    }
+}
+
+TEST_CASE("booleans have the usual spellings") {
+    for (const char* text : {"true", "True", "T", "yes", "ON", "1", "1.00", " on\n"})
+        CHECK(read_boolean(text) == std::optional(true));
+    for (const char* text : {"false", "f", "NO", "Off", "0", "0.0"})
+        CHECK(read_boolean(text) == std::optional(false));
+    for (const char* text : {"", "2", "-1", "0.01", "1.", "10", "open", "tru"})
+        CHECK_FALSE(read_boolean(text).has_value());
+}
+
+}  // namespace
+}  // namespace quorate::broker::connector
