@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
+#include <type_traits>
 
 #include "broker/connector/modbus/payloads.h"
 #include "proto/base/json_text.h"
@@ -13,7 +14,15 @@ namespace {
 namespace modbus = quorate::broker::connector::modbus;
 
 long double as_number(const modbus::PointValue& value) {
-    return std::visit([](auto each) { return static_cast<long double>(each); }, value);
+    return std::visit(
+        []<typename T>([[maybe_unused]] const T& each) {
+            if constexpr (std::is_arithmetic_v<T>) {
+                return static_cast<long double>(each);
+            } else {
+                return 0.0L;
+            }
+        },
+        value);
 }
 
 void check_result(const quorate::Result<modbus::PointValue>& value, std::string_view id) {
@@ -25,9 +34,11 @@ void check_result(const quorate::Result<modbus::PointValue>& value, std::string_
 void check_point(const modbus::Point& point, const modbus::CommandPayload& command) {
     const auto words = modbus::encode_value(point, *command.value);
     if (!words.ok()) return check_result(words.error(), command.id);
-    if (words->size() != modbus::width_of(point.type)) std::abort();
+    if (words->size() != modbus::width_of(point)) std::abort();
+    if (point.bits > 0 && (words->front() & ~modbus::mask_of(point)) != 0) std::abort();
     const auto back = modbus::decode_value(point, *words);
     if (!back.ok()) std::abort();
+    if (std::holds_alternative<std::string>(*command.value)) return check_result(back, command.id);
     const long double number = as_number(*back);
     if (number < point.write->min || number > point.write->max) std::abort();
     if (!std::holds_alternative<double>(*back) && number != as_number(*command.value)) std::abort();
@@ -40,12 +51,19 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const auto command = modbus::parse_command({reinterpret_cast<const char*>(data), size});
     check_result(command.value, command.id);
     if (!command.value.ok()) return 0;
-    for (int type = 0; type <= static_cast<int>(modbus::Type::Bit); ++type) {
+    for (int type = 0; type <= static_cast<int>(modbus::Type::String); ++type) {
         modbus::Point point;
         point.type = static_cast<modbus::Type>(type);
         point.write = modbus::WriteRule{};
+        point.registers = 3;
         check_point(point, command);
-        if (point.type == modbus::Type::Bit) continue;
+        point.low_byte_first = true;
+        if (point.type == modbus::Type::Bit || point.type == modbus::Type::Uint16) {
+            point.first_bit = 5;
+            point.bits = point.type == modbus::Type::Bit ? 1 : 6;
+        }
+        check_point(point, command);
+        if (point.type == modbus::Type::Bit || point.type == modbus::Type::String) continue;
         point.low_word_first = true;
         point.scale = -0.1;
         point.offset = 40;

@@ -1,9 +1,12 @@
-"""A Modbus connector on three nodes, whose node is killed in the middle of a write."""
+"""Modbus connectors on three nodes, whose node is killed."""
 
+import json
 import unittest
+from typing import Any
 
 from lib.connectors import ConnectorCase
 from lib.modbus_device import ModbusDevice, Watcher
+from lib.modbus_gateway import ModbusGateway
 from lib.wait import wait_until
 
 
@@ -41,6 +44,35 @@ class Failover(ConnectorCase):
         watcher.next_with("a", value=3)
         self.assertEqual(device.tables.writes, [(6, 0, [1]), (6, 0, [2]), (6, 0, [3])])
         self.assertEqual(Watcher(self.client(), "d").next("status")["state"], "online")
+
+    def test_the_connectors_of_a_gateway_with_one_connection_move_together(self) -> None:
+        units = range(1, 7)
+        gateway = ModbusGateway({unit: {0: unit} for unit in (*units, 9)})
+        self.addCleanup(gateway.close)
+        self.nodes.await_balance()
+
+        def definition(unit: int) -> Any:
+            return {"to": f"u{unit}", "retry": {"max": "500ms"}, "modbus": {
+                "address": gateway.address, "unit": unit, "every": "100ms", "timeout": "20s",
+                "retain": True, "points": [{"name": "a", "holding": 0}]}}
+        self.put({f"u{unit}": definition(unit) for unit in units})
+        holder = self.await_state("u1")
+        survivor = self.nodes.others(holder)[0]
+        watchers = {unit: Watcher(self.client(node=survivor, keep_alive=0), f"u{unit}")
+                    for unit in units}
+        for unit in units:
+            watchers[unit].next_with("a", value=unit)
+        new = self.file("new.yaml", json.dumps({"connectors": {"new": definition(9)}}))
+        for arguments in (["u2"], ["-f", new]):
+            code, out, err = survivor.ctl("connector", "test", *arguments)
+            self.assertEqual(code, 0, out + err)
+
+        holder.kill()
+        self.failed_node = holder
+        for unit in units:
+            gateway.units[unit][0] = 100 + unit
+        for unit in units:
+            watchers[unit].next_with("a", value=100 + unit)
 
 
 if __name__ == "__main__":

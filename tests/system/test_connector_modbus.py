@@ -75,6 +75,26 @@ class Polling(ModbusCase):
         self.assertEqual(watcher.command("a", True, qos=0)["result"], "written")
         self.assertEqual(device.tables.writes, [(5, 3, [1])])
 
+    def test_bits_strings_and_byte_order(self) -> None:
+        device = self.device({0: 0x8050, 1: 0x4142, 2: 0x4320, 3: 0x4841, 4: 0}, coils={0: 0})
+        watcher = self.poll(device, [
+            {"name": "alarm", "holding": 0, "bit": 15, "write": WRITE},
+            {"name": "mode", "holding": 0, "bit": 4, "bits": 3, "write": {**WRITE, "function": 6}},
+            {"name": "text", "holding": 1, "type": "string", "registers": 2, "write": WRITE},
+            {"name": "force", "holding": 3, "type": "float32", "words": "high_first",
+             "bytes": "low_first"},
+            {"name": "lamp", "coil": 0, "write": {**WRITE, "function": 15}}])
+        for name, value in (("alarm", True), ("mode", 5), ("text", "ABC"), ("force", 12.5)):
+            self.assertEqual(watcher.next(name)["value"], value)
+        watcher.client.publish(f"{watcher.prefix}/lamp/set", b"ON", qos=1)
+        self.assertIs(watcher.next("lamp/result")["value"], True)
+        for name, value in (("alarm", False), ("mode", 2), ("text", "é")):
+            self.assertEqual(watcher.command(name, value).get("value"), value)
+            self.assertEqual(watcher.next(name)["value"], value)
+        self.assertEqual(watcher.command("text", "ABCDE")["result"], "rejected")
+        self.assertEqual(device.tables.writes, [(15, 0, [1]), (22, 0, [0x0050]), (6, 0, [0x0020]),
+                                                (16, 1, [0xC3A9, 0])])
+
     def test_an_exception_concerns_one_point_and_a_deadband_hides_small_changes(self) -> None:
         device = self.device({0: 10, 2: 30})
         watcher = self.poll(device, [{"name": "a", "holding": 0, "deadband": 2},

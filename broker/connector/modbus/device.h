@@ -1,17 +1,13 @@
-// The connection to a device, through libmodbus.
+// The way of one connector or test to its address. Those of a process with the same address share a
+// connection, which ends with the last of them, because many gateways take only one.
 //
-// Each connection has a thread, because libmodbus cannot be interrupted. A caller that is
-// interrupted leaves the thread behind, which ends with the call that it is in.
-//
-// Thread: one. Calls block, and return soon after the interrupt.
+// Thread: one. Calls block, and return soon after the interrupt. Times are steady.
 #pragma once
 
 #include <memory>
 #include <string>
 
-#include "broker/connector/api/dialer.h"
-#include "broker/connector/modbus/device_settings.h"
-#include "broker/connector/modbus/request.h"
+#include "broker/connector/modbus/connection.h"
 
 namespace quorate::broker::connector::modbus {
 
@@ -20,28 +16,20 @@ namespace quorate::broker::connector::modbus {
 
 class Device {
   public:
-    // Both outlive it.
-    Device(const DeviceAddress& address, const Interrupt& interrupt)
-        : address_(address), interrupt_(interrupt) {}
-    ~Device() { close(); }
-    Device(const Device&) = delete;
-    Device& operator=(const Device&) = delete;
+    // Both outlive it. No call lasts beyond `end_by`.
+    Device(const DeviceAddress& address, const Interrupt& interrupt, Milliseconds end_by = kNever);
 
+    // Returns when the connection is as old as connect_delay.
     [[nodiscard]] Status connect();
-    // Never repeats a request. Without an answer the connection is closed, so that a late one
-    // cannot be taken for the next.
-    [[nodiscard]] Reply exchange(const Request& request);
+    // Postponed if it cannot leave by `start_by`.
+    [[nodiscard]] Reply exchange(const Request& request, Milliseconds start_by = kNever);
 
   private:
-    struct Handoff;
-
-    static void serve(const DeviceAddress& address, const addrinfo* peer, Handoff& handoff);
-    [[nodiscard]] Reply await_reply();
-    void close();
-
     const DeviceAddress& address_;
     const Interrupt& interrupt_;
-    std::shared_ptr<Handoff> handoff_;  // null: not connected
+    const Milliseconds end_by_;
+    const std::shared_ptr<Connection> connection_;
+    uint64_t generation_ = 0;
 };
 
 }  // namespace quorate::broker::connector::modbus

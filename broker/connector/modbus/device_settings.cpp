@@ -1,6 +1,8 @@
 #include "broker/connector/modbus/device_settings.h"
 
 #include <algorithm>
+#include <array>
+#include <initializer_list>
 #include <set>
 
 #include "proto/base/number.h"
@@ -36,14 +38,12 @@ bool parse_address(std::string_view text, DeviceAddress& out) {
 
 DeviceAddress read_address(Section& device) {
     using namespace std::chrono_literals;
-    constexpr uint8_t kLastSerialUnit = 247;
     DeviceAddress out;
     if (!parse_address(device.text("address"), out))
         device.fail("address", "address must be HOST, HOST:PORT or [IPV6]:PORT");
-    out.unit = static_cast<uint8_t>(device.number("unit", {0, UINT8_MAX}, out.unit));
-    if (out.unit > kLastSerialUnit && out.unit != UINT8_MAX)
-        device.fail("unit", "unit must be from 0 to 247, or 255");
     out.timeout = device.duration("timeout", {10ms, 30s}, out.timeout);
+    out.connect_delay = device.duration("connect_delay", {0ms, 30s}, out.connect_delay);
+    out.shared = device.flag("shared", out.shared);
     return out;
 }
 
@@ -59,26 +59,59 @@ void read_location(Section& section, Point& point) {
         section.fail("name", "a point needs exactly one of holding, input, coil and discrete");
 }
 
-void read_format(Section& section, Point& point) {
-    if (holds_bits(point.table)) {
-        point.type = Type::Bit;
-        for (const char* key : {"type", "words", "scale", "offset", "deadband"}) {
-            if (section.has(key)) section.fail(key, std::string(key) + " is for registers only");
-        }
-        return;
+void refuse_keys(Section& section, std::initializer_list<const char*> keys, const char* cause) {
+    for (const char* key : keys) {
+        if (section.has(key)) section.fail(key, std::string(key) + " " + cause);
     }
-    point.type = static_cast<Type>(section.choice(
-        "type", {"uint16", "int16", "uint32", "int32", "uint64", "int64", "float32", "float64"},
-        0));
+}
+
+void read_bits(Section& section, Point& point) {
+    if (!section.has("bit")) return refuse_keys(section, {"bits"}, "needs bit, the lowest of them");
+    if (point.type != Type::Uint16)
+        section.fail("type", "bit is for one register, so type must be uint16 or left out");
+    point.first_bit = static_cast<uint8_t>(section.number("bit", {0, 15}));
+    point.bits = static_cast<uint8_t>(section.number("bits", {1, 16}, 1));
+    if (point.first_bit + point.bits > 16) section.fail("bits", "the bits end beyond bit 15");
+    if (!section.has("bits")) point.type = Type::Bit;
+}
+
+void read_layout(Section& section, Point& point) {
+    const std::size_t type = section.choice(
+        "type",
+        {"uint16", "int16", "uint32", "int32", "uint64", "int64", "float32", "float64", "string"},
+        0);
+    point.type =
+        type > static_cast<std::size_t>(Type::Float64) ? Type::String : static_cast<Type>(type);
+    if (point.type == Type::String) {
+        point.registers =
+            static_cast<uint16_t>(section.number("registers", {1, kReadRegistersMax}));
+    } else {
+        refuse_keys(section, {"registers"}, "is for strings");
+    }
+    read_bits(section, point);
+    point.low_byte_first = section.choice("bytes", {"high_first", "low_first"}, 0) == 1;
     if (width_of(point.type) == 1) {
-        if (section.has("words")) section.fail("words", "words is for 32-bit and 64-bit types");
+        refuse_keys(section, {"words"}, "is for 32-bit and 64-bit types");
     } else if (section.has("words")) {
         point.low_word_first = section.choice("words", {"high_first", "low_first"}) == 1;
     } else {
         section.fail("type", "this type needs words: high_first or low_first");
     }
-    if (point.address + width_of(point.type) - 1 > UINT16_MAX)
+    if (point.address + width_of(point) - 1 > UINT16_MAX)
         section.fail(key_of(point.table), "the point ends beyond address 65535");
+}
+
+void read_format(Section& section, Point& point) {
+    if (holds_bits(point.table)) {
+        point.type = Type::Bit;
+        return refuse_keys(
+            section,
+            {"type", "words", "bytes", "bit", "bits", "registers", "scale", "offset", "deadband"},
+            "is for registers only");
+    }
+    read_layout(section, point);
+    if (point.type == Type::Bit || point.type == Type::String)
+        return refuse_keys(section, {"scale", "offset", "deadband"}, "is for numbers only");
     point.scale = section.real("scale", 1);
     if (point.scale == 0) section.fail("scale", "scale must not be 0");
     point.offset = section.real("offset", 0);
@@ -86,27 +119,43 @@ void read_format(Section& section, Point& point) {
     if (point.deadband < 0) section.fail("deadband", "deadband must not be negative");
 }
 
+WriteFunction read_write_function(Section& write, const Point& point) {
+    using enum WriteFunction;
+    const auto pick = [&write](std::initializer_list<std::string_view> names,
+                               std::array<WriteFunction, 3> functions) {
+        return functions[write.choice("function", names, 0)];
+    };
+    if (point.table == Table::Coil) return pick({"5", "15"}, {Coil, Coils});
+    if (point.bits > 0) return pick({"22", "6", "16"}, {Mask, Register, Registers});
+    if (width_of(point) == 1) return pick({"6", "16"}, {Register, Registers});
+    return pick({"16"}, {Registers});
+}
+
 WriteRule read_write_rule(Section& section, const Point& point) {
     using namespace std::chrono_literals;
     if (point.table == Table::Input || point.table == Table::Discrete)
         section.fail("write", "only holding registers and coils can be written");
+    if (width_of(point) > kWriteRegistersMax)
+        section.fail("write", "at most 123 registers can be written");
     Section write = section.section("write");
     WriteRule rule;
     rule.max_age = write.duration("max_age", {10ms, 24h});
-    if (point.type == Type::Bit) return rule;
+    rule.function = read_write_function(write, point);
+    if (point.type == Type::Bit || point.type == Type::String) return rule;
     rule.min = write.real("min", rule.min);
     rule.max = write.real("max", rule.max);
     if (rule.min > rule.max) write.fail("min", "min must not be above max");
     return rule;
 }
 
-Point read_point(Section& section) {
+Point read_point(Section& section, uint64_t unit) {
     Point point;
     point.name = section.text("name");
     if (!is_word(point.name, "._-", kNameBytesMax))
         section.fail("name", "the name of a point has 1 to 64 letters, digits, '.', '_' or '-'");
     if (point.name == "status")
         section.fail("name", "the name status is taken by the status topic");
+    point.unit = static_cast<uint8_t>(section.number("unit", {0, UINT8_MAX}, unit));
     read_location(section, point);
     read_format(section, point);
     if (section.has("write")) point.write = read_write_rule(section, point);
@@ -130,9 +179,10 @@ DeviceSettings read_device_settings(Section& connector) {
     out.address = read_address(device);
     out.every = device.duration("every", {10ms, 24h}, out.every);
     out.retain = device.flag("retain", false);
+    const uint64_t unit = device.number("unit", {0, UINT8_MAX}, 1);
     std::set<std::string> names;
     for (Section& each : device.sections("points")) {
-        const Point& point = out.points.emplace_back(read_point(each));
+        const Point& point = out.points.emplace_back(read_point(each, unit));
         if (!names.insert(point.name).second) each.fail("name", "two points have this name");
     }
     if (out.points.empty() || out.points.size() > kPointsMax)

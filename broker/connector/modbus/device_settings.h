@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,9 @@ namespace quorate::broker::connector::modbus {
 struct DeviceAddress {
     std::string host;  // a name, or an IP address without brackets
     uint16_t port = 502;
-    uint8_t unit = 1;
     Milliseconds timeout{1000};  // for connecting, and for each answer
+    Milliseconds connect_delay{0};
+    bool shared = true;
 };
 
 struct DeviceSettings {
@@ -24,6 +26,12 @@ struct DeviceSettings {
     bool retain = false;  // of readings
     std::vector<Point> points;
 
+    [[nodiscard]] std::set<uint8_t> units() const {
+        std::set<uint8_t> out;
+        for (const Point& point : points)
+            out.insert(point.unit);
+        return out;
+    }
     [[nodiscard]] std::string status_topic() const { return to + "/status"; }
     [[nodiscard]] std::string reading_topic(const Point& point) const {
         return to + "/" + point.name;

@@ -17,8 +17,9 @@ constexpr Milliseconds kTimerPeriod{100};
 Gateway::Gateway(const GatewayParts& parts, uint64_t seed)
     : parts_(parts),
       outlet_(parts.session, parts.reporter),
-      poller_(parts.device, outlet_, parts.reporter),
-      writer_(parts, outlet_),
+      schedule_(parts.device, parts.settings.retry, seed),
+      poller_(parts.device, schedule_, outlet_, parts.reporter),
+      writer_(parts, schedule_, outlet_),
       backoff_(parts.settings.retry, seed) {}
 
 void Gateway::on_event(Now now, SessionEvent event) {
@@ -27,6 +28,7 @@ void Gateway::on_event(Now now, SessionEvent event) {
     } else if (const auto* published = std::get_if<Published>(&event)) {
         if (const auto refused = outlet_.on_published(now.steady, *published))
             poller_.on_refused(*refused);
+        writer_.on_published(published->token);
     } else if (const auto* fenced = std::get_if<Fenced>(&event)) {
         if (fenced->token == last_fence_) fencing_ = false;
     }
@@ -36,13 +38,13 @@ Gateway::Step Gateway::next(Now now) {
     const bool timers = outlet_.resend(now.steady) || !writer_.idle();
     const Milliseconds wait = timers ? kTimerPeriod : kIdleWait;
     if (fencing_) return {Step::Kind::Wait, wait};
-    if (std::optional<Request> write = writer_.release(now)) {
-        writing_ = true;
-        return {Step::Kind::Exchange, {}, std::move(*write)};
+    if (std::optional<Writer::Write> write = writer_.release(now)) {
+        writing_ = write->request.unit;
+        return {Step::Kind::Exchange, {}, std::move(write->request), write->start_by};
     }
     if (!outlet_.has_room()) return {Step::Kind::Wait, wait};
     const bool connected = link_ != Link::Closed;
-    const Milliseconds due = connected ? poller_.due() : connect_at_;
+    const Milliseconds due = connected ? schedule_.due() : connect_at_;
     const bool is_due = now.steady >= due;
     if (!(is_due && commands_had_turn_) && writer_.claim(now, connected)) {
         commands_had_turn_ = true;
@@ -58,24 +60,62 @@ Gateway::Step Gateway::next(Now now) {
 void Gateway::on_connected(Now now, const Status& status) {
     if (!status.ok()) return fail(now, status.error().message);
     link_ = Link::Open;
-    // A read goes first: it risks nothing on a device that accepts connections and is silent.
-    commands_had_turn_ = true;
+    // A read goes first: it risks nothing on a device that ignores its first requests. But one that
+    // closes after each answer would never get a write.
+    const bool read_first = unsent_writes_ < 2;
+    commands_had_turn_ = read_first;
+    if (read_first) {
+        for (const uint8_t unit : writer_.units())
+            schedule_.verify(now.steady, unit);
+    }
     fence();
 }
 
 void Gateway::on_reply(Now now, const Reply& reply) {
-    const bool wrote = std::exchange(writing_, false);
-    if (wrote) writer_.on_reply(now, reply);
-    if (reply.kind == Reply::Kind::NotSent && link_ == Link::Answering) {
-        link_ = Link::Closed;  // many devices close idle connections, which is no failure
-        return;
+    const bool sent = reply.kind != Reply::Kind::NotSent;
+    const bool routine_end = reply.disconnected() && link_ == Link::Used;
+    const bool last_chance =
+        reply.closed && !routine_end && fruitless_ + 1 >= kFruitlessConnectionsMax;
+    if (const std::optional<uint8_t> unit = std::exchange(writing_, std::nullopt)) {
+        writer_.on_reply(now, reply);
+        unsent_writes_ = sent ? 0 : std::min(unsent_writes_ + 1, 2);
+        // Further commands wait, rather than have an unknown outcome too.
+        if (reply.missed()) schedule_.verify(now.steady, *unit);
+    } else if (sent && last_chance) {
+        (void)schedule_.on_reply(now.steady, reply);  // fail() publishes the readings
+    } else if (sent && !routine_end) {
+        poller_.on_reply(now, reply);
     }
-    if (!reply.answered()) return fail(now, reply.cause);
-    link_ = Link::Answering;
-    set_status(now, {});
-    if (wrote) return;
-    poller_.on_reply(now, reply);
-    if (!poller_.in_cycle()) backoff_.reset();
+    if (reply.kind == Reply::Kind::Postponed) return;
+    if (reply.disconnected()) return on_disconnected(now, reply);
+    link_ = Link::Used;
+    report(now, reply);
+}
+
+void Gateway::on_disconnected(Now now, const Reply& reply) {
+    if (std::exchange(link_, Link::Closed) == Link::Used) return;
+    fruitless_ = std::min(fruitless_ + 1, kFruitlessConnectionsMax);
+    if (fruitless_ == kFruitlessConnectionsMax) return fail(now, reply.cause);
+    connect_at_ = now.steady + backoff_.next();
+    // The others show whether one unit is the cause.
+    for (const uint8_t unit : parts_.device.units())
+        schedule_.verify(now.steady, unit);
+}
+
+// The status is that of the address, and the state that of the units behind it.
+void Gateway::report(Now now, const Reply& reply) {
+    if (reply.answered()) {
+        fruitless_ = 0;
+        backoff_.reset();
+        set_status(now, {});
+    }
+    if (!reply.missed()) {
+        if (!std::exchange(running_, true)) parts_.reporter.connected();
+    } else if (schedule_.all_down()) {
+        running_ = false;
+        parts_.reporter.failed(reply.cause);
+        if (!reply.answered()) set_status(now, reply.cause);
+    }
 }
 
 void Gateway::fence() {
@@ -86,6 +126,7 @@ void Gateway::fence() {
 void Gateway::fail(Now now, std::string_view cause) {
     link_ = Link::Closed;
     connect_at_ = now.steady + backoff_.next();
+    running_ = false;
     parts_.reporter.failed(cause);
     set_status(now, cause);
     poller_.on_device_lost(now, cause);
@@ -94,7 +135,6 @@ void Gateway::fail(Now now, std::string_view cause) {
 void Gateway::set_status(Now now, std::string_view cause) {
     const bool online = cause.empty();
     if (std::exchange(online_, online) == online) return;
-    if (online) parts_.reporter.connected();
     outlet_.publish_status(parts_.device.status_topic(), status_payload(cause, now.wall));
 }
 

@@ -22,11 +22,12 @@ class Gateway {
         enum class Kind : uint8_t {
             Wait,      // for an event, at most `wait`
             Connect,   // answer with on_connected()
-            Exchange,  // answer with on_reply()
+            Exchange,  // answer with on_reply(); Postponed if it cannot leave by `start_by`
         };
         Kind kind = Kind::Wait;
         Milliseconds wait{0};
         Request request{};
+        Milliseconds start_by = kNever;  // steady
     };
 
     Gateway(const GatewayParts& parts, uint64_t seed);
@@ -40,24 +41,32 @@ class Gateway {
     void on_reply(Now now, const Reply& reply);
 
   private:
-    enum class Link : uint8_t { Closed, Open, Answering };
+    // A Used connection has had an answer or a timeout. Its end is no failure: devices close idle
+    // connections, and Pacer closes silent ones.
+    enum class Link : uint8_t { Closed, Open, Used };
 
     void fence();
+    void on_disconnected(Now now, const Reply& reply);
+    void report(Now now, const Reply& reply);
     void fail(Now now, std::string_view cause);
     // An empty cause means online.
     void set_status(Now now, std::string_view cause);
 
     const GatewayParts parts_;
     Outlet outlet_;
+    Schedule schedule_;
     Poller poller_;
     Writer writer_;
     Backoff backoff_;
     Link link_ = Link::Closed;
     Milliseconds connect_at_{0};
+    int fruitless_ = 0;           // connections in a row that ended while Open
+    int unsent_writes_ = 0;       // in a row
     std::optional<bool> online_;  // as last published
+    bool running_ = false;        // as last reported
     uint64_t last_fence_ = 0;
     bool fencing_ = false;
-    bool writing_ = false;
+    std::optional<uint8_t> writing_;  // the unit
     bool commands_had_turn_ = false;  // so that a flood of them does not stop polling
 };
 

@@ -6,8 +6,10 @@
 #include <poll.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/connector/modbus/device.h"
+#include "broker/connector/modbus/device_check.h"
 #include "broker/connector/modbus/gateway.h"
 #include "proto/base/environment.h"
 
@@ -15,26 +17,24 @@ namespace quorate::broker::connector {
 namespace modbus {
 namespace {
 
-// The first few of a list, for one line of text.
-std::string abridge(const std::vector<std::string>& items) {
-    constexpr std::size_t kShownMax = 10;
-    std::string out;
-    for (std::size_t i = 0; i < std::min(items.size(), kShownMax); ++i)
-        out += (i == 0 ? "" : ", ") + items[i];
-    return items.size() > kShownMax ? out + ", ..." : out;
-}
-
 class ModbusDriver final : public Driver {
   public:
     explicit ModbusDriver(DeviceSettings settings) : settings_(std::move(settings)) {}
 
     [[nodiscard]] SessionPlan plan() const override;
     [[nodiscard]] std::string target() const override {
-        return fmt::format("{} unit {}", address_text(settings_.address), settings_.address.unit);
+        const std::set<uint8_t> units = settings_.units();
+        return fmt::format("{} {} {}", address_text(settings_.address),
+                           units.size() == 1 ? "unit" : "units", fmt::join(units, ", "));
+    }
+    [[nodiscard]] std::string affinity() const override {
+        return settings_.address.shared ? "modbus " + address_text(settings_.address) : "";
     }
     void run(const RunContext& context) const override;
-    [[nodiscard]] Result<std::string> test(const Secrets& secrets,
-                                           const Interrupt& interrupt) const override;
+    [[nodiscard]] Result<std::string> test(const Secrets& /*secrets*/,
+                                           const Interrupt& interrupt) const override {
+        return check_device(settings_, interrupt);
+    }
 
   private:
     DeviceSettings settings_;
@@ -59,10 +59,6 @@ SessionPlan ModbusDriver::plan() const {
 }
 
 void ModbusDriver::run(const RunContext& context) const {
-    const SystemClock clock;
-    const auto now = [&clock] {
-        return Now{std::chrono::duration_cast<Milliseconds>(clock.now()), clock.wall()};
-    };
     Device device(settings_.address, context.interrupt);
     Gateway gateway({settings_, context.settings, context.session, context.reporter},
                     system_seed());
@@ -70,9 +66,9 @@ void ModbusDriver::run(const RunContext& context) const {
     while (!context.interrupt.requested()) {
         context.session.take(events);
         for (SessionEvent& event : events)
-            gateway.on_event(now(), std::move(event));
+            gateway.on_event(system_now(), std::move(event));
         events.clear();
-        const Gateway::Step step = gateway.next(now());
+        const Gateway::Step step = gateway.next(system_now());
         context.session.flush();
         switch (step.kind) {
             case Gateway::Step::Kind::Wait:
@@ -80,39 +76,16 @@ void ModbusDriver::run(const RunContext& context) const {
                 break;
             case Gateway::Step::Kind::Connect: {
                 const Status status = device.connect();
-                if (!context.interrupt.requested()) gateway.on_connected(now(), status);
+                if (!context.interrupt.requested()) gateway.on_connected(system_now(), status);
                 break;
             }
             case Gateway::Step::Kind::Exchange: {
-                const Reply reply = device.exchange(step.request);
-                if (!context.interrupt.requested()) gateway.on_reply(now(), reply);
+                const Reply reply = device.exchange(step.request, step.start_by);
+                if (!context.interrupt.requested()) gateway.on_reply(system_now(), reply);
                 break;
             }
         }
     }
-}
-
-Result<std::string> ModbusDriver::test(const Secrets& /*secrets*/,
-                                       const Interrupt& interrupt) const {
-    Device device(settings_.address, interrupt);
-    if (const Status status = device.connect(); !status.ok()) return status.error();
-    std::vector<std::string> good;
-    std::vector<std::string> bad;
-    for (ReadCycle cycle(settings_.points); !cycle.done();) {
-        const Reply reply = device.exchange(cycle.request());
-        if (!reply.answered()) return Error{ErrorCode::Unavailable, reply.cause};
-        for (const Reading& reading : cycle.on_reply(reply)) {
-            const std::string& name = settings_.points[reading.point].name;
-            if (reading.value.ok()) {
-                good.push_back(fmt::format("{} = {}", name, value_text(*reading.value)));
-            } else {
-                bad.push_back(fmt::format("{} ({})", name, reading.value.error().message));
-            }
-        }
-    }
-    if (bad.empty()) return fmt::format("read every point: {}", abridge(good));
-    return Error{ErrorCode::Unavailable, fmt::format("cannot read {} of {} points: {}", bad.size(),
-                                                     settings_.points.size(), abridge(bad))};
 }
 
 }  // namespace
@@ -120,7 +93,7 @@ Result<std::string> ModbusDriver::test(const Secrets& /*secrets*/,
 
 std::unique_ptr<Driver> read_modbus(Section& connector, const Settings& settings) {
     if (settings.partitions != 1)
-        connector.fail("partitions", "a Modbus connector polls one device and has no partitions");
+        connector.fail("partitions", "a Modbus connector polls one address and has no partitions");
     return std::make_unique<modbus::ModbusDriver>(modbus::read_device_settings(connector));
 }
 

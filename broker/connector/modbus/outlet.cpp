@@ -44,8 +44,9 @@ void Outlet::publish_result(std::string topic, std::string payload) {
     send_and_keep(outgoing_of(std::move(topic), std::move(payload), false));
 }
 
-void Outlet::publish_dead_letter(Outgoing letter) {
+uint64_t Outlet::publish_dead_letter(Outgoing letter) {
     send_and_keep(std::move(letter));
+    return last_token_;
 }
 
 void Outlet::send_and_keep(Outgoing outgoing) {

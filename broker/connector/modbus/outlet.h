@@ -34,7 +34,8 @@ class Outlet {
     void publish_status(std::string topic, std::string payload);
     // These two are sent again a few times after a refusal.
     void publish_result(std::string topic, std::string payload);
-    void publish_dead_letter(Outgoing letter);
+    // The token of its Published event.
+    uint64_t publish_dead_letter(Outgoing letter);
 
     [[nodiscard]] std::optional<RefusedReading> on_published(Milliseconds now,
                                                              const Published& answer);

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/template/value_readers.h"
 #include "proto/base/json_text.h"
 
 namespace quorate::broker::connector::modbus {
@@ -22,7 +23,8 @@ Result<PointValue> scalar_of(const Json& json) {
     if (json.is_number_unsigned()) return PointValue(json.get<uint64_t>());
     if (json.is_number_integer()) return PointValue(json.get<int64_t>());
     if (json.is_number_float()) return PointValue(json.get<double>());
-    return bad_command("the value must be a number, true or false");
+    if (json.is_string()) return PointValue(json.get<std::string>());
+    return bad_command("the value must be a number, a string, true or false");
 }
 
 std::string time_member(Milliseconds time) {
@@ -56,7 +58,10 @@ CommandPayload parse_command(std::string_view payload) {
     const Json json = scan_json(payload) == JsonScan::Parsable
                           ? Json::parse(payload, count_keys, false)
                           : Json(Json::value_t::discarded);
-    if (json.is_discarded()) return {{}, bad_command("the command is not valid JSON")};
+    if (json.is_discarded()) {
+        if (const std::optional<bool> word = read_boolean(payload)) return {{}, PointValue(*word)};
+        return {{}, bad_command("the command is not valid JSON")};
+    }
     if (!json.is_object()) return {{}, scalar_of(json)};
     std::string id;
     if (const auto found = json.find("id"); found != json.end()) {

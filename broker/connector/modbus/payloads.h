@@ -19,14 +19,15 @@ struct CommandPayload {
     std::string id;  // as JSON, also of an invalid command if it has one; or empty
     Result<PointValue> value;
 };
-// A number, true or false, alone or as {"value": ..., "id": ...}.
+// A number, a string, true or false, alone or as {"value": ..., "id": ...}; or a bare word that
+// read_boolean() takes.
 [[nodiscard]] CommandPayload parse_command(std::string_view payload);
 
 enum class Outcome : uint8_t {
     Written,
     Rejected,  // invalid, and not sent
     Expired,   // too old, and not sent
-    Failed,    // the device refused it
+    Failed,    // the device refused it, or could not be asked
     Unknown,   // sent, and not confirmed
 };
 

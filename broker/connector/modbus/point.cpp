@@ -5,8 +5,13 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
+#include <type_traits>
 
 #include <fmt/format.h>
+
+#include "broker/connector/template/value_readers.h"
+#include "proto/base/json_string.h"
+#include "proto/mqtt/utf8.h"
 
 namespace quorate::broker::connector::modbus {
 namespace {
@@ -14,8 +19,22 @@ namespace {
 // On x86-64 and arm64 it holds every 64-bit integer exactly.
 using Wide = long double;
 
+// Requires: it is no string.
 Wide widen(const PointValue& value) {
-    return std::visit([](auto each) { return static_cast<Wide>(each); }, value);
+    return std::visit(
+        []<typename T>([[maybe_unused]] const T& each) {
+            if constexpr (std::is_arithmetic_v<T>) {
+                return static_cast<Wide>(each);
+            } else {
+                return Wide{0};
+            }
+        },
+        value);
+}
+
+// From the wire, or to it.
+uint16_t ordered(const Point& point, uint16_t word) {
+    return point.low_byte_first ? std::rotl(word, 8) : word;
 }
 
 bool is_scaled(const Point& point) {
@@ -97,7 +116,8 @@ Status check_limits(const WriteRule& rule, const PointValue& value) {
 }
 
 Status check_number(const Point& point, const PointValue& value) {
-    if (std::holds_alternative<bool>(value)) return unfit("the value must be a number");
+    if (std::holds_alternative<bool>(value) || std::holds_alternative<std::string>(value))
+        return unfit("the value must be a number");
     const double* real = std::get_if<double>(&value);
     if (real == nullptr) return {};
     if (!std::isfinite(*real)) return unfit("the value must be finite");
@@ -107,6 +127,44 @@ Status check_number(const Point& point, const PointValue& value) {
     if (std::fabs(*real) >= 0x1p53)
         return unfit("a large integer must fit 64 bits and have no fraction or exponent");
     return {};
+}
+
+Result<PointValue> decode_string(const Point& point, std::span<const uint16_t> words) {
+    std::string text;
+    for (const uint16_t word : words) {
+        text += static_cast<char>(ordered(point, word) >> 8U);
+        text += static_cast<char>(ordered(point, word));
+    }
+    text.resize(std::min(text.size(), text.find('\0')));
+    text.resize(text.find_last_not_of(' ') + 1);
+    if (!mqtt::valid_utf8(text)) return unfit("the string is not ASCII or UTF-8");
+    return PointValue(std::move(text));
+}
+
+Result<std::vector<uint16_t>> encode_string(const Point& point, const PointValue& value) {
+    const std::string* text = std::get_if<std::string>(&value);
+    if (text == nullptr) return unfit("the value must be a JSON string");
+    if (!mqtt::valid_utf8(*text)) return unfit("the string must not contain U+0000");
+    std::vector<uint16_t> words(point.registers);
+    if (text->size() > 2 * words.size())
+        return unfit(fmt::format("the string is longer than {} bytes", 2 * words.size()));
+    for (std::size_t i = 0; i < text->size(); ++i) {
+        const auto byte = static_cast<uint8_t>((*text)[i]);
+        words[i / 2] |= ordered(point, static_cast<uint16_t>(i % 2 == 0 ? byte << 8U : byte));
+    }
+    return words;
+}
+
+Result<std::vector<uint16_t>> encode_bit(const Point& point, const PointValue& value) {
+    std::optional<bool> set;
+    if (const std::string* text = std::get_if<std::string>(&value)) {
+        set = read_boolean(*text);
+    } else if (widen(value) == 0 || widen(value) == 1) {
+        set = widen(value) == 1;
+    }
+    if (!set) return unfit("the value must be true, false, 1, 0, on, off, yes or no");
+    const uint16_t one = point.bits > 0 ? mask_of(point) : uint16_t{1};
+    return std::vector<uint16_t>(1, *set ? one : uint16_t{0});
 }
 
 }  // namespace
@@ -126,10 +184,20 @@ uint16_t width_of(Type type) {
     return 1;
 }
 
+uint16_t width_of(const Point& point) {
+    return point.type == Type::String ? point.registers : width_of(point.type);
+}
+
+uint16_t mask_of(const Point& point) {
+    return ordered(point, static_cast<uint16_t>(((1U << point.bits) - 1) << point.first_bit));
+}
+
 Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> words) {
+    if (point.type == Type::String) return decode_string(point, words);
     uint64_t bits = 0;
     for (std::size_t i = 0; i < words.size(); ++i)
-        bits = bits << 16U | words[point.low_word_first ? words.size() - 1 - i : i];
+        bits = bits << 16U | ordered(point, words[point.low_word_first ? words.size() - 1 - i : i]);
+    if (point.bits > 0) bits = bits >> point.first_bit & ((1U << point.bits) - 1);
     PointValue value = raw_value(point.type, bits);
     if (is_scaled(point)) value = scaled_value(point, static_cast<double>(widen(value)));
     if (!std::isfinite(widen(value))) return unfit("the value is not a finite number");
@@ -137,20 +205,18 @@ Result<PointValue> decode_value(const Point& point, std::span<const uint16_t> wo
 }
 
 Result<std::vector<uint16_t>> encode_value(const Point& point, const PointValue& value) {
-    const Wide wanted = widen(value);
-    if (point.type == Type::Bit) {
-        if (wanted != 0 && wanted != 1) return unfit("the value must be true, false, 1 or 0");
-        return std::vector<uint16_t>(1, wanted == 1 ? uint16_t{1} : uint16_t{0});
-    }
+    if (point.type == Type::String) return encode_string(point, value);
+    if (point.type == Type::Bit) return encode_bit(point, value);
     if (Status status = check_number(point, value); !status.ok()) return status.error();
     if (Status status = check_limits(*point.write, value); !status.ok()) return status.error();
     const std::optional<uint64_t> bits =
-        raw_bits(point.type, (wanted - point.offset) / point.scale);
-    if (!bits) return unfit(value_text(value) + " is outside the range of the point's type");
+        raw_bits(point.type, (widen(value) - point.offset) / point.scale);
+    if (!bits || (point.bits > 0 && *bits >> point.bits != 0))
+        return unfit(value_text(value) + " is outside the range of the point's type");
     std::vector<uint16_t> words(width_of(point.type));
     for (std::size_t i = 0; i < words.size(); ++i) {
         words[point.low_word_first ? i : words.size() - 1 - i] =
-            static_cast<uint16_t>(*bits >> (16 * i));
+            ordered(point, static_cast<uint16_t>(*bits << point.first_bit >> (16 * i)));
     }
     const Result<PointValue> rounded = decode_value(point, words);
     if (!rounded.ok()) return rounded.error();
@@ -160,13 +226,15 @@ Result<std::vector<uint16_t>> encode_value(const Point& point, const PointValue&
 }
 
 bool beyond_deadband(const Point& point, const PointValue& a, const PointValue& b) {
+    if (point.type == Type::String) return a != b;
     // Without the margin, the step from 0.3 to 0.4 would exceed a deadband of 0.1.
     constexpr Wide kMargin = 1 + 1e-9L;
     return std::fabs(widen(a) - widen(b)) > point.deadband * kMargin;
 }
 
 std::string value_text(const PointValue& value) {
-    return std::visit([](auto each) { return fmt::to_string(each); }, value);
+    if (const std::string* text = std::get_if<std::string>(&value)) return json_string(*text);
+    return std::visit([](const auto& each) { return fmt::to_string(each); }, value);
 }
 
 }  // namespace quorate::broker::connector::modbus

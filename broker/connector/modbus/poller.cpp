@@ -1,14 +1,9 @@
 #include "broker/connector/modbus/poller.h"
 
-#include <algorithm>
-
 #include "broker/connector/modbus/payloads.h"
 
 namespace quorate::broker::connector::modbus {
 namespace {
-
-// A shorter delay is jitter, also when the period is shorter still.
-constexpr Milliseconds kGapMin{1000};
 
 bool differs(const Point& point, const Result<PointValue>& a, const Result<PointValue>& b) {
     if (a.ok() != b.ok()) return true;
@@ -17,40 +12,35 @@ bool differs(const Point& point, const Result<PointValue>& a, const Result<Point
 
 }  // namespace
 
-Poller::Poller(const DeviceSettings& device, Outlet& outlet, Reporter& reporter)
-    : device_(device), outlet_(outlet), reporter_(reporter), states_(device.points.size()) {}
+Poller::Poller(const DeviceSettings& device, Schedule& schedule, Outlet& outlet, Reporter& reporter)
+    : device_(device),
+      schedule_(schedule),
+      outlet_(outlet),
+      reporter_(reporter),
+      states_(device.points.size()) {}
 
-const Request& Poller::next(Now now) {
-    const Milliseconds late = now.steady - due_;
-    // After a loss the delay is the back-off, and every point has its gap flag already.
-    if (!lost_ && late > std::max(device_.every, kGapMin)) std::ranges::fill(states_, PointState{});
-    if (!cycle_) {
-        cycle_.emplace(device_.points);
-        cycle_start_ = late < std::min(device_.every, kGapMin) ? due_ : now.steady;
+Request Poller::next(Now now) {
+    if (const UnitReader& unit = schedule_.next_unit(); unit.held_up(now.steady)) {
+        for (const std::size_t point : unit.points()) {
+            PointState& state = states_[point];
+            if (state.published && state.published->ok()) state = {};
+        }
     }
-    return cycle_->request();
+    return schedule_.next(now.steady);
 }
 
 void Poller::on_reply(Now now, const Reply& reply) {
-    lost_ = false;
-    for (const Reading& reading : cycle_->on_reply(reply)) {
+    for (const Reading& reading : schedule_.on_reply(now.steady, reply)) {
         if (publish_if_changed(now, reading) && !reading.value.ok()) {
             reporter_.warn("cannot read the point " + device_.points[reading.point].name + ": " +
                            reading.value.error().message);
         }
     }
-    due_ = now.steady;
-    if (!cycle_->done()) return;
-    cycle_.reset();
-    due_ = std::max(due_, cycle_start_ + device_.every);
 }
 
 void Poller::on_device_lost(Now now, std::string_view cause) {
-    lost_ = true;
-    cycle_.reset();
-    due_ = now.steady;
-    for (std::size_t point = 0; point < states_.size(); ++point)
-        publish_if_changed(now, {point, Error{ErrorCode::Unavailable, std::string(cause)}});
+    for (const Reading& reading : schedule_.on_unreachable(now.steady, cause))
+        publish_if_changed(now, reading);
 }
 
 void Poller::on_refused(const Outlet::RefusedReading& refused) {
@@ -62,6 +52,7 @@ void Poller::on_refused(const Outlet::RefusedReading& refused) {
 bool Poller::publish_if_changed(Now now, const Reading& reading) {
     const Point& point = device_.points[reading.point];
     PointState& state = states_[reading.point];
+    state.gap = state.gap || reading.delayed;
     if (state.published && !differs(point, *state.published, reading.value)) return false;
     outlet_.publish_reading(reading.point, device_.reading_topic(point),
                             reading_payload(reading.value, now.wall, state.gap), device_.retain);

@@ -1,4 +1,4 @@
-// Decides when points are read and which readings are published.
+// Decides which readings of a Schedule are published.
 //
 // A reading has the gap flag when changes of its point may have been missed before it: at first,
 // after bad quality, after a refused reading, and after polling was held up.
@@ -12,23 +12,20 @@
 
 #include "broker/connector/modbus/device_settings.h"
 #include "broker/connector/modbus/outlet.h"
-#include "broker/connector/modbus/read_cycle.h"
+#include "broker/connector/modbus/schedule.h"
 
 namespace quorate::broker::connector::modbus {
 
 class Poller {
   public:
-    // All three outlive it.
-    Poller(const DeviceSettings& device, Outlet& outlet, Reporter& reporter);
+    // All four outlive it.
+    Poller(const DeviceSettings& device, Schedule& schedule, Outlet& outlet, Reporter& reporter);
 
-    // The steady time of the next read.
-    [[nodiscard]] Milliseconds due() const { return due_; }
-    [[nodiscard]] bool in_cycle() const { return cycle_.has_value(); }
-    // The same request until it is answered. Requires: it is due.
-    [[nodiscard]] const Request& next(Now now);
-    // Requires: reply.answered().
+    // Requires: the schedule is due.
+    [[nodiscard]] Request next(Now now);
+    // Requires: not NotSent.
     void on_reply(Now now, const Reply& reply);
-    // Every point has bad quality, and a new cycle is due.
+    // Every point has bad quality.
     void on_device_lost(Now now, std::string_view cause);
     void on_refused(const Outlet::RefusedReading& refused);
 
@@ -42,13 +39,10 @@ class Poller {
     bool publish_if_changed(Now now, const Reading& reading);
 
     const DeviceSettings& device_;
+    Schedule& schedule_;
     Outlet& outlet_;
     Reporter& reporter_;
     std::vector<PointState> states_;
-    std::optional<ReadCycle> cycle_;
-    Milliseconds due_{0};
-    Milliseconds cycle_start_{0};  // as scheduled, so that the period does not drift
-    bool lost_ = false;            // no read was answered since on_device_lost()
 };
 
 }  // namespace quorate::broker::connector::modbus

@@ -1,19 +1,17 @@
 #include "broker/connector/modbus/read_cycle.h"
 
 #include <algorithm>
-#include <numeric>
 #include <tuple>
 #include <utility>
 
 namespace quorate::broker::connector::modbus {
 namespace {
 
-constexpr int kReadRegistersMax = 125;
 constexpr int kReadBitsMax = 2000;
 
 bool extend(Request& request, const Point& point) {
     const int start = point.address - request.address;
-    const int count = std::max<int>(request.count, start + width_of(point.type));
+    const int count = std::max<int>(request.count, start + width_of(point));
     if (point.table != request.table || start > request.count ||
         count > (holds_bits(point.table) ? kReadBitsMax : kReadRegistersMax))
         return false;
@@ -21,46 +19,59 @@ bool extend(Request& request, const Point& point) {
     return true;
 }
 
-// Smaller requests would only add load to a busy device, or a gateway's timeout for each.
-bool concerns_whole_device(Exception exception) {
-    return exception == Exception::Busy || exception == Exception::GatewayPath ||
-           exception == Exception::GatewayTarget;
-}
-
 }  // namespace
 
-ReadCycle::ReadCycle(std::span<const Point> points) : points_(points) {
-    std::vector<std::size_t> sorted(points.size());
-    std::iota(sorted.begin(), sorted.end(), std::size_t{0});
-    std::sort(sorted.begin(), sorted.end(), [points](std::size_t a, std::size_t b) {
-        return std::tie(points[a].table, points[a].address, a) <
-               std::tie(points[b].table, points[b].address, b);
+std::vector<std::size_t> sorted_points(std::span<const Point> points, uint8_t unit) {
+    std::vector<std::size_t> sorted;
+    for (std::size_t i = 0; i < points.size(); ++i) {
+        if (points[i].unit == unit) sorted.push_back(i);
+    }
+    std::ranges::sort(sorted, {}, [points](std::size_t i) {
+        return std::tuple(points[i].table, points[i].address, width_of(points[i]), i);
     });
-    prepend(sorted);
+    return sorted;
 }
 
-void ReadCycle::prepend(std::span<const std::size_t> indexes) {
+ReadCycle::ReadCycle(std::span<const Point> points, std::span<const std::size_t> indexes,
+                     const std::set<std::size_t>& cuts)
+    : points_(points) {
+    prepend(indexes, cuts);
+}
+
+void ReadCycle::prepend(std::span<const std::size_t> indexes, const std::set<std::size_t>& cuts) {
     std::vector<Block> added;
     for (const std::size_t index : indexes) {
         const Point& point = points_[index];
-        if (added.empty() || !extend(added.back().request, point))
-            added.push_back({{point.table, point.address, width_of(point.type)}, {}});
+        if (added.empty() || cuts.contains(index) || !extend(added.back().request, point))
+            added.push_back({read_request(point), {}});
         added.back().points.push_back(index);
     }
     for (; !added.empty(); added.pop_back())
         blocks_.push_back(std::move(added.back()));
 }
 
+std::optional<std::size_t> ReadCycle::halve() {
+    const std::vector<std::size_t> indexes = blocks_.back().points;
+    std::vector<std::size_t> starts;  // of runs of points with the same registers, but the first
+    for (std::size_t i = 1; i < indexes.size(); ++i) {
+        if (read_request(points_[indexes[i]]) != read_request(points_[indexes[i - 1]]))
+            starts.push_back(i);
+    }
+    if (starts.empty()) return std::nullopt;
+    const std::size_t middle = starts[(starts.size() - 1) / 2];
+    blocks_.pop_back();
+    prepend(std::span(indexes).subspan(middle));
+    prepend(std::span(indexes).first(middle));
+    return indexes[middle];
+}
+
 std::vector<Reading> ReadCycle::on_reply(const Reply& reply) {
+    const bool refused = reply.kind != Reply::Kind::Ok;
+    // Smaller requests would only add load to a busy device.
+    if (refused && reply.exception != Exception::Busy && halve()) return {};
     const Block block = std::move(blocks_.back());
     blocks_.pop_back();
-    const bool refused = reply.kind != Reply::Kind::Ok;
     const std::span<const std::size_t> indexes = block.points;
-    if (refused && indexes.size() > 1 && !concerns_whole_device(reply.exception)) {
-        prepend(indexes.subspan(indexes.size() / 2));
-        prepend(indexes.first(indexes.size() / 2));
-        return {};
-    }
     ASSERT(refused || reply.words.size() == block.request.count, "a reply has every word");
     std::vector<Reading> readings;
     readings.reserve(indexes.size());
@@ -71,7 +82,7 @@ std::vector<Reading> ReadCycle::on_reply(const Reply& reply) {
         }
         const Point& point = points_[index];
         const auto start = static_cast<std::size_t>(point.address - block.request.address);
-        const auto words = std::span(reply.words).subspan(start, width_of(point.type));
+        const auto words = std::span(reply.words).subspan(start, width_of(point));
         readings.push_back({index, decode_value(point, words)});
     }
     return readings;

@@ -1,4 +1,4 @@
-// Reads every point once, in as few requests as the protocol allows. A request covers only
+// Reads points of one unit once, in as few requests as the protocol allows. A request covers only
 // addresses of points, because reading another register can fail or have side effects. After an
 // exception it is halved until the points at fault are alone.
 //
@@ -6,6 +6,8 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -16,17 +18,27 @@ namespace quorate::broker::connector::modbus {
 struct Reading {
     std::size_t point = 0;
     Result<PointValue> value;  // an error means bad quality
+    bool delayed = false;      // an earlier request for it got no answer
 };
+
+// The indexes of a unit's points, by table and address.
+[[nodiscard]] std::vector<std::size_t> sorted_points(std::span<const Point> points, uint8_t unit);
 
 class ReadCycle {
   public:
-    // `points` outlives it.
-    explicit ReadCycle(std::span<const Point> points);
+    // `points` outlives it. `indexes` are in the order of sorted_points(), and each of `cuts`
+    // begins a request.
+    ReadCycle(std::span<const Point> points, std::span<const std::size_t> indexes,
+              const std::set<std::size_t>& cuts = {});
 
     [[nodiscard]] bool done() const { return blocks_.empty(); }
-    // Requires: !done().
+    // All that follow require !done(), and concern the next request.
     [[nodiscard]] const Request& request() const { return blocks_.back().request; }
-    // Requires: it answers request().
+    [[nodiscard]] std::span<const std::size_t> points() const { return blocks_.back().points; }
+    // The first point of the second half. Nothing, and no change, if all have the same registers.
+    [[nodiscard]] std::optional<std::size_t> halve();
+    void skip() { blocks_.pop_back(); }
+    // Requires: reply.answered().
     [[nodiscard]] std::vector<Reading> on_reply(const Reply& reply);
 
   private:
@@ -36,7 +48,7 @@ class ReadCycle {
     };
 
     // Puts their requests before all others. Requires: sorted by table and address.
-    void prepend(std::span<const std::size_t> indexes);
+    void prepend(std::span<const std::size_t> indexes, const std::set<std::size_t>& cuts = {});
 
     std::span<const Point> points_;
     std::vector<Block> blocks_;  // the next one is last

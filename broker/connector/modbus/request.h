@@ -9,6 +9,11 @@
 
 namespace quorate::broker::connector::modbus {
 
+inline constexpr Milliseconds kNever = Milliseconds::max();
+// So many connections in a row that end before any answer mean that the device is unreachable.
+// Fewer may be the work of one register, or of a gateway that still holds the last connection.
+inline constexpr int kFruitlessConnectionsMax = 3;
+
 struct Now {
     Milliseconds steady{0};
     Milliseconds wall{0};  // since the Unix epoch
@@ -18,10 +23,18 @@ struct Request {
     Table table = Table::Holding;
     uint16_t address = 0;
     uint16_t count = 0;
-    std::vector<uint16_t> words{};  // to write, one for each register or bit; empty: a read
+    // To write: one for each register or bit, or the AND and the OR mask. Empty: a read.
+    std::vector<uint16_t> words{};
+    uint8_t unit = 1;
+    WriteFunction function = WriteFunction::Register;
+    bool doubtful = false;  // it will probably get no answer
 
     bool operator==(const Request&) const = default;
 };
+
+[[nodiscard]] inline Request read_request(const Point& point) {
+    return {point.table, point.address, width_of(point), {}, point.unit};
+}
 
 // Exception codes of the protocol.
 enum class Exception : uint8_t {
@@ -38,17 +51,26 @@ enum class Exception : uint8_t {
 struct Reply {
     enum class Kind : uint8_t {
         Ok,
-        Refused,  // with an exception; the connection is still usable
-        Lost,     // a timeout, nonsense or a broken connection; the device may have the request
-        NotSent,  // the connection had ended before the request
+        Refused,    // with an exception; the connection is still usable
+        Lost,       // a timeout, nonsense or a broken connection; the device may have the request
+        NotSent,    // the connection had ended before the request
+        Postponed,  // not sent, because the connection is busy
     };
 
     Kind kind = Kind::Ok;
     std::vector<uint16_t> words{};  // of a read: as many as were requested
     std::string cause{};
     Exception exception = Exception::Other;
+    bool closed = false;  // Lost, with the connection
 
     [[nodiscard]] bool answered() const { return kind == Kind::Ok || kind == Kind::Refused; }
+    // The unit did not answer, though its gateway may have.
+    [[nodiscard]] bool missed() const {
+        return kind == Kind::Lost ||
+               (kind == Kind::Refused &&
+                (exception == Exception::GatewayPath || exception == Exception::GatewayTarget));
+    }
+    [[nodiscard]] bool disconnected() const { return closed || kind == Kind::NotSent; }
 };
 
 }  // namespace quorate::broker::connector::modbus

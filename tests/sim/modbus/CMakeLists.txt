@@ -3,6 +3,7 @@ if(NOT TARGET quorate_connector_modbus)
 endif()
 set(connector "${PROJECT_SOURCE_DIR}/broker/connector/modbus")
 quorate_test(modbus_simulation_test
-    SOURCES write_simulation.cpp write_simulation_test.cpp "${connector}/gateway.cpp" "${connector}/writer.cpp"
+    SOURCES poll_simulation.cpp poll_simulation_test.cpp write_simulation.cpp write_simulation_test.cpp
+            "${connector}/gateway.cpp" "${connector}/writer.cpp"
     DEPS quorate_modbus_points quorate_shard)
 target_compile_definitions(modbus_simulation_test PRIVATE QUORATE_MUTANTS=1)

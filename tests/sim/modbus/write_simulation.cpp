@@ -116,6 +116,7 @@ struct Holder final : connector::Session, connector::Reporter {
     std::optional<modbus::Reply> reply;      // on its way back
     Milliseconds paused_until{0};
     bool crashed = false;
+    std::map<uint8_t, uint16_t> last_written;  // by unit
     modbus::Gateway gateway;
 };
 
@@ -126,6 +127,9 @@ class WriteWorld {
         device_.every = Milliseconds(200);
         device_.points.emplace_back().name = "p";
         device_.points[0].write = modbus::WriteRule{faults ? kMaxAge : 100 * kMaxAge};
+        device_.points.push_back(device_.points[0]);
+        device_.points[1].name = "q";
+        device_.points[1].unit = 2;
         settings_.dead_letter = "dead";
         settings_.retry = {Milliseconds(20), Milliseconds(200)};
         attach();
@@ -141,7 +145,7 @@ class WriteWorld {
             if (faults_ && random_.chance(1, 60)) inject_fault();
             step();
         }
-        faults_ = false;
+        faults_ = second_unit_dead_ = false;
         if (current().crashed) replace_holder();
         now_ += 2 * kMaxAge;
         settle();
@@ -158,6 +162,7 @@ class WriteWorld {
         bool valid = true;
         int deliveries = 0;
         int writes = 0;
+        int letters = 0;
         std::vector<std::string> results{};
     };
 
@@ -197,7 +202,8 @@ class WriteWorld {
     }
 
     void inject_fault() {
-        const uint64_t kind = current().crashed ? 3 : random_.below(6);
+        const uint64_t kind = current().crashed ? 3 : random_.below(7);
+        if (kind == 6) second_unit_dead_ = !second_unit_dead_;
         if (kind == 0) current().crashed = true;
         if (kind == 1 || kind == 2)
             current().paused_until = now_ + Milliseconds(random_.below(3000));
@@ -212,7 +218,7 @@ class WriteWorld {
         const std::string payload =
             "{\"id\":" + id + ",\"value\":" + id + (valid || retained ? "}" : ".5}");
         mqtt::MessageView message;
-        message.topic = "d/p/set";
+        message.topic = random_.chance(1, 2) ? "d/p/set" : "d/q/set";
         message.payload = payload;
         message.qos = mqtt::QoS::AtLeastOnce;
         message.retain = retained;
@@ -266,7 +272,9 @@ class WriteWorld {
     void accept_publishes(Holder& holder) {
         for (const connector::Outgoing& each : std::exchange(holder.publishes, {})) {
             const std::string& payload = each.message.payload;
-            if (each.message.topic == "d/p/result") sent_of(payload).results.push_back(payload);
+            if (each.message.topic.ends_with("/result"))
+                sent_of(payload).results.push_back(payload);
+            if (each.dead_letter) ++sent_of(payload).letters;
             holder.events.emplace_back(connector::Published{each.token});
         }
     }
@@ -309,14 +317,20 @@ class WriteWorld {
         using Kind = modbus::Reply::Kind;
         const modbus::Request request = *std::exchange(holder.request, std::nullopt);
         modbus::Reply reply{Kind::Ok, {0}, "fault", modbus::Exception::IllegalValue};
-        const uint64_t fault = faults_ ? random_.below(24) : 24;
+        uint64_t fault = faults_ ? random_.below(24) : 24;
+        if (second_unit_dead_ && request.unit == 2) fault = 2;
         if (fault == 0) reply.kind = Kind::NotSent;
         if (fault == 1) reply.kind = Kind::Refused;
         if (fault == 2 || fault == 3) reply.kind = Kind::Lost;  // the request, or its answer
+        reply.closed = reply.kind == Kind::Lost && random_.chance(1, 4);
         holder.reply = reply;
         if (fault < 3 || request.words.empty()) return;
         Sent& sent = sent_.at(request.words[0]);
         ++sent.writes;
+        const uint16_t index = request.words[0];
+        check(std::exchange(holder.last_written[request.unit], index) <= index,
+              WriteViolation::OutOfOrder);
+        if (holder.last_written[request.unit == 1 ? 2 : 1] > index) ++run_.passed;
         if (sent.deliveries > 1) ++run_.written_after_redelivery;
         if (&holder != &current()) ++run_.written_by_old_holder;
     }
@@ -326,6 +340,8 @@ class WriteWorld {
             check(sent.writes <= 1, WriteViolation::WrittenTwice);
             check(sent.valid || sent.writes == 0, WriteViolation::InvalidWritten);
             check(sent.results.size() <= 1, WriteViolation::TwoResults);
+            check(sent.valid || sent.letters > 0, WriteViolation::LetterLost);
+            check(sent.writes == 0 || sent.letters == 0, WriteViolation::LetterOfWritten);
             if (sent.valid) ++run_.valid;
             if (sent.writes > 0) ++run_.written;
             if (sent.results.empty()) ++(sent.writes > 0 ? run_.written_without_result : run_.lost);
@@ -345,6 +361,7 @@ class WriteWorld {
 
     Random random_;
     bool faults_;
+    bool second_unit_dead_ = false;
     Milliseconds now_{1'000'000};
     modbus::DeviceSettings device_;
     connector::Settings settings_;

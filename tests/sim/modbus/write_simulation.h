@@ -1,6 +1,6 @@
 // The Modbus write protocol under crashes, pauses and takeovers of its holder, and a device that
-// loses requests and answers. The real Gateway runs against the real ShardState. The checks see
-// only what a user would: the device's writes and the published results.
+// loses requests and answers, and whose second unit dies. The real Gateway runs against the real
+// ShardState. The checks see only what a user would: writes, results and dead letters.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,10 @@ enum class WriteViolation : uint8_t {
     InvalidWritten,
     FalseResult,
     TwoResults,
-    Stuck,  // after the faults, the queue does not drain or a new command is not written
+    LetterLost,       // an invalid command has left the queue without a dead letter
+    LetterOfWritten,  // a redrive would write it again
+    OutOfOrder,       // within a unit and a holder
+    Stuck,            // after the faults, the queue does not drain or a new command is not written
 };
 
 struct WriteRun {
@@ -27,6 +30,7 @@ struct WriteRun {
     uint64_t lost = 0;  // neither written nor answered
     uint64_t expired = 0;
     uint64_t unknown = 0;
+    uint64_t passed = 0;  // written before an earlier command for the other unit
 
     bool operator==(const WriteRun&) const = default;
 };

@@ -49,6 +49,7 @@ TEST_CASE("under faults no Modbus command is written twice, and every result is 
     CHECK(seen(&WriteRun::lost));
     CHECK(seen(&WriteRun::expired));
     CHECK(seen(&WriteRun::unknown));
+    CHECK(seen(&WriteRun::passed));
     CHECK(simulate_writes(1, true) == runs.front());
 }
 

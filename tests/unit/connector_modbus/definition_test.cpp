@@ -67,9 +67,37 @@ TEST_CASE("a wrong address, topic or partition count is refused") {
     const std::string point = "name: a, holding: 1";
     for (const char* address : {"tcp://a:502", "a:0", "a:65536", "a:", "::1", "[::1", "[::1]502"})
         expect_mistake(define(point, std::string("address: '") + address + "'"), 5, "HOST:PORT");
-    expect_mistake(define(point, "unit: 250\n      address: a"), 5, "unit");
+    expect_mistake(define(point, "unit: 256\n      address: a"), 5, "unit");
     expect_mistake(define(point, "address: a", "to: plant/+"), 3, "wildcards");
     expect_mistake(define(point, "address: a", "partitions: 2\n    to: a"), 3, "no partitions");
+}
+
+TEST_CASE("keys that do not fit a point's type are refused") {
+    expect_mistake(define("name: a, holding: 1, bit: 16"), 8, "bit");
+    expect_mistake(define("name: a, holding: 1, bits: 2"), 8, "needs bit");
+    expect_mistake(define("name: a, holding: 1, bit: 15, bits: 2"), 8, "beyond bit 15");
+    expect_mistake(define("name: a, holding: 1, bit: 1, type: int16"), 8, "one register");
+    expect_mistake(define("name: a, holding: 1, bit: 1, scale: 2"), 8, "numbers only");
+    expect_mistake(define("name: a, coil: 1, bit: 1"), 8, "registers only");
+    expect_mistake(define("name: a, holding: 1, type: string"), 8, "registers");
+    expect_mistake(define("name: a, holding: 1, registers: 2"), 8, "for strings");
+    expect_mistake(define("name: a, input: 65530, type: string, registers: 7"), 8, "beyond");
+    expect_mistake(
+        define("name: a, holding: 1, type: string, registers: 124, write: {max_age: 1s}"), 8,
+        "123");
+    expect_mistake(define("name: a, holding: 1, write: {max_age: 1s, function: 5}"), 8, "6, 16");
+}
+
+TEST_CASE("connectors with one address belong on one node, unless they do not share it") {
+    const auto shared = define("name: a, holding: 1, unit: 254", "unit: 248\n      address: a");
+    REQUIRE(shared.ok());
+    CHECK(shared->front().driver->target() == "a:502 units 248, 254");
+    const auto affinity = [](const std::string& device) {
+        return define("name: a, holding: 1", device).value().front().driver->affinity();
+    };
+    CHECK(shared->front().driver->affinity() == affinity("address: 'a:502'"));
+    CHECK(shared->front().driver->affinity() != affinity("address: 'a:503'"));
+    CHECK(affinity("shared: false\n      address: a").empty());
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <climits>
+
 #include "tests/unit/catch.h"
 
 namespace quorate::broker::connector::modbus {
@@ -40,16 +42,26 @@ class Rig final : public Session, public Reporter {
     void failed(std::string_view /*cause*/) override { ++counts[Counter::Retries]; }
     void warn(std::string_view /*cause*/) override {}
 
-    [[nodiscard]] Message command(const std::string& payload) {
+    [[nodiscard]] Message command(const std::string& payload, const std::string& point = "p") {
         Message message;
         message.number = message.packet_id = ++last_id_;
-        message.content.topic = "d/p/set";
+        message.content.topic = "d/" + point + "/set";
         message.content.payload = payload;
         message.client_id = "operator";
         message.received_us = 1000 * static_cast<uint64_t>(now.wall.count());
         return message;
     }
     void deliver(Message message) { gateway->on_event(now, Delivered{std::move(message)}); }
+
+    // Starts anew with one more point, at the same address.
+    void add(const std::string& name, void (*change)(Point&)) {
+        device.points.push_back(device.points[0]);
+        device.points.back().name = name;
+        change(device.points.back());
+        gateway.emplace(GatewayParts{device, settings, *this, *this}, 1);
+        run(500);
+        calls.clear();
+    }
 
     // In steps of 10 ms.
     void run(int milliseconds) {
@@ -86,6 +98,9 @@ class Rig final : public Session, public Reporter {
     bool counts_up = false;
     bool reachable = true;
     bool silent = false;  // it takes connections and answers nothing
+    int dead_unit = -1;
+    int answers_per_connection = INT_MAX;
+    int ignored_per_connection = 0;
     bool commits = true;
     std::optional<mqtt::ReasonCode> puback = mqtt::ReasonCode::Success;  // none: no answer
     std::optional<Reply> write_reply;                                    // of the next write
@@ -101,6 +116,7 @@ class Rig final : public Session, public Reporter {
         if (step.kind == Gateway::Step::Kind::Wait) return step.wait == Milliseconds(0);
         if (step.kind == Gateway::Step::Kind::Connect) {
             calls.emplace_back("connect");
+            requests_ = 0;
             gateway->on_connected(now, reachable ? Status() : Error{ErrorCode::Io, "down"});
         } else {
             gateway->on_reply(now, answer(step.request));
@@ -109,7 +125,10 @@ class Rig final : public Session, public Reporter {
     }
 
     Reply answer(const Request& request) {
-        if (!reachable || silent) return {Reply::Kind::Lost, {}, "down"};
+        if (++requests_ > answers_per_connection) return {Reply::Kind::NotSent, {}, "closed"};
+        if (!reachable || silent || request.unit == dead_unit ||
+            requests_ <= ignored_per_connection)
+            return {Reply::Kind::Lost, {}, "down"};
         if (request.words.empty()) {
             ++reads;
             if (counts_up) value += 3;
@@ -125,6 +144,7 @@ class Rig final : public Session, public Reporter {
     Tokens tokens_;
     std::vector<mqtt::Message> published_;
     uint16_t last_id_ = 0;
+    int requests_ = 0;  // on this connection
 };
 
 // One that has published its first reading.
@@ -248,11 +268,11 @@ TEST_CASE_METHOD(Running, "invalid commands share a fence, and their results wai
     CHECK(rig.counts[Counter::DeadLettered] == 5);
 }
 
-TEST_CASE_METHOD(Running, "the dead letter of an oversized command is cut") {
+TEST_CASE_METHOD(Running, "the dead letter of an oversized command is cut, but stays too large") {
     rig.deliver(rig.command(std::string(100'000, '1')));
     rig.run(10);
     CHECK(rig.take("d/p/result") == Texts{"rejected"});
-    CHECK(rig.take("dead") == Texts{std::string(kCommandBytesMax, '1')});
+    CHECK(rig.take("dead") == Texts{std::string(kCommandBytesMax + 1, '1')});
 }
 
 TEST_CASE_METHOD(Running, "a command expires while it waits for the device or for its fence") {
@@ -308,6 +328,82 @@ TEST_CASE_METHOD(Running, "where selects commands") {
     rig.run(10);
     CHECK(rig.calls == Texts{"ack", "ack", "fence", "write 2"});
     CHECK(rig.counts[Counter::Filtered] == 1);
+}
+
+TEST_CASE_METHOD(Running, "an invalid command leaves the queue only after its dead letter") {
+    rig.puback.reset();
+    rig.deliver(rig.command("70000"));
+    rig.run(100);
+    CHECK(rig.take("dead") == Texts{"70000"});
+    CHECK(rig.calls.empty());
+    rig.puback = mqtt::ReasonCode::Success;
+    rig.run(100);
+    CHECK(rig.calls == Texts{"ack", "fence"});
+    CHECK(rig.take("dead").empty());
+}
+
+TEST_CASE_METHOD(Running, "a device that ignores its first request is read and written") {
+    rig.ignored_per_connection = 1;
+    rig.write_reply = Reply{Reply::Kind::NotSent, {}, "closed"};
+    rig.deliver(rig.command("1"));
+    rig.run(300);
+    CHECK(rig.take("d/p/result") == Texts{"written"});
+    CHECK(rig.take("d/p").empty());
+    CHECK(rig.take("d/status").empty());
+}
+
+TEST_CASE_METHOD(Running, "a device that closes after each answer is read and written") {
+    rig.answers_per_connection = 1;
+    rig.value = 20;
+    rig.deliver(rig.command("1"));
+    rig.run(300);
+    CHECK(rig.take("d/p/result") == Texts{"written"});
+    CHECK(rig.take("d/p") == Texts{"20"});
+    CHECK(rig.take("d/status").empty());
+}
+
+TEST_CASE("commands for a dead unit wait for it, and neither block others nor fill the window") {
+    Rig rig;
+    rig.dead_unit = 2;
+    rig.add("q", [](Point& point) { point.unit = 2; });
+    for (std::size_t i = 0; i < Writer::kHeldMax + 2; ++i)
+        rig.deliver(rig.command(std::to_string(100 + i), "q"));
+    rig.deliver(rig.command("1"));
+    rig.run(100);
+    CHECK(rig.take("d/p/result") == Texts{"written"});
+    CHECK(rig.take("d/q/result") == Texts{"failed", "failed"});
+    CHECK(rig.take("dead") == Texts{"100", "101"});
+    CHECK(rig.counts[Counter::Retries] == 0);
+    rig.dead_unit = -1;
+    rig.calls.clear();
+    rig.run(200);
+    CHECK(rig.take("d/q/result") == Texts(Writer::kHeldMax, "written"));
+    CHECK(rig.calls.at(2) == "write 102");
+    CHECK(rig.take("d/status") == Texts{"online"});
+}
+
+TEST_CASE_METHOD(Running, "when a unit dies, only one command has an unknown outcome") {
+    rig.silent = true;
+    for (std::size_t i = 0; i < Writer::kWindow; ++i)
+        rig.deliver(rig.command("1"));
+    rig.run(1000);
+    CHECK(rig.take("d/p/result") == Texts{"unknown"});
+    rig.silent = false;
+    rig.run(200);
+    CHECK(rig.take("d/p/result") == Texts(Writer::kWindow - 1, "written"));
+}
+
+TEST_CASE("without function 22, a bit is written with the others as they were just read") {
+    Rig rig;
+    rig.add("q", [](Point& point) {
+        point.type = Type::Bit;
+        point.bits = 1;
+    });
+    rig.value = 20;
+    rig.deliver(rig.command("on", "q"));
+    rig.run(10);
+    CHECK(rig.calls == Texts{"ack", "fence", "write 21"});
+    CHECK(rig.take("d/q/result") == Texts{"written"});
 }
 
 }  // namespace

@@ -15,12 +15,15 @@ TEST_CASE("a command is a bare value, or an object with a value and an id") {
     CHECK(parsed("false") == "false ");
     CHECK(parsed(R"({"value":18446744073709551615})") == "18446744073709551615 ");
     CHECK(parsed(R"({"id":"a\"\n","value":-3})") == R"(-3 "a\"\n")");
-    CHECK(parsed(R"({"id":7,"value":"on"})") == "invalid 7");
+    CHECK(parsed(R"({"id":7,"value":null})") == "invalid 7");
+    CHECK(parsed(R"({"value":"on"})") == R"("on" )");
+    CHECK(parsed("ON\n") == "true ");
+    CHECK(parsed("no") == "false ");
 }
 
 TEST_CASE("an ambiguous or malformed command is refused") {
     for (const char* payload :
-         {"", "on", "null", "[1]", "\"1\"", "1 2", "1e999", "{}", R"({"value":1,"value":2})",
+         {"", "open", "null", "[1]", "1 2", "1e999", "{}", R"({"value":1,"value":2})",
           R"({"value":1,"unit":"bar"})", R"({"value":1,"id":{}})", R"({"value":{"value":1}})"}) {
         CAPTURE(payload);
         CHECK(parsed(payload) == "invalid ");

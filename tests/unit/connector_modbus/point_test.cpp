@@ -116,5 +116,60 @@ TEST_CASE("a change counts only beyond the deadband") {
     CHECK(beyond_deadband(point, 0.41, 0.3));
 }
 
+TEST_CASE("the four byte orders of a 32-bit value convert both ways") {
+    const std::vector<Words> orders{
+        {0x0102, 0x0304}, {0x0304, 0x0102}, {0x0201, 0x0403}, {0x0403, 0x0201}};
+    for (std::size_t i = 0; i < orders.size(); ++i) {
+        Point point = typed(Type::Uint32);
+        point.low_word_first = i % 2 == 1;
+        point.low_byte_first = i >= 2;
+        CHECK(decoded(point, orders[i]) == "16909060");
+        CHECK(encoded(point, uint64_t{0x01020304}) == orders[i]);
+    }
+}
+
+TEST_CASE("bits of a register count from the lowest, after the byte order") {
+    Point flag = typed(Type::Bit);
+    flag.first_bit = 15;
+    flag.bits = 1;
+    CHECK(decoded(flag, {0x8000}) == "true");
+    CHECK(decoded(flag, {0x7FFF}) == "false");
+    flag.low_byte_first = true;
+    CHECK(decoded(flag, {0x0080}) == "true");
+    CHECK(encoded(flag, true) == Words{0x0080});
+    Point field = typed(Type::Uint16);
+    field.first_bit = 4;
+    field.bits = 3;
+    CHECK(mask_of(field) == 0x0070);
+    CHECK(decoded(field, {0xFFDF}) == "5");
+    CHECK(encoded(field, uint64_t{7}) == Words{0x0070});
+    CHECK(encoded(field, uint64_t{8}).empty());
+}
+
+TEST_CASE("a bit takes the booleans of the sinks, and a number takes no text") {
+    CHECK(encoded(typed(Type::Bit), std::string("ON")) == Words{1});
+    CHECK(encoded(typed(Type::Bit), std::string("no")) == Words{0});
+    CHECK(encoded(typed(Type::Bit), std::string("open")).empty());
+    CHECK(encoded(typed(Type::Uint16), std::string("0")).empty());
+}
+
+TEST_CASE("a string ends at a zero byte or its padding, and is never cut for a write") {
+    Point point = typed(Type::String);
+    point.registers = 2;
+    CHECK(decoded(point, {0x4122, 0x4344}) == R"("A\"CD")");
+    CHECK(decoded(point, {0x4100, 0xFFFF}) == R"("A")");
+    CHECK(decoded(point, {0x2041, 0x2020}) == R"(" A")");
+    CHECK(decoded(point, {0x2020, 0}) == R"("")");
+    CHECK(decoded(point, {0x41FF, 0xFFFF}) == "bad");
+    CHECK(encoded(point, std::string("ABC")) == Words{0x4142, 0x4300});
+    CHECK(encoded(point, std::string("ABCDE")).empty());
+    CHECK(encoded(point, std::string{'A', '\0', 'B'}).empty());
+    CHECK(encoded(point, uint64_t{1}).empty());
+    point.low_byte_first = true;
+    CHECK(encoded(point, std::string("ABC")) == Words{0x4241, 0x0043});
+    CHECK(decoded(point, {0x4241, 0x0043}) == R"("ABC")");
+    CHECK(beyond_deadband(point, std::string("A"), std::string("B")));
+}
+
 }  // namespace
 }  // namespace quorate::broker::connector::modbus

@@ -16,7 +16,7 @@ struct CycleLog {
 CycleLog read_all(const std::vector<Point>& points, int faulty = -1,
                   Exception exception = Exception::IllegalAddress) {
     CycleLog log;
-    for (ReadCycle cycle(points); !cycle.done();) {
+    for (ReadCycle cycle(points, sorted_points(points, 1)); !cycle.done();) {
         const Request request = log.requests.emplace_back(cycle.request());
         Reply reply;
         for (int at = request.address; at < request.address + request.count; ++at)
@@ -72,11 +72,16 @@ TEST_CASE("an exception is narrowed down to its point") {
         CHECK(text == (point == 37 ? "bad" : std::to_string(point)));
 }
 
-TEST_CASE("a gateway whose device is silent is not asked point by point") {
-    const CycleLog log =
-        read_all(adjacent(Table::Holding, Type::Uint16, 64), 0, Exception::GatewayTarget);
+TEST_CASE("a busy device is not asked point by point") {
+    const CycleLog log = read_all(adjacent(Table::Holding, Type::Uint16, 64), 0, Exception::Busy);
     CHECK(log.requests.size() == 1);
     CHECK(log.values.at(63) == "bad");
+}
+
+TEST_CASE("the bits of a refused register are not asked one by one") {
+    std::vector<Point> points(16, Point{"bit", Table::Holding, 1});
+    points.push_back({"other", Table::Holding, 2});
+    CHECK(read_all(points, 1).requests.size() == 3);
 }
 
 }  // namespace
