@@ -152,9 +152,25 @@ void GatewayDesk::on_attached(Client& client, const cluster::AttachResult& resul
             session.topics.push_back({id, name});
         session.will = will_as_given(result.gateway->will);
         session.sleep_s = result.gateway->sleep_s;
+        session.notes = result.gateway->notes;
     }
+    // The will of an MQTT-SN client has no delay, so only a sleep can have held one back.
+    session.slept = result.replaced_will;
     gateway->on_session(std::move(session));
     if (client.session.woken) backlogs_[client.key()].end = result.next;
+}
+
+void GatewayDesk::on_detaching(const Client& client, cluster::Detached& body) const {
+    static_assert(GatewayTransport::kNotesBytesMax == cluster::GatewayFarewell::kNotesBytesMax);
+    const GatewayTransport* const gateway = gateway_of(client);
+    if (gateway == nullptr || !loop_.port->has(cluster::Feature::GatewayNotes)) return;
+    cluster::GatewayFarewell farewell{gateway->notes(), gateway->tls() != nullptr};
+    if (!farewell.notes.empty()) body.gateway = std::move(farewell);
+}
+
+void GatewayDesk::release_association(const ConnectionRef& connection) const {
+    for (const auto& watcher : watchers_)
+        watcher({connection.slot, connection.generation});
 }
 
 void GatewayDesk::check_caught_up(Client& client) {

@@ -286,6 +286,7 @@ void SessionDesk::detach(Client& client, DetachHow how, std::optional<uint32_t> 
     const bool refused = client.session.detach_when_attached && how == DetachHow::ServerClosed;
     if (refused && !will_denied) body.how = cluster::DetachHow::Refused;
     if (client.policy().may_sleep && how == DetachHow::Disconnected) ask_for_sleep(client, body);
+    if (client.policy().may_sleep) front_end_.gateways().on_detaching(client, body);
     body.new_expiry_s = new_expiry_seconds;
     body.highest_written = highest_written;
     const Leaving leaving{begin(client, Detaching{}), body, client.publisher(),
@@ -482,6 +483,7 @@ void SessionDesk::on_let_go(const cluster::LetGoRequest& request) {
     const cluster::LetGo& let_go = request.let_go;
     // The end of an earlier start of this node is told by others.
     if (let_go.connection.incarnation != loop_.port->incarnation()) return;
+    if (let_go.association) return front_end_.gateways().release_association(let_go.connection);
     if (leaving_.contains({request.shard, let_go.session})) return;
     if (Client* client = loop_.find(let_go.connection)) {
         if (client->session.attached && client->session.epoch == let_go.epoch && let_go.evicted) {

@@ -104,11 +104,14 @@ std::optional<Message> decode(ByteView datagram) {
     if (!reader.u8(first)) return std::nullopt;
     uint16_t length = first;
     if (first == kLongForm && !reader.u16(length)) return std::nullopt;
+    const std::size_t length_bytes = first == kLongForm ? 3 : 1;
+    if (length <= length_bytes || length > datagram.size()) return std::nullopt;
+    mqtt::WireReader body(datagram.subspan(length_bytes, length - length_bytes));
     uint8_t type = 0;
-    if (length != datagram.size() || !reader.u8(type)) return std::nullopt;
+    if (!body.u8(type)) return std::nullopt;
     Message message{.type = static_cast<Type>(type)};
     const std::optional<unsigned> layout = layout_of(message.type);
-    if (!layout || !read_body(reader, *layout, message)) return std::nullopt;
+    if (!layout || !read_body(body, *layout, message)) return std::nullopt;
     const bool names_filter = message.type == Type::Subscribe || message.type == Type::Unsubscribe;
     if (names_filter && message.topic_type() != TopicType::Normal && message.data.size() != 2)
         return std::nullopt;

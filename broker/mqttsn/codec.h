@@ -1,4 +1,5 @@
-// The messages of MQTT-SN 1.2 (§5), in both directions. One datagram is one message.
+// The messages of MQTT-SN 1.2 (§5), in both directions. One datagram is one message; what
+// follows its length is padding.
 //
 // Thread: any; pure functions that allocate nothing but their output.
 #pragma once

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "broker/frontend/front_end.h"
+#include "broker/mqttsn/kept_associations.h"
 #include "broker/mqttsn/peer_transport.h"
 #include "broker/mqttsn/qos_minus_one.h"
 #include "broker/mqttsn/sleeper_table.h"
@@ -19,7 +20,6 @@
 namespace quorate::broker::mqttsn {
 namespace {
 
-constexpr uint8_t kGatewayId = 1;
 constexpr std::size_t kParkedMax = 4096;
 // How long a DTLS association that only sends QoS -1 may be silent.
 constexpr LoopTime kSessionlessIdle = std::chrono::hours(1);
@@ -37,6 +37,7 @@ Settings settings_of(const MqttSnConfig& config, const ChannelLimits& limits, bo
         settings.predefined.add(topic.id, topic.name);
     settings.retry = config.retry;
     settings.retries = config.retries;
+    settings.ignored_max = config.max_ignored;
     settings.sleep_max_s = whole_seconds(config.max_sleep);
     settings.session_expiry_s = whole_seconds(config.session_expiry);
     settings.topics_max = config.max_topics;
@@ -58,6 +59,12 @@ struct RouteHash {
     }
 };
 
+// Clients tell gateways apart by it.
+uint8_t gateway_id(const LoopContext& loop) {
+    const uint32_t node = std::max<uint32_t>(node_of(loop.port->incarnation()).value(), 1);
+    return static_cast<uint8_t>((node - 1) % UINT8_MAX + 1);
+}
+
 bool is_stray_answer(const Message& message) {
     return message.type == Type::Regack || message.type == Type::Pubrec ||
            message.type == Type::Pubcomp || message.type == Type::Pingresp ||
@@ -73,8 +80,11 @@ class Gateway final : public UdpHandler,
           settings_(settings_of(config, host.front_end().channel_context().limits,
                                 host.tls() != nullptr)) {
         if (!config.qos_minus_one_user.empty())
-            sessionless_.emplace(host, settings_, config.qos_minus_one_user);
-        if (host.tls() != nullptr) dtls_ = DtlsServer::make(host, *this, config.max_datagram.value);
+            sessionless_.emplace(host, settings_, refusals_, config.qos_minus_one_user);
+        if (host.tls() == nullptr) return;
+        dtls_ = DtlsServer::make(host, *this, config.max_datagram.value);
+        host.front_end().gateways().watch_associations(
+            [this](ClientKey connection) { associations_.release(connection); });
     }
 
     void on_datagram(const UdpPath& path, ByteView datagram) override {
@@ -96,17 +106,20 @@ class Gateway final : public UdpHandler,
     void on_message(DtlsSession& session, ByteView message) override {
         // The socket takes more, for handshakes.
         if (message.size() > settings_.message_bytes_max)
-            return host_.drop(DatagramDrop::Oversized);
+            return refusals_.note(refused::kOversized, session.path().peer);
         receive({session.path(), &session}, message);
     }
     void on_closed(DtlsSession& session) override;
     void send(const Route& route, const Message& message, bool stranger) override;
     void schedule(PeerTransport& peer) override;
+    RefusalLog& refusals() override { return refusals_; }
 
     [[nodiscard]] LoopTime now() const { return std::chrono::duration_cast<LoopTime>(host_.now()); }
     void receive(const Route& route, ByteView datagram);
     void receive_sessionless(const Route& route, const Message& message, ByteView datagram);
     void receive_without_peer(const Route& route, const Message& message);
+    [[nodiscard]] bool receive_for_sleeper(const Route& route, const Message& message,
+                                           const Sleeper& sleeper);
     void open(const Route& route, const Message& first, std::string_view client_id);
     void run(Peer& peer);
     void close(Peer& peer, Translator::Ending ending);
@@ -114,6 +127,7 @@ class Gateway final : public UdpHandler,
 
     UdpHost& host_;
     Settings settings_;
+    RefusalLog refusals_{host_, host_.front_end().context().log};
     RouteHash hash_{system_seed()};
     std::mt19937 random_{static_cast<uint32_t>(system_seed())};
     std::optional<QosMinusOne> sessionless_;
@@ -122,7 +136,9 @@ class Gateway final : public UdpHandler,
     std::vector<Route> scheduled_;
     std::vector<Route> running_;  // scratch of work()
     std::set<std::pair<LoopTime, Peer*>> timers_;
-    SleeperTable sleepers_;
+    // A client repeats a request after about `retry`, or somewhat later.
+    SleeperTable sleepers_{2 * settings_.retry};
+    KeptAssociations associations_;
     // Unreleased QoS 2 exchanges of closed connections, by address and client ID.
     std::unordered_map<uint64_t, CompletedRequests> parked_;
     std::deque<std::pair<LoopTime, uint64_t>> parked_until_;
@@ -131,16 +147,20 @@ class Gateway final : public UdpHandler,
 
 void Gateway::receive(const Route& route, ByteView datagram) {
     const std::optional<Message> message = decode(datagram);
-    if (!message || !sent_by_clients(message->type)) return host_.drop(DatagramDrop::Malformed);
+    if (!message || !sent_by_clients(message->type))
+        return refusals_.note(refused::kMalformed, route.path.peer);
     if (message->type == Type::Publish && message->has(kQosMinusOne))
         return receive_sessionless(route, *message, datagram);
     if (message->type == Type::SearchGw) {
-        if (!host_.listening()) return host_.drop(DatagramDrop::Refused);
-        return send(route, {.type = Type::GwInfo, .number = kGatewayId}, true);
+        if (!host_.listening()) return refusals_.note(refused::kNotListening, route.path.peer);
+        const uint8_t id = gateway_id(host_.front_end().context());
+        return send(route, {.type = Type::GwInfo, .number = id}, true);
     }
-    if (message->type == Type::Connect &&
-        (message->number != kProtocolId || message->data.empty())) {
-        host_.drop(DatagramDrop::Refused);
+    const bool nameless = message->data.empty() && !message->has(kCleanSession);
+    if (message->type == Type::Connect && (message->number != kProtocolId || nameless)) {
+        refusals_.note(
+            message->number != kProtocolId ? refused::kProtocolVersion : refused::kEmptyClientId,
+            route.path.peer);
         return send(route, {.type = Type::Connack, .code = ReturnCode::NotSupported}, true);
     }
     const auto found = peers_.find(route);
@@ -159,13 +179,12 @@ void Gateway::receive(const Route& route, ByteView datagram) {
 }
 
 void Gateway::receive_sessionless(const Route& route, const Message& message, ByteView datagram) {
-    if (!sessionless_) return host_.drop(DatagramDrop::Refused);
+    if (!sessionless_) return refusals_.note(refused::kSessionlessOff, route.path.peer);
     sessionless_->publish(route.path.peer, message, datagram);
     if (route.dtls == nullptr || peers_.contains(route)) return;
-    const SleeperTable::Sleeper* sleeper = sleepers_.find(hash_(route), now());
+    const std::optional<Sleeper> sleeper = associations_.sleeper(*route.dtls, now());
     route.dtls->set_established();
-    route.dtls->close_at(
-        std::max(now() + kSessionlessIdle, sleeper != nullptr ? sleeper->until() : now()));
+    route.dtls->close_at(std::max(now() + kSessionlessIdle, sleeper ? sleeper->until() : now()));
 }
 
 // Every answer from here is at most as long as the datagram that it answers.
@@ -174,26 +193,38 @@ void Gateway::receive_without_peer(const Route& route, const Message& message) {
     const bool asks_to_sleep = message.type == Type::Disconnect && message.duration != 0;
     if (message.type == Type::Connect || (ping && !message.data.empty()))
         return open(route, message, message.data);
-    if (const SleeperTable::Sleeper* sleeper = sleepers_.find(hash_(route), now())) {
-        const LoopTime slept = now() - sleeper->since;
-        const std::string client_id(sleeper->client_id());
-        // So soon, the same duration again is within the tolerance and needs no commit.
-        const bool repeated =
-            sleeper->committed && asks_to_sleep &&
-            settings_.sleep_with_tolerance(message.duration) == sleeper->sleep_s &&
-            slept < LoopTime(std::chrono::seconds(sleeper->sleep_s)) / 25;
-        // A PINGREQ without a client ID may be a late keep-alive, and nobody would be listening.
-        if (repeated || is_stray_answer(message) || (ping && slept < settings_.retry)) {
-            host_.front_end().context().metrics.add<Metric::MqttSnEvents>(MqttSnEvent::Duplicate);
-            if (repeated) send(route, {.type = Type::Disconnect}, false);
-            return;
-        }
-        if (ping || message.type == Type::Disconnect) return open(route, message, client_id);
-    }
-    host_.drop(DatagramDrop::UnknownPeer);
+    const std::optional<Sleeper> sleeper = route.dtls != nullptr
+                                               ? associations_.sleeper(*route.dtls, now())
+                                               : sleepers_.find(hash_(route), now());
+    if (sleeper && receive_for_sleeper(route, message, *sleeper)) return;
+    const bool unnamed = sleeper && (ping || message.type == Type::Disconnect);
+    refusals_.note(unnamed ? refused::kUnnamedSleeper : refused::kUnknownPeer, route.path.peer);
     // It tells a client that was lost to connect again, and answers a repeated DISCONNECT. A client
     // that asks to sleep would take it for the confirmation.
     if (!asks_to_sleep) send(route, {.type = Type::Disconnect}, true);
+}
+
+// A message without a client ID. False: it is not taken for one of the sleeper.
+bool Gateway::receive_for_sleeper(const Route& route, const Message& message,
+                                  const Sleeper& sleeper) {
+    const bool ping = message.type == Type::Pingreq;
+    const bool asks_to_sleep = message.type == Type::Disconnect && message.duration != 0;
+    const LoopTime slept = now() - sleeper.since;
+    // So soon, the same duration again is within the tolerance and needs no commit.
+    const bool repeated = sleeper.committed && asks_to_sleep &&
+                          settings_.sleep_with_tolerance(message.duration) == sleeper.sleep_s &&
+                          slept < LoopTime(std::chrono::seconds(sleeper.sleep_s)) / 25;
+    // A PINGREQ without a client ID may be a late keep-alive, and nobody would be listening.
+    if (repeated || is_stray_answer(message) || (ping && slept < settings_.retry)) {
+        host_.front_end().context().metrics.add<Metric::MqttSnEvents>(MqttSnEvent::Duplicate);
+        if (repeated) send(route, {.type = Type::Disconnect}, false);
+        return true;
+    }
+    // An address may have passed to another device, so all that it can do is prolong the sleep.
+    const bool proved = route.dtls != nullptr && (ping || message.type == Type::Disconnect);
+    if (!proved && !asks_to_sleep) return false;
+    open(route, message, sleeper.client_id);
+    return true;
 }
 
 void Gateway::open(const Route& route, const Message& first, std::string_view client_id) {
@@ -202,14 +233,12 @@ void Gateway::open(const Route& route, const Message& first, std::string_view cl
     const bool available = front_end.gateways().available();
     std::optional<UdpAdmission> admission;
     if (!available) {
-        host_.drop(DatagramDrop::Refused);
-        front_end.log_limit(
-            {{"mqttsn_unavailable", "MQTT-SN client refused: it needs feature level 8"},
-             route.path.peer.host(),
-             {}});
+        refusals_.note(refused::kFeatureLevel, route.path.peer);
+    } else if (!host_.listening()) {
+        refusals_.note(refused::kNotListening, route.path.peer);
     } else if (route.dtls == nullptr) {
         admission = host_.admit(route.path.peer);
-    } else if (host_.listening()) {
+    } else {
         admission.emplace();  // the association holds it
     }
     if (!admission) {
@@ -217,9 +246,12 @@ void Gateway::open(const Route& route, const Message& first, std::string_view cl
         if (connects) send(route, {.type = Type::Connack, .code = ReturnCode::Congestion}, true);
         return;
     }
-    if (route.dtls != nullptr) route.dtls->close_at(std::nullopt);
-    const Opening opening{first, client_id, static_cast<uint32_t>(random_()),
-                          route.dtls != nullptr};
+    Opening opening{first, client_id, static_cast<uint32_t>(random_())};
+    if (route.dtls != nullptr) {
+        associations_.on_opened(*route.dtls);
+        opening.address_proved = true;
+        opening.message_bytes_max = route.dtls->message_max();
+    }
     Peer& peer = peers_[route];
     peer.transport =
         std::make_unique<PeerTransport>(static_cast<PeerTransport::Owner&>(*this), host_, settings_,
@@ -232,8 +264,11 @@ void Gateway::open(const Route& route, const Message& first, std::string_view cl
 }
 
 void Gateway::run(Peer& peer) {
-    if (const auto ending = peer.transport->run()) {
-        const Route route = peer.transport->route();
+    const std::optional<Translator::Ending> ending = peer.transport->run();
+    const Route route = peer.transport->route();
+    if (const auto connection = peer.transport->connection(); connection && route.dtls != nullptr)
+        associations_.on_attached(*route.dtls, *connection);
+    if (ending) {
         const std::string deferred = std::move(peer.deferred);
         close(peer, *ending);
         if (!deferred.empty()) receive(route, as_bytes(deferred));
@@ -256,16 +291,17 @@ void Gateway::close(Peer& peer, Translator::Ending ending) {
 
 void Gateway::remember(const Route& route, Translator& translator) {
     const uint64_t address = hash_(route);
-    const std::optional<uint32_t> sleep_s = translator.sleep_seconds();
-    if (sleep_s) {
-        sleepers_.put(address, translator.client_id(), now(), *sleep_s, translator.committed());
-    } else if (translator.attached() || (translator.wakes() && translator.rejected())) {
-        sleepers_.erase(address);
-    }
+    std::optional<Sleeper> sleeper;
+    if (const std::optional<uint32_t> sleep_s = translator.sleep_seconds())
+        sleeper = {translator.client_id(), now(), *sleep_s, translator.committed()};
+    const bool known =
+        sleeper || translator.attached() || (translator.wakes() && translator.rejected());
     if (route.dtls != nullptr) {
-        LoopTime until = now() + std::chrono::seconds(sleep_s.value_or(0));
-        if (const auto* sleeper = sleepers_.find(address, now())) until = sleeper->until();
-        route.dtls->close_at(until + settings_.limits.connect_timeout + settings_.retry);
+        if (known) associations_.set_sleeper(*route.dtls, sleeper);
+        associations_.on_ended(*route.dtls, now(),
+                               settings_.limits.connect_timeout + settings_.retry);
+    } else if (known) {
+        sleepers_.put(address, sleeper);
     }
     CompletedRequests& completed = translator.completed();
     if (translator.disconnected() || !completed.deadline() || parked_until_.size() >= kParkedMax)
@@ -278,6 +314,7 @@ void Gateway::remember(const Route& route, Translator& translator) {
 void Gateway::on_closed(DtlsSession& session) {
     const auto found = peers_.find({session.path(), &session});
     if (found != peers_.end()) close(found->second, Translator::Ending::Replaced);
+    associations_.on_closed(session);
 }
 
 void Gateway::send(const Route& route, const Message& message, bool stranger) {
@@ -294,6 +331,7 @@ void Gateway::schedule(PeerTransport& peer) {
 void Gateway::work() {
     if (dtls_ != nullptr) dtls_->work();
     if (sessionless_) sessionless_->work();
+    refusals_.tick();
     while (!timers_.empty() && timers_.begin()->first <= now()) {
         Peer& peer = *timers_.extract(timers_.begin()).value().second;
         peer.due = LoopTime::max();

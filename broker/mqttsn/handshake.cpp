@@ -30,7 +30,7 @@ bool Handshake::on_message(const Message& message) {
         return !sets_will();
     }
     if (!sets_will() || (message.type == Type::WillMsg && !will_)) {
-        context_.link.on_unused(DatagramDrop::Refused);
+        context_.refuse(refused::kUnaskedWill);
         return false;
     }
     if (message.type == Type::WillTopic) {

@@ -16,6 +16,10 @@ uint16_t qos2_packet_id(uint16_t message_id) {
     return message_id != 0 ? message_id : uint16_t{UINT16_MAX};
 }
 
+uint32_t content_hash(std::string_view topic, std::string_view payload) {
+    return static_cast<uint32_t>(hash64(payload, hash64(topic)));
+}
+
 }  // namespace
 
 Inbound::Request Inbound::request_of(RequestKind kind, const Message& message) {
@@ -38,6 +42,11 @@ bool Inbound::absorb(const Request& request, bool dup) {
     const bool qos2 = request.kind == RequestKind::Qos2;
     if (const Request* first = find_open(request.kind, request.message_id)) {
         if (!qos2 && first->fingerprint != request.fingerprint) return false;
+        if (first->number <= cleaned_ && first->fingerprint != request.fingerprint) {
+            // It would be acknowledged as a copy of a message from before the restart.
+            context_.failure = "the client restarted with CleanSession during a QoS 2 exchange";
+            return true;
+        }
         if (first->awaits == Awaits::Pubrel) reply(*first, Type::Pubrec, ReturnCode::Accepted);
         context_.link.on_event(MqttSnEvent::Duplicate);
         return true;
@@ -67,7 +76,7 @@ bool Inbound::absorb(const Request& request, bool dup) {
 bool Inbound::has_room(bool opens_request) {
     if (context_.to_broker.size() < kWaitingBytesMax && (!opens_request || open_.size() < kOpenMax))
         return true;
-    context_.link.on_unused(DatagramDrop::Overload);
+    context_.refuse(refused::kTooManyRequests);
     return false;
 }
 
@@ -76,7 +85,7 @@ bool Inbound::has_quota() {
         open_, [](const Request& each) { return each.kind <= RequestKind::Qos2; }));
     if (publishes < std::min<std::size_t>(receive_maximum_, kOpenMax)) return true;
     if (idle()) context_.failure = "too many QoS 2 messages were never released with PUBREL";
-    context_.link.on_unused(DatagramDrop::Overload);
+    context_.refuse(refused::kTooManyRequests);
     return false;
 }
 
@@ -84,6 +93,7 @@ void Inbound::open(const Request& request) {
     if (request.awaits == Awaits::Pubrec)
         reuses_qos2_id_ = std::exchange(last_qos2_id_, request.message_id) == request.message_id;
     open_.push_back(request);
+    if (request.number == 0) open_.back().number = ++requests_;
 }
 
 uint16_t Inbound::next_packet_id() {
@@ -95,7 +105,7 @@ void Inbound::on_register(const Message& message) {
     const Request request = request_of(RequestKind::Registration, message);
     if (absorb(request) || !has_room(true)) return;
     if (!context_.settings.allows_topic(message.data))
-        return reply(request, Type::Regack, ReturnCode::NotSupported);
+        return refuse(request, Type::Regack, refused::kInvalidTopic, message.data);
     await_topic(request, message.data);
 }
 
@@ -115,19 +125,20 @@ void Inbound::on_publish(const Message& message) {
     if (message.topic_type() == TopicType::Predefined)
         fields.topic = settings.predefined.name_of(message.topic_id);
     if (message.topic_type() == TopicType::Short) fields.topic = two_characters;
-    if (!settings.allows_topic(fields.topic))
-        return reply(request, Type::Puback, ReturnCode::InvalidTopicId);
+    if (!settings.allows_topic(fields.topic)) return refuse_topic_id(request, Type::Puback);
+    if (message.topic_type() == TopicType::Normal) topics_.find(message.topic_id)->known = true;
     fields.payload = message.data;
     fields.qos = qos;
     fields.retain = message.has(kRetain);
     if (!settings.allows_publish(qos, fields.retain, fields.topic.size() + message.data.size()))
-        return reply(request, Type::Puback, ReturnCode::NotSupported);
+        return refuse(request, Type::Puback, refused::kUnsupportedMessage, fields.topic);
     if ((acknowledged && !has_quota()) || !has_room(acknowledged)) return;
     if (acknowledged) {
         request.awaits = qos2 ? Awaits::Pubrec : Awaits::Puback;
         request.packet_id = qos2 ? qos2_packet_id(message.message_id) : next_packet_id();
         fields.packet_id = PacketId(request.packet_id);
         fields.dup = message.has(kDup);
+        request.content = content_hash(fields.topic, fields.payload);
         open(request);
     }
     mqtt::append_publish(context_.to_broker, kMqtt5, fields);
@@ -171,10 +182,10 @@ void Inbound::on_subscribe(const Message& message) {
         if (valid) return unsubscribe(request, filter);
         return reply(request, Type::Unsuback, ReturnCode::Accepted);
     }
-    if (predefined && filter.empty())
-        return reply(request, Type::Suback, ReturnCode::InvalidTopicId);
-    if (!valid || message.has(kQosMinusOne))
-        return reply(request, Type::Suback, ReturnCode::NotSupported);
+    if (predefined && filter.empty()) return refuse_topic_id(request, Type::Suback);
+    if (!valid) return refuse(request, Type::Suback, refused::kInvalidTopic, filter);
+    if (message.has(kQosMinusOne))
+        return refuse(request, Type::Suback, refused::kUnsupportedMessage, "QoS -1 in SUBSCRIBE");
     request.qos = message.qos();
     const auto parsed = mqtt::parse_client_filter(filter);
     const bool one_topic = parsed && !parsed->shared() && !mqtt::has_wildcard(filter);
@@ -254,7 +265,10 @@ void Inbound::on_answer(mqtt::PacketType type, uint16_t packet_id, mqtt::ReasonC
     const bool superseded = find_open(request.kind, request.message_id) != &*at;
     open_.erase(at);
     if (superseded) return;
+    if (code == ReturnCode::Congestion && (awaited == Awaits::Puback || awaited == Awaits::Pubrec))
+        return context_.refuse(refused::kCongestion, mqtt::describe(reason));
     if (awaited == Awaits::Pubcomp) return complete(request, Type::Pubcomp, ReturnCode::Accepted);
+    if (code != ReturnCode::Accepted) context_.refuse(refused::kDenied, mqtt::describe(reason));
     if (awaited == Awaits::Unsuback) {
         // UNSUBACK cannot refuse, so the client is left to ask again.
         if (code == ReturnCode::Accepted) complete(request, Type::Unsuback, code);
@@ -284,6 +298,34 @@ void Inbound::reply(const Request& request, Type answer, ReturnCode code) {
                         .topic_id = request.topic_id,
                         .message_id = request.message_id,
                         .code = code});
+}
+
+void Inbound::refuse(const Request& request, Type answer, const Refusal& refusal,
+                     std::string_view topic) {
+    context_.refuse(refusal, topic);
+    reply(request, answer, ReturnCode::NotSupported);
+}
+
+void Inbound::refuse_topic_id(const Request& request, Type answer) {
+    context_.refuse(refused::kUnknownTopicId, "topic ID " + std::to_string(request.topic_id));
+    reply(request, answer, ReturnCode::InvalidTopicId);
+}
+
+// A SUBSCRIBE that is answered from memory would not bring the retained messages.
+void Inbound::on_restart(bool clean) {
+    if (clean) cleaned_ = requests_;
+    completed_.keep_only(Type::Pubcomp);
+}
+
+bool Inbound::precedes(uint64_t number, std::string_view topic, std::string_view payload) const {
+    std::optional<uint32_t> content;
+    return std::ranges::any_of(open_, [&](const Request& each) {
+        if (each.number > number) return false;
+        if (each.awaits != Awaits::Puback && each.awaits != Awaits::Pubrec)
+            return each.kind == RequestKind::Subscription;
+        if (!content) content = content_hash(topic, payload);
+        return each.content == content;
+    });
 }
 
 void Inbound::on_closed() {

@@ -2,7 +2,8 @@
 //
 // A copy of an open request is absorbed. One of a completed request is answered again, but a
 // PUBLISH is never acknowledged from memory, since it may be a new message. What exceeds the bounds
-// is dropped, so that the client repeats it: "congestion" would make it wait for minutes.
+// is dropped, so that the client repeats it: "congestion" would make it wait for minutes. A
+// PUBLISH never gets that code, because some clients take every PUBACK for a success.
 #pragma once
 
 #include <cstddef>
@@ -42,6 +43,15 @@ class Inbound {
     // were accepted and not released.
     void on_closed();
 
+    // The client has sent its CONNECT again, and may have forgotten its requests.
+    void on_restart(bool clean);
+
+    // The number of the newest request.
+    [[nodiscard]] uint64_t requests() const { return requests_; }
+    // Whether a request up to that number is unanswered that a client may expect to be answered
+    // before this message: a SUBSCRIBE, or the PUBLISH of the message itself.
+    [[nodiscard]] bool precedes(uint64_t number, std::string_view topic,
+                                std::string_view payload) const;
     // The client waits for no answer.
     [[nodiscard]] bool idle() const;
     [[nodiscard]] CompletedRequests& completed() { return completed_; }
@@ -57,6 +67,8 @@ class Inbound {
         uint16_t packet_id = 0;
         uint16_t topic_id = 0;
         uint32_t fingerprint = 0;
+        uint32_t content = 0;  // of a PUBLISH: a hash of topic and payload
+        uint64_t number = 0;
     };
 
     [[nodiscard]] static Request request_of(RequestKind kind, const Message& message);
@@ -75,6 +87,9 @@ class Inbound {
     void unsubscribe(Request request, std::string_view filter);
     void complete(const Request& request, Type answer, ReturnCode code);
     void reply(const Request& request, Type answer, ReturnCode code);
+    void refuse(const Request& request, Type answer, const Refusal& refusal,
+                std::string_view topic);
+    void refuse_topic_id(const Request& request, Type answer);
 
     PeerContext& context_;
     TopicTable& topics_;
@@ -83,6 +98,8 @@ class Inbound {
     std::optional<uint16_t> last_qos2_id_;
     bool reuses_qos2_id_ = false;  // the last two QoS 2 messages had the same ID
     std::optional<uint16_t> last_subscription_id_;
+    uint64_t requests_ = 0;
+    uint64_t cleaned_ = 0;  // the client may believe that requests up to this one are void
     uint16_t last_packet_id_ = 0;
     uint16_t receive_maximum_ = 1;
 };

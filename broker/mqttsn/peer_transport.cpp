@@ -58,6 +58,11 @@ TransportLabel PeerTransport::label() const {
     return route_.dtls != nullptr ? TransportLabel::SecureMqttSn : TransportLabel::MqttSn;
 }
 
+std::optional<ClientKey> PeerTransport::connection() const {
+    if (client_ == nullptr || !translator_.attached()) return std::nullopt;
+    return client_->key();
+}
+
 std::optional<Translator::Ending> PeerTransport::run() {
     running_ = true;
     translate_output();
@@ -135,13 +140,17 @@ void PeerTransport::close(Translator::Ending ending) {
     LoopContext& loop = host_.front_end().context();
     running_ = true;
     if (ending != Translator::Ending::Replaced) translate_output();
-    if (const char* failure = translator_.failure()) {
-        // Whoever can forge a CONNECT must not be able to fill the log.
-        const auto write = translator_.attached() ? &Log::warn : &Log::debug;
-        (loop.log.*write)({"mqttsn_client_dropped", "MQTT-SN client dropped"},
-                          {{"client", translator_.client_id()},
-                           {"peer", route_.path.peer.text()},
-                           {"cause", failure}});
+    const char* const failure = translator_.failure();
+    if (failure != nullptr && translator_.attached()) {
+        const MessageSummary open = translator_.open_message();
+        loop.log.warn({"mqttsn_client_dropped", "MQTT-SN client dropped"},
+                      {{"client", translator_.client_id()},
+                       {"peer", route_.path.peer.text()},
+                       {"cause", failure},
+                       {"topic", open.topic},
+                       {"bytes", open.payload_bytes}});
+    } else if (failure != nullptr) {
+        on_refused(refused::kHandshakeFailed, failure);
     }
     if (client_ != nullptr) host_.front_end().on_transport_closed(*std::exchange(client_, nullptr));
     translator_.on_closed(now(), ending);
@@ -222,8 +231,16 @@ void PeerTransport::on_event(MqttSnEvent event) {
     host_.front_end().context().metrics.add<Metric::MqttSnEvents>(event);
 }
 
-void PeerTransport::on_discarded(Discard cause) {
+// Anybody can claim a client ID, so a peer without a session is named by its address.
+void PeerTransport::on_refused(const Refusal& refusal, std::string_view detail) {
+    if (!translator_.attached()) return owner_.refusals().note(refusal, route_.path.peer, detail);
+    owner_.refusals().note(refusal, translator_.client_id(), detail);
+}
+
+void PeerTransport::on_discarded(Discard cause, const MessageSummary& message) {
     LoopContext& loop = host_.front_end().context();
+    std::string detail =
+        std::to_string(message.payload_bytes) + " bytes on " + std::string(message.topic);
     LimitEvent event{{"mqttsn_message_rejected", "message dropped: the MQTT-SN client rejected it"},
                      translator_.client_id(),
                      {}};
@@ -232,11 +249,22 @@ void PeerTransport::on_discarded(Discard cause) {
         event.message = {"mqttsn_message_too_large", "message dropped: too large for a datagram"};
         event.option = "listeners[].mqttsn.max_datagram";
         counted = DropCause::TooLarge;
+        if (route_.dtls != nullptr && route_.dtls->message_max() < settings_.message_bytes_max) {
+            event.option = {};
+            detail += "; the client's DTLS fragment length is " +
+                      std::to_string(route_.dtls->message_max());
+        }
     } else if (cause == Discard::NoTopicId) {
         event.message = {"mqttsn_topic_id_missing", "message dropped: no topic ID is left for it"};
         event.option = "listeners[].mqttsn.max_topics";
         counted = DropCause::QueueMessages;
+    } else if (cause == Discard::Ignored) {
+        event.message = {"mqttsn_message_ignored",
+                         "message dropped: the MQTT-SN client is in reach but keeps ignoring it"};
+        event.option = "listeners[].mqttsn.max_ignored";
+        on_event(MqttSnEvent::MessageIgnored);
     }
+    event.detail = detail;
     ++loop.channels.counters.dropped[static_cast<std::size_t>(counted)];
     loop.log_limit(event);
 }

@@ -11,11 +11,12 @@
 #include <variant>
 #include <vector>
 
+#include "broker/frontend/client.h"
+#include "broker/mqttsn/refusal_log.h"
 #include "broker/mqttsn/translator.h"
 #include "broker/udp/udp_host.h"
 
 namespace quorate::broker {
-class Client;
 class DtlsSession;
 }  // namespace quorate::broker
 
@@ -36,6 +37,7 @@ class PeerTransport final : public GatewayTransport, private Link {
         virtual void send(const Route& route, const Message& message, bool stranger) = 0;
         // run() is due.
         virtual void schedule(PeerTransport& peer) = 0;
+        [[nodiscard]] virtual RefusalLog& refusals() = 0;
 
       protected:
         ~Owner() = default;
@@ -47,6 +49,8 @@ class PeerTransport final : public GatewayTransport, private Link {
 
     [[nodiscard]] const Route& route() const { return route_; }
     [[nodiscard]] Translator& translator() { return translator_; }
+    // None before it has a session, and after close().
+    [[nodiscard]] std::optional<ClientKey> connection() const;
     // Runs timers and exchanges packets with the channel. A value: close() is due.
     [[nodiscard]] std::optional<Translator::Ending> run();
     [[nodiscard]] std::optional<LoopTime> deadline() const;
@@ -76,6 +80,7 @@ class PeerTransport final : public GatewayTransport, private Link {
     GatewayAttach attach_mode() const override;
     bool transient() const override { return translator_.clean(); }
     std::optional<uint32_t> sleep_seconds() const override { return translator_.sleep_seconds(); }
+    std::string notes() const override { return translator_.notes(); }
     void on_session(GatewaySession session) override;
     void on_stored(uint64_t token, StoreResult result) override;
     void on_caught_up() override;
@@ -88,8 +93,8 @@ class PeerTransport final : public GatewayTransport, private Link {
     void store_topic(const RegisteredTopic& topic) override { stores_.emplace_back(topic); }
     void store_will(const std::optional<GatewayWill>& will) override { stores_.emplace_back(will); }
     void on_event(MqttSnEvent event) override;
-    void on_unused(DatagramDrop cause) override { host_.drop(cause); }
-    void on_discarded(Discard cause) override;
+    void on_refused(const Refusal& refusal, std::string_view detail) override;
+    void on_discarded(Discard cause, const MessageSummary& message) override;
     void on_exceeded(Exceeded limit) override;
 
     [[nodiscard]] LoopTime now() const;

@@ -23,10 +23,12 @@ Proof proof_of_configured(const std::string& user, const AuthChain* users, std::
 
 }  // namespace
 
-QosMinusOne::QosMinusOne(UdpHost& host, const Settings& settings, std::string user)
+QosMinusOne::QosMinusOne(UdpHost& host, const Settings& settings, RefusalLog& refusals,
+                         std::string user)
     : SessionlessPublisher(host.front_end(), &host.front_end().context().status.qos_minus_one),
       host_(host),
       settings_(settings),
+      refusals_(refusals),
       user_(std::move(user)) {}
 
 void QosMinusOne::publish(const PeerAddress& source, const Message& message, ByteView datagram) {
@@ -34,7 +36,8 @@ void QosMinusOne::publish(const PeerAddress& source, const Message& message, Byt
         if (offer(source, message)) return;
         retry_at_ = front_end().now() + kBusyRetry;
     }
-    if (waiting_.size() >= kWaitingBytesMax) return host_.drop(DatagramDrop::Overload);
+    if (waiting_.size() >= kWaitingBytesMax)
+        return refusals_.note(refused::kSessionlessOverload, source);
     const Waiting header{source, datagram.size()};
     waiting_.append(reinterpret_cast<const char*>(&header), sizeof(header));
     waiting_.append(as_text(datagram));
@@ -72,10 +75,17 @@ bool QosMinusOne::offer(const PeerAddress& source, const Message& message) {
     const LoopContext& loop = front_end().context();
     const bool serves =
         host_.listening() && loop.status.sends_away.load(std::memory_order_relaxed) == 0;
-    if (topic.empty() || !serves || banned(source) ||
-        !settings_.allows_publish(mqtt::QoS::AtMostOnce, message.has(kRetain),
+    if (topic.empty() || !serves) {
+        refusals_.note(serves ? refused::kSessionlessTopic : refused::kNotListening, source);
+        return true;
+    }
+    if (banned(source)) {
+        refusals_.note(refused::kSessionlessDenied, source, "banned");
+        return true;
+    }
+    if (!settings_.allows_publish(mqtt::QoS::AtMostOnce, message.has(kRetain),
                                   topic.size() + message.data.size())) {
-        host_.drop(DatagramDrop::Refused);
+        refusals_.note(refused::kSessionlessDenied, source, "mqtt.retain or mqtt.max_packet_size");
         return true;
     }
     if (ended() || users_ != loop.options.auth) close();
@@ -94,7 +104,7 @@ bool QosMinusOne::submit(const Message& message, std::string_view topic) {
     inbound.message.payload = message.data;
     inbound.message.retain = message.has(kRetain);
     if (!take_rate(inbound.message, true)) {
-        host_.drop(DatagramDrop::Overload);
+        refusals_.note(refused::kSessionlessOverload, source_);
         return true;
     }
     front_end().admission().before_input();
@@ -103,7 +113,7 @@ bool QosMinusOne::submit(const Message& message, std::string_view topic) {
     if (verdict.kind == PublishVerdict::Kind::Busy) return false;
     OrderDesk::input_consumed(client());
     if (mqtt::is_failure(verdict.reason)) {
-        host_.drop(DatagramDrop::Refused);
+        refusals_.note(refused::kSessionlessDenied, source_, mqtt::describe(verdict.reason));
         return true;
     }
     ++loop.channels.counters.publish_in[0];

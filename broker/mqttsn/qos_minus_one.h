@@ -14,6 +14,7 @@
 
 #include "broker/frontend/sessionless_publisher.h"
 #include "broker/mqttsn/codec.h"
+#include "broker/mqttsn/refusal_log.h"
 #include "broker/mqttsn/settings.h"
 #include "broker/udp/udp_host.h"
 
@@ -23,7 +24,7 @@ class QosMinusOne final : public SessionlessPublisher {
   public:
     static constexpr std::size_t kWaitingBytesMax = 256U << 10U;
 
-    QosMinusOne(UdpHost& host, const Settings& settings, std::string user);
+    QosMinusOne(UdpHost& host, const Settings& settings, RefusalLog& refusals, std::string user);
 
     // `datagram` is the encoding of `message`, a PUBLISH.
     void publish(const PeerAddress& source, const Message& message, ByteView datagram);
@@ -50,6 +51,7 @@ class QosMinusOne final : public SessionlessPublisher {
 
     UdpHost& host_;
     const Settings& settings_;
+    RefusalLog& refusals_;
     std::string user_;
     std::shared_ptr<const AuthChain> users_;  // that the client's groups were taken from
     PeerAddress source_;                      // of the message at hand

@@ -31,6 +31,7 @@ struct Settings {
     // Also the longest that a datagram is assumed to be under way: copies are recognised so long.
     LoopTime retry{10'000};
     uint32_t retries = 4;
+    uint32_t ignored_max = 12;  // see IgnoreWatch
     uint32_t sleep_max_s = 65'535;
     uint32_t session_expiry_s = 1;
     uint32_t topics_max = 256;

@@ -6,9 +6,35 @@ namespace quorate::broker::mqttsn {
 
 void TopicTable::restore(std::vector<RegisteredTopic> topics) {
     for (RegisteredTopic& topic : topics) {
-        const Entry entry{.id = topic.id, .stored = true, .known = topic.id % 2 == 1};
+        const Entry entry{.id = topic.id, .stored = true, .assumed = topic.id % 2 == 1};
         by_id_[topic.id] = by_name_.try_emplace(std::move(topic.name), entry).first;
     }
+}
+
+void TopicTable::on_restart() {
+    for (auto& [name, entry] : by_name_) {
+        if (std::exchange(entry.known, false)) entry.assumed = true;
+        entry.ignored = false;
+    }
+}
+
+void TopicTable::remember(const std::optional<Notes>& notes) {
+    if (!notes) {
+        for (auto& [name, entry] : by_name_)
+            entry.known = entry.assumed;
+        return;
+    }
+    for (const uint16_t id : notes->known_topics) {
+        if (Entry* entry = find(id)) entry->known = true;
+    }
+}
+
+std::vector<uint16_t> TopicTable::known_ids() const {
+    std::vector<uint16_t> ids;
+    for (const auto& [id, at] : by_id_) {
+        if (at->second.known) ids.push_back(id);
+    }
+    return ids;
 }
 
 TopicTable::Entry* TopicTable::find(std::string_view name) {
@@ -53,9 +79,11 @@ void TopicTable::on_stored(uint16_t id, bool stored) {
 // PUBACK has no topic type, and many clients keep one table for both types, so predefined IDs are
 // passed over.
 uint16_t TopicTable::free_id(Origin origin) {
-    for (uint32_t tried = 0; tried <= UINT16_MAX; ++tried) {
-        const uint16_t id = next_++;
-        if (id == 0 || id == UINT16_MAX || (id % 2 == 1) != (origin == Origin::Client)) continue;
+    uint16_t& tried = tried_.at(static_cast<std::size_t>(origin));
+    for (; tried < UINT16_MAX - 1; ++tried) {
+        const auto id =
+            static_cast<uint16_t>(1 + (tried < kSmallIds ? (first_ + tried) % kSmallIds : tried));
+        if ((id % 2 == 1) != (origin == Origin::Client)) continue;
         if (!by_id_.contains(id) && context_.settings.predefined.name_of(id).empty()) return id;
     }
     return 0;

@@ -11,6 +11,10 @@ namespace {
 
 // Longer than the front-end waits for any commit.
 constexpr LoopTime kLeavingMax{60'000};
+// Times limits.connect_timeout, as for a DTLS handshake.
+constexpr int kProvedPatience = 6;
+// Common NATs keep an idle UDP port for at least 30 s.
+constexpr LoopTime kAddressKept{25'000};
 
 // What the broker has accepted from others is not judged again.
 constexpr mqtt::DecodeLimits kFromChannel = [] {
@@ -25,18 +29,20 @@ constexpr mqtt::DecodeLimits kFromChannel = [] {
 }  // namespace
 
 Translator::Translator(const Settings& settings, Link& link, const Opening& opening)
-    : context_{settings, link},
+    : context_{settings, link, std::min(settings.message_bytes_max, opening.message_bytes_max)},
       handshake_(context_, opening.client_id, opening.first.flags,
                  opening.first.type == Type::Connect ? opening.first.duration : uint16_t{0}),
       topics_(context_, static_cast<uint16_t>(opening.random)),
-      outbound_(context_, topics_, static_cast<uint16_t>(opening.random >> 16U)),
+      outbound_(context_, topics_, inbound_, static_cast<uint16_t>(opening.random >> 16U)),
       opened_by_(opening.first.type),
       address_proved_(opening.address_proved) {}
 
 void Translator::start(LoopTime now, const Message& first) {
-    context_.now = now;
-    // The client gets to repeat one lost answer.
-    give_up_at_ = now + context_.settings.limits.connect_timeout + context_.settings.retry;
+    context_.now = heard_at_ = now;
+    // The client gets to repeat one lost answer. A proved address may be on a very slow link.
+    const int patience = address_proved_ ? kProvedPatience : 1;
+    give_up_at_ =
+        now + patience * context_.settings.limits.connect_timeout + context_.settings.retry;
     if (first.type == Type::Disconnect) asked_sleep_s_ = first.duration;
     on_handshake({.type = Type::Connect});
 }
@@ -45,6 +51,12 @@ Translator::Verdict Translator::on_message(LoopTime now, const Message& message)
     context_.now = now;
     Verdict verdict = Verdict::Taken;
     const bool active = state_ == State::Active;
+    if (wakes() && !address_proved_ && message.type == Type::Pingreq && message.data.empty()) {
+        // It may be the keep-alive of another device, and must not fetch the open message.
+        context_.refuse(refused::kUnnamedSleeper);
+        return verdict;
+    }
+    heard_at_ = now;
     if (message.type == Type::Connect) {
         verdict = on_connect(message);
     } else if (message.type == Type::Pingreq) {
@@ -56,7 +68,7 @@ Translator::Verdict Translator::on_message(LoopTime now, const Message& message)
     } else if (active) {
         on_request(message);
     } else {
-        context_.link.on_unused(DatagramDrop::UnknownPeer);
+        context_.refuse(refused::kNotActive);
     }
     if (verdict != Verdict::Taken) return verdict;
     advance();
@@ -67,20 +79,30 @@ Translator::Verdict Translator::on_message(LoopTime now, const Message& message)
 }
 
 // A late copy of CONNECT looks like a client that has restarted. Taking it for one would clean the
-// session behind the client's back, while a client that is ignored only sends it again.
+// session behind the client's back, so the session stays. The client is answered and told its topic
+// IDs again, which harms neither.
 Translator::Verdict Translator::on_connect(const Message& message) {
     const bool same = !wakes() && handshake_.is_same(message);
     const bool in_handshake = !spoke_ && state_ != State::Leaving;
-    if (!same || (!in_handshake && context_.now >= connack_at_ + context_.settings.retry))
+    const bool recent = context_.now < connack_at_ + context_.settings.retry;
+    if (!same || disconnected() || (!in_handshake && !recent))
         return state_ == State::Leaving ? Verdict::Defer : Verdict::Replace;
     context_.link.on_event(MqttSnEvent::Duplicate);
-    if (in_handshake) on_handshake(message);
+    if (state_ == State::Leaving) return Verdict::Taken;
+    if (spoke_) {
+        greets_again_ = true;
+        topics_.on_restart();
+        inbound_.on_restart(clean());
+    }
+    on_handshake(message);
     return Verdict::Taken;
 }
 
 void Translator::on_handshake(const Message& message) {
-    if (spoke_ || state_ == State::Leaving) return context_.link.on_event(MqttSnEvent::Duplicate);
+    if ((spoke_ && !greets_again_) || state_ == State::Leaving)
+        return context_.link.on_event(MqttSnEvent::Duplicate);
     if (state_ == State::Attaching || !handshake_.on_message(message)) return;
+    if (greets_again_) outbound_.on_restart();
     if (state_ == State::Active) return send_connack();
     state_ = State::Attaching;
     handshake_.connect_to_broker(wakes());
@@ -88,7 +110,7 @@ void Translator::on_handshake(const Message& message) {
 
 // An empty will topic, or a repeated handshake with another will, still has to be stored.
 void Translator::send_connack() {
-    connack_at_ = context_.now;
+    if (!spoke_) connack_at_ = context_.now;
     if (handshake_.sets_will()) return wills_.set(handshake_.will(), Type::Connack);
     context_.link.send({.type = Type::Connack});
 }
@@ -99,16 +121,19 @@ Translator::Verdict Translator::on_pingreq(const Message& message) {
         state_ == State::Leaving ? farewell_ == Type::Pingresp : opened_by_ == Type::Pingreq;
     if (answered_soon && !other) {
         context_.link.on_event(MqttSnEvent::Duplicate);
-        if (state_ == State::Active) outbound_.repeat_on_request();
+        if (state_ != State::Active) return Verdict::Taken;
+        if (spoke_) outbound_.on_heard();
+        outbound_.repeat_on_request();
         return Verdict::Taken;
     }
     if (state_ == State::Leaving || opened_by_ == Type::Disconnect) return Verdict::Defer;
     if (other) return Verdict::Replace;
     if (state_ != State::Active) {
-        context_.link.on_unused(DatagramDrop::UnknownPeer);
+        context_.refuse(refused::kNotActive);
         return Verdict::Taken;
     }
     spoke_ = true;
+    outbound_.on_heard();
     context_.link.send({.type = Type::Pingresp});
     return Verdict::Taken;
 }
@@ -127,13 +152,15 @@ Translator::Verdict Translator::on_disconnect(const Message& message) {
     } else if (asked || state_ == State::Leaving) {
         return Verdict::Defer;
     } else {
-        context_.link.on_unused(DatagramDrop::UnknownPeer);
+        context_.refuse(refused::kNotActive);
     }
     return Verdict::Taken;
 }
 
 void Translator::on_request(const Message& message) {
     spoke_ = true;
+    greets_again_ = false;
+    outbound_.on_heard();
     switch (message.type) {
         case Type::Register:
             return inbound_.on_register(message);
@@ -148,6 +175,7 @@ void Translator::on_request(const Message& message) {
         case Type::Puback:
         case Type::Pubrec:
         case Type::Pubcomp:
+        case Type::Pingresp:
             return outbound_.on_ack(message);
         case Type::WillTopicUpd:
         case Type::WillMsgUpd:
@@ -158,8 +186,13 @@ void Translator::on_request(const Message& message) {
 }
 
 void Translator::leave_as_asked() {
-    sleep_s_.reset();
+    const std::optional<uint32_t> earlier = std::exchange(sleep_s_, std::nullopt);
     if (asked_sleep_s_ != 0) sleep_s_ = context_.settings.sleep_with_tolerance(asked_sleep_s_);
+    // Only an address has named the session, and a shorter sleep could end it.
+    if (opened_by_ == Type::Disconnect && !address_proved_ && sleep_s_ < earlier) {
+        sleep_s_ = earlier;
+        context_.refuse(refused::kShorterSleep);
+    }
     if (asked_sleep_s_ > context_.settings.sleep_max_s) context_.link.on_exceeded(Exceeded::Sleep);
     leave(Type::Disconnect);
 }
@@ -229,6 +262,7 @@ void Translator::on_connack(const mqtt::Frame& frame) {
     }
     state_ = State::Active;
     attached_ = true;
+    assigned_id_ = connack.properties.text(mqtt::PropertyId::AssignedClientIdentifier).value_or("");
     inbound_.set_receive_maximum(static_cast<uint16_t>(
         connack.properties.number(mqtt::PropertyId::ReceiveMaximum).value_or(UINT16_MAX)));
     if (opened_by_ == Type::Connect) return send_connack();
@@ -237,10 +271,19 @@ void Translator::on_connack(const mqtt::Frame& frame) {
 }
 
 void Translator::on_session(GatewaySession session) {
+    has_session_ = true;
+    const std::optional<Notes> earlier = decode_notes(session.notes);
     topics_.restore(std::move(session.topics));
+    if (session.slept) topics_.remember(earlier);
+    if (earlier) outbound_.restore(earlier->unanswered);
     if (handshake_.will()) session.will = handshake_.will();
     wills_.restore(std::move(session.will));
     if (wakes()) sleep_s_ = session.sleep_s;
+}
+
+std::string Translator::notes() const {
+    if (!has_session_) return {};
+    return encode_notes({outbound_.unanswered(wakes()), topics_.known_ids()});
 }
 
 void Translator::on_stored(LoopTime now, uint64_t token, StoreResult result) {
@@ -279,16 +322,26 @@ void Translator::tick(LoopTime now) {
         context_.failure = "the client did not send its will in time";
     if (state_ == State::Leaving && now >= give_up_at_)
         context_.failure = "the client's DISCONNECT was not committed in time";
+    if (now >= address_expiry().value_or(LoopTime::max()))
+        context_.failure = "the client fell silent during a wake-up, and sleeps again";
+    if (state_ != State::Active || ended_by_broker_ || context_.failure != nullptr) return;
     // A PINGREQ may be forged. A real sleeper repeats it, and that repeats the open request.
-    if (state_ == State::Active) outbound_.tick(!wakes() || spoke_ || address_proved_);
+    if (outbound_.tick(!wakes() || spoke_ || address_proved_)) advance();
+}
+
+std::optional<LoopTime> Translator::address_expiry() const {
+    if (state_ != State::Active || !wakes() || address_proved_) return std::nullopt;
+    return heard_at_ + std::max(kAddressKept, context_.settings.retry);
 }
 
 std::optional<LoopTime> Translator::deadline() const {
     std::optional<LoopTime> due;
     if (state_ == State::Prompting || state_ == State::Leaving) due = give_up_at_;
     if (state_ == State::Active) due = outbound_.deadline();
-    const std::optional<LoopTime> expiry = inbound_.completed().deadline();
-    return due && expiry ? std::min(due, expiry) : due ? due : expiry;
+    for (const auto& other : {inbound_.completed().deadline(), address_expiry()}) {
+        if (other && (!due || other < due)) due = other;
+    }
+    return due;
 }
 
 void Translator::on_closed(LoopTime now, Ending ending) {

@@ -26,7 +26,8 @@ struct Opening {
     Message first;  // CONNECT, PINGREQ or DISCONNECT
     std::string_view client_id;
     uint32_t random = 0;
-    bool address_proved = false;  // by a DTLS handshake
+    bool address_proved = false;                       // by a DTLS handshake
+    std::size_t message_bytes_max = kMessageBytesMax;  // that the path takes
 };
 
 class Translator {
@@ -70,7 +71,14 @@ class Translator {
     // What a later connection of the session needs in order to recognise late copies.
     [[nodiscard]] CompletedRequests& completed() { return inbound_.completed(); }
 
-    [[nodiscard]] const std::string& client_id() const { return handshake_.client_id(); }
+    // As in GatewayTransport.
+    [[nodiscard]] std::string notes() const;
+    // The message that the client has not acknowledged, if any.
+    [[nodiscard]] MessageSummary open_message() const { return outbound_.open_message(); }
+
+    [[nodiscard]] const std::string& client_id() const {
+        return assigned_id_.empty() ? handshake_.client_id() : assigned_id_;
+    }
     [[nodiscard]] bool wakes() const { return opened_by_ != Type::Connect; }
     [[nodiscard]] bool clean() const { return handshake_.clean(); }
     [[nodiscard]] bool attached() const { return attached_; }
@@ -98,6 +106,8 @@ class Translator {
     void leave(Type farewell);
     void leave_as_asked();
     void advance();
+    // When a wake-up ends whose address may belong to another device by then.
+    [[nodiscard]] std::optional<LoopTime> address_expiry() const;
 
     PeerContext context_;
     Handshake handshake_;
@@ -106,13 +116,16 @@ class Translator {
     Outbound outbound_;
     WillUpdates wills_{context_};
 
+    std::string assigned_id_;
     State state_ = State::Prompting;
     Type opened_by_;
     Type farewell_ = Type::Disconnect;  // when Leaving
     ReturnCode refusal_ = ReturnCode::Congestion;
     bool address_proved_;
     bool attached_ = false;
-    bool spoke_ = false;  // the client has sent something that follows the handshake
+    bool spoke_ = false;         // the client has sent something that follows the handshake
+    bool greets_again_ = false;  // and then its CONNECT once more, and nothing since
+    bool has_session_ = false;
     bool caught_up_ = false;
     bool left_ = false;
     bool committed_ = false;
@@ -120,6 +133,7 @@ class Translator {
     uint16_t asked_sleep_s_ = 0;  // in the client's DISCONNECT
     std::optional<uint32_t> sleep_s_;
     LoopTime connack_at_{0};
+    LoopTime heard_at_{0};
     LoopTime give_up_at_{0};  // when Prompting or Leaving
 };
 

@@ -24,8 +24,7 @@ void WillUpdates::on_update(const Message& message) {
         return set(std::move(will), Type::WillTopicResp);
     }
     // A payload without a topic cannot be stored.
-    if (!will)
-        return context_.link.send({.type = Type::WillMsgResp, .code = ReturnCode::NotSupported});
+    if (!will) return refuse(Type::WillMsgResp, refused::kWillWithoutTopic);
     will->payload = message.data;
     set(std::move(will), Type::WillMsgResp);
 }
@@ -36,11 +35,11 @@ void WillUpdates::set(std::optional<GatewayWill> will, Type answer) {
         if (open_.back().answer == answer) return context_.link.on_event(MqttSnEvent::Duplicate);
     }
     const Settings& settings = context_.settings;
-    if (will && (!settings.allows_topic(will->topic) ||
-                 !settings.allows_publish(will->qos, will->retain,
-                                          will->topic.size() + will->payload.size())))
-        return context_.link.send({.type = answer, .code = ReturnCode::NotSupported});
-    if (open_.size() >= kUpdatesMax) return context_.link.on_unused(DatagramDrop::Overload);
+    if (will && !settings.allows_topic(will->topic)) return refuse(answer, refused::kInvalidTopic);
+    if (will && !settings.allows_publish(will->qos, will->retain,
+                                         will->topic.size() + will->payload.size()))
+        return refuse(answer, refused::kUnsupportedMessage);
+    if (open_.size() >= kUpdatesMax) return context_.refuse(refused::kTooManyRequests);
     context_.link.store_will(will);
     open_.push_back({std::move(will), answer});
 }
@@ -52,8 +51,13 @@ void WillUpdates::on_stored(bool stored) {
     open_.erase(open_.begin());
     // Answers have no ID, so the client would take this one for that of a later update.
     if (std::ranges::find(open_, answer, &Update::answer) != open_.end()) return;
-    context_.link.send(
-        {.type = answer, .code = stored ? ReturnCode::Accepted : ReturnCode::NotSupported});
+    if (!stored) return refuse(answer, refused::kDenied);
+    context_.link.send({.type = answer});
+}
+
+void WillUpdates::refuse(Type answer, const Refusal& refusal) {
+    context_.refuse(refusal, "the will");
+    context_.link.send({.type = answer, .code = ReturnCode::NotSupported});
 }
 
 }  // namespace quorate::broker::mqttsn

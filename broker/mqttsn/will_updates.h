@@ -32,6 +32,8 @@ class WillUpdates {
         return open_.empty() ? stored_ : open_.back().will;
     }
 
+    void refuse(Type answer, const Refusal& refusal);
+
     PeerContext& context_;
     std::optional<GatewayWill> stored_;
     std::vector<Update> open_;

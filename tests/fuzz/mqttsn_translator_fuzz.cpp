@@ -36,6 +36,7 @@ void apply_event(Rig& rig, uint8_t event, uint8_t argument) {
 void play(ByteView input) {
     Rig rig;
     rig.settings.topics_max = 4;
+    rig.settings.ignored_max = 3;
     rig.settings.message_bytes_max = 64;
     rig.channels.limits.receive_maximum = 4;
     std::size_t received = 0;

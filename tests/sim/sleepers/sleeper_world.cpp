@@ -133,7 +133,19 @@ void SleeperWorld::commit() {
             done.mapped()(answer);
         }
     }
+    for (const cluster::LetGo& request : actions.let_go) {
+        if (request.association) free_association(request);
+    }
     watch_wills();
+}
+
+void SleeperWorld::free_association(const cluster::LetGo& request) {
+    for (Device& device : devices_) {
+        if (device.association != request.connection) continue;
+        if (!device.waiting) complain(device, "loses its association while it sleeps");
+        device.association.reset();
+        ++counts_.associations_freed;
+    }
 }
 
 void SleeperWorld::deliver_answer() {
@@ -290,6 +302,7 @@ void SleeperWorld::attach(Device& device, bool wake) {
     body.session_expiry_s = cluster::kNeverExpires;
     body.receive_maximum = 1;
     body.connection.incarnation = gateways_[device.gateway].incarnation;
+    body.connection.generation = ++connections_;
     body.gateway = cluster::GatewayRequest{.wake = wake};
     if (device.session == SessionId()) body.will = cluster::WillRequest{will, 0};
     ask(device, body, [this, &device, wake](const Answer& answer) {
@@ -311,11 +324,15 @@ void SleeperWorld::attached(Device& device, bool wake, const cluster::AttachResu
     device.phase = wake ? Phase::Woken : Phase::Active;
     device.session = result.session;
     device.epoch = result.epoch;
+    device.connection = result.connection;
+    if (device.association) complain(device, "holds two associations");
     if (wake) ++counts_.wakes;
     if (device.wills_published < device.wills_min) complain(device, "has died without its will");
     device.wills_min = device.wills_max = device.wills_published;
     device.will_not_before = ClusterTime();
     if (!result.gateway) return complain(device, "finds no state");
+    if (!device.notes.contains(result.gateway->notes)) complain(device, "finds other notes");
+    device.notes = {result.gateway->notes};
     for (const auto& [id, name] : device.topics) {
         if (std::ranges::count(result.gateway->topics, cluster::GatewayResult::Topic{id, name}) ==
             0)
@@ -332,13 +349,18 @@ void SleeperWorld::fall_asleep(Device& device, bool for_good) {
         ++device.wills_max;
         device.will_not_before = ClusterTime(now_.value() + uint64_t{kShortSleep_s} * 1000);
     }
+    const std::string notes = std::to_string(device.connection.generation);
+    device.notes.insert(notes);
     const cluster::Detached body{device.session,
                                  device.epoch,
                                  DetachHow::Asleep,
                                  {},
                                  {},
-                                 for_good ? kShortSleep_s : kLongSleep_s};
-    ask(device, body, [&device, for_good](const Answer& /*answer*/) {
+                                 for_good ? kShortSleep_s : kLongSleep_s,
+                                 cluster::GatewayFarewell{notes, true}};
+    ask(device, body, [&device, for_good, notes](const Answer& /*answer*/) {
+        device.notes = {notes};
+        device.association = device.connection;
         device.leaving = false;
         device.phase = for_good ? Phase::Silent : Phase::Asleep;
         if (for_good) ++device.wills_min;

@@ -5,6 +5,8 @@
 //   - a will is published early, twice, not at all, or with a text that was replaced
 //   - a wake-up fails although the device sleeps, or succeeds although its sleep has run out
 //   - a message is lost or out of order, or QoS 0 arrives both live and from the queue
+//   - a connection finds other notes than the last that were stored
+//   - a device attaches, and nobody is told to free the DTLS association of its last sleep
 //
 // Thread: the simulation's. Everything follows from the seed.
 #pragma once
@@ -14,6 +16,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -33,6 +36,7 @@ class SleeperWorld {
         uint64_t sleeps_run_out = 0;
         uint64_t topics_refused = 0;
         uint64_t queued_qos0 = 0;
+        uint64_t associations_freed = 0;
     };
 
     // `answers_early`: a mutant of the gateway, which acknowledges a topic ID before its commit.
@@ -54,7 +58,10 @@ class SleeperWorld {
         SessionId session;
         Epoch epoch;
         std::map<uint16_t, std::string> topics;
-        std::set<std::string> wills;  // one of them is stored
+        std::set<std::string> wills;      // one of them is stored
+        std::set<std::string> notes{""};  // the same
+        ConnectionRef connection;
+        std::optional<ConnectionRef> association;  // that a gateway keeps for it
         uint64_t wills_published = 0;
         uint64_t wills_min = 0;
         uint64_t wills_max = 0;
@@ -84,6 +91,7 @@ class SleeperWorld {
     void crash_gateway();
     void publish();
     void watch_wills();
+    void free_association(const cluster::LetGo& request);
 
     // A device.
     void act(Device& device, bool closing);
@@ -110,6 +118,7 @@ class SleeperWorld {
     std::set<std::pair<SessionId, Epoch>> let_go_;
     OutboxNumber wills_seen_;
     uint64_t serial_ = 0;
+    uint32_t connections_ = 0;
     std::string complaint_;
 };
 

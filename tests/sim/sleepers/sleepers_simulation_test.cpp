@@ -32,6 +32,7 @@ TEST_CASE("no crash or election breaks a promise to a sleeping client", "[R-11]"
     CHECK(counts.sleeps_run_out > 10);
     CHECK(counts.topics_refused > 10);
     CHECK(counts.queued_qos0 > 100);
+    CHECK(counts.associations_freed > 100);
 }
 
 TEST_CASE("sleeping clients notice what breaks their promises", "[R-11][mutants]") {
@@ -41,7 +42,8 @@ TEST_CASE("sleeping clients notice what breaks their promises", "[R-11][mutants]
           RuleMutant::RefusedTopicRepeated, RuleMutant::GatewayEpochIgnored,
           RuleMutant::WokenWillAtNodeDown, RuleMutant::WakeWithoutSleep, RuleMutant::WillAtSleep,
           RuleMutant::SleepTimerNotLoaded, RuleMutant::SleeperLosesQos0,
-          RuleMutant::PromotedByState}) {
+          RuleMutant::PromotedByState, RuleMutant::NotesNotLoaded,
+          RuleMutant::AssociationNotLoaded}) {
         INFO("mutant " << static_cast<int>(mutant));
         cluster::rule_mutant = mutant;
         CHECK(noticed(false));

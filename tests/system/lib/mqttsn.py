@@ -173,6 +173,8 @@ class SnClient:
             self.send(sn.MQTTSNRegack(tid=packet.tid, mid=packet.mid))
         elif packet.type == sn.PUBLISH:
             self.accept(packet)
+        elif packet.type == sn.PINGREQ:
+            self.send(sn.MQTTSNPingResp())
         elif packet.type == sn.PUBREL:
             self.unreleased.discard(packet.mid)
             if self.retry:  # the network may still hold a copy of the PUBLISH

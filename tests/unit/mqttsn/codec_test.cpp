@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "broker/frontend/gateway_transport.h"
+#include "broker/mqttsn/notes.h"
 #include "broker/mqttsn/sleeper_table.h"
 #include "tests/unit/catch.h"
 
@@ -56,12 +58,30 @@ TEST_CASE("the length has three bytes above 255") {
 
 TEST_CASE("malformed datagrams are refused") {
     for (const std::string_view wire :
-         {""sv, "\0"sv, "\1"sv, "\1\0\3"sv, "\2"sv, "\3\x17"sv, "\2\x17x"sv, "\3\x17x"sv, "\2\3"sv,
-          "\3\x18\1"sv, "\5\4\4\1\0"sv, "\6\x0C\0\0\1\0"sv, "\6\x12\1\0\1x"sv,
+         {""sv, "\0"sv, "\1"sv, "\1\0\3"sv, "\2"sv, "\3\x17"sv, "\1\0\2\x17"sv, "\3\x17x"sv,
+          "\2\3"sv, "\3\x18\1"sv, "\5\4\4\1\0"sv, "\6\x0C\0\0\1\0"sv, "\6\x12\1\0\1x"sv,
           "\4\xFE\0\1\2\x17"sv}) {
         CAPTURE(std::string(wire));
         CHECK_FALSE(decode(as_bytes(wire)).has_value());
     }
+}
+
+TEST_CASE("what follows the length of a message is padding") {
+    CHECK((decode(as_bytes("\2\x17\0"sv)) == Message{.type = Type::Pingresp}));
+    CHECK((decode(as_bytes("\3\x16xy"sv)) == Message{.type = Type::Pingreq, .data = "x"}));
+    CHECK((decode(as_bytes("\1\0\4\x18\0\7"sv)) == Message{.type = Type::Disconnect}));
+}
+
+TEST_CASE("notes keep their bytes and their bound, and others count as none") {
+    Notes notes{.known_topics = {1, 0x0203}};
+    notes.unanswered[1] = {0x01020304, 5, 6, 7, 8};
+    const std::string bytes = encode_notes(notes);
+    CHECK(bytes == std::string("\1\0\1\4\3\2\1\5\0\6\0\7\0\x08\0\0\1\0\3\2"sv));
+    CHECK((decode_notes(bytes) == notes));
+    for (const std::string& other : {std::string(), "\2" + bytes.substr(1), bytes + "x"})
+        CHECK_FALSE(decode_notes(other).has_value());
+    notes.known_topics.resize(UINT16_MAX, 1);
+    CHECK(encode_notes(notes).size() == GatewayTransport::kNotesBytesMax);
 }
 
 TEST_CASE("no failure of MQTT becomes an acceptance") {
@@ -72,24 +92,26 @@ TEST_CASE("no failure of MQTT becomes an acceptance") {
     }
 }
 
-TEST_CASE("the sleeper table forgets a sleep that is over, and is bounded") {
-    SleeperTable table;
+TEST_CASE("the sleeper table soon forgets an address, and is bounded") {
+    SleeperTable table(LoopTime(20'000));
     const LoopTime now{5'000};
-    CHECK(table.find(1, now) == nullptr);
-    table.put(1, "first", now, 10, true);
-    table.put(1, "second", now, 10, true);
-    REQUIRE(table.find(1, now) != nullptr);
-    CHECK(std::string(table.find(1, now)->client_id()) == "second");
-    CHECK(table.find(1, now + LoopTime(10'000)) == nullptr);
-    table.put(1, std::string(SleeperTable::kClientIdBytesMax + 1, 'x'), now, 10, true);
-    CHECK(table.find(1, now) == nullptr);
+    CHECK_FALSE(table.find(1, now).has_value());
+    table.put(1, Sleeper{"first", now, 10, true});
+    table.put(1, Sleeper{"second", now, 10, true});
+    CHECK(table.find(1, now).value_or(Sleeper{}).client_id == "second");
+    CHECK_FALSE(table.find(1, now + LoopTime(10'000)).has_value());
+    table.put(1, Sleeper{"long", now, 3'600, true});
+    CHECK(table.find(1, now + LoopTime(19'999)).has_value());
+    CHECK_FALSE(table.find(1, now + LoopTime(20'000)).has_value());
+    table.put(1, Sleeper{std::string(SleeperTable::kClientIdBytesMax + 1, 'x'), now, 10, true});
+    CHECK_FALSE(table.find(1, now).has_value());
 
     const uint64_t addresses = SleeperTable::kSlotsMax + 100;
     for (uint64_t address = 0; address < addresses; ++address)
-        table.put(address, "c", now, 10, true);
+        table.put(address, Sleeper{"c", now, 10, true});
     std::size_t kept = 0;
     for (uint64_t address = 0; address < addresses; ++address)
-        kept += table.find(address, now) != nullptr ? 1U : 0U;
+        kept += table.find(address, now) ? 1U : 0U;
     CHECK(kept == SleeperTable::kSlotsMax);
 }
 

@@ -29,8 +29,12 @@ class Rig::Peer final : public Link, public ChannelHost {
         });
     }
     void on_event(MqttSnEvent) override {}
-    void on_unused(DatagramDrop) override {}
-    void on_discarded(Discard cause) override { rig_.discarded.push_back(cause); }
+    void on_refused(const Refusal& refusal, std::string_view) override {
+        rig_.refused.emplace_back(refusal.message.event.view());
+    }
+    void on_discarded(Discard cause, const MessageSummary&) override {
+        rig_.discarded.push_back(cause);
+    }
     void on_exceeded(Exceeded limit) override { rig_.exceeded.push_back(limit); }
 
     std::byte* prepare(std::size_t size) override {
@@ -66,6 +70,7 @@ class Rig::Peer final : public Link, public ChannelHost {
     }
 
     void detach(DetachHow how, std::optional<uint32_t>, MessageNumber) override {
+        shard_.notes = translator.notes();
         if (how == DetachHow::Disconnected) {
             shard_.sleep_s = translator.sleep_seconds();
         } else if (!translator.wakes()) {
@@ -164,9 +169,11 @@ class Rig::Peer final : public Link, public ChannelHost {
             shard_.filters.clear();
             shard_.unreleased.clear();
             shard_.will.reset();
+            shard_.notes.clear();
         }
         if (will) shard_.will = will;
-        GatewaySession session{{}, shard_.will, shard_.sleep_s.value_or(0)};
+        GatewaySession session{
+            {}, shard_.will, shard_.sleep_s.value_or(0), shard_.sleep_s.has_value(), shard_.notes};
         for (const auto& [id, name] : shard_.topics)
             session.topics.push_back({id, name});
         if (translator.wakes()) {
@@ -202,12 +209,14 @@ void Rig::receive(const Message& message) {
         close(Translator::Ending::Replaced);
     }
     const bool names_client =
-        (message.type == Type::Connect || message.type == Type::Pingreq) && !message.data.empty();
+        (message.type == Type::Connect && message.has(kCleanSession)) ||
+        ((message.type == Type::Connect || message.type == Type::Pingreq) && !message.data.empty());
     if (!names_client && (message.type != Type::Disconnect || !shard.sleep_s)) {
         if (!shard.sleep_s) encode({.type = Type::Disconnect}, sent.emplace_back());
         return;
     }
-    const Opening opening{message, names_client ? message.data : "c", random};
+    const Opening opening{message, names_client ? message.data : "c", random, address_proved,
+                          path_bytes_max};
     random += 0x0100'0100;
     connection_ = std::make_unique<Peer>(*this, opening);
     Translator& translator = connection_->translator;

@@ -29,6 +29,7 @@ struct Shard {
     std::map<uint16_t, std::string> topics;
     std::optional<GatewayWill> will;
     std::optional<uint32_t> sleep_s;
+    std::string notes;
     std::deque<Stored> queue;
     uint64_t first_number = 1;  // of the queue
     std::set<uint16_t> unreleased;
@@ -63,10 +64,13 @@ class Rig {
     Shard shard;
     LoopTime now{1'000'000};
     uint32_t random = 0x0100'0100;
+    bool address_proved = false;
+    std::size_t path_bytes_max = kMessageBytesMax;
     std::deque<std::string> sent;  // datagrams
     std::vector<Discard> discarded;
     std::vector<Exceeded> exceeded;
-    std::string failure;        // of the last connection that had one
+    std::vector<std::string> refused;  // events of the log
+    std::string failure;               // of the last connection that had one
     std::string channel_error;  // the channel ended a connection for what the translator sent
 
   private:

@@ -124,6 +124,7 @@ class ModelClient {
 
     void hear_exchange(const Message& message) {
         if (message.type == Type::Publish) return hear_publish(message);
+        if (message.type == Type::Pingreq) return say({.type = Type::Pingresp});
         if (message.type == Type::Pubrel)
             return say({.type = Type::Pubcomp, .message_id = message.message_id});
         if (message.type == Type::Register) {

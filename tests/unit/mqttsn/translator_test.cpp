@@ -1,71 +1,9 @@
 #include <string>
 
 #include "tests/unit/catch.h"
-#include "tests/unit/mqttsn/rig.h"
+#include "tests/unit/mqttsn/scene.h"
 
 namespace quorate::broker::mqttsn::test {
-namespace {
-
-using enum Type;
-using mqtt::QoS;
-
-constexpr uint8_t kQos1 = flags_of(QoS::AtLeastOnce);
-constexpr uint8_t kQos2 = flags_of(QoS::ExactlyOnce);
-constexpr uint8_t kPredefined = static_cast<uint8_t>(TopicType::Predefined);
-constexpr Message kWake{.type = Pingreq, .data = "c"};
-
-Message connect_with(uint8_t flags) {
-    return {.type = Connect, .flags = flags, .number = kProtocolId, .duration = 60, .data = "c"};
-}
-
-Message predefined(uint8_t qos, uint16_t id, std::string_view payload) {
-    return {.type = Publish,
-            .flags = static_cast<uint8_t>(qos | kPredefined),
-            .topic_id = 7,
-            .message_id = id,
-            .data = payload};
-}
-
-class Scene : public Rig {
-  public:
-    void say(const Message& message) {
-        receive(message);
-        commit();
-    }
-    // Valid until the next call.
-    Message hear(Type type, ReturnCode code = ReturnCode::Accepted) {
-        REQUIRE_FALSE(sent.empty());
-        heard_ = sent.front();
-        sent.pop_front();
-        const Message message = decode(as_bytes(heard_)).value_or(Message{});
-        REQUIRE(static_cast<int>(message.type) == static_cast<int>(type));
-        REQUIRE(static_cast<int>(message.code) == static_cast<int>(code));
-        REQUIRE(channel_error.empty());
-        return message;
-    }
-    Message ask(const Message& message, Type answer, ReturnCode code = ReturnCode::Accepted) {
-        say(message);
-        return hear(answer, code);
-    }
-    void connect(uint8_t flags = 0) { ask(connect_with(flags), Connack); }
-    void fall_asleep() { ask({.type = Disconnect, .duration = 100}, Disconnect); }
-    uint16_t subscribe(std::string_view filter) {
-        return ask({.type = Subscribe, .flags = kQos1, .message_id = 900, .data = filter}, Suback)
-            .topic_id;
-    }
-    void enqueue(const std::string& topic, const std::string& payload, QoS qos = QoS::AtLeastOnce) {
-        shard.queue.push_back({topic, payload, qos});
-        commit();
-    }
-    void answer(const Message& to, Type type, ReturnCode code = ReturnCode::Accepted) {
-        say({.type = type, .topic_id = to.topic_id, .message_id = to.message_id, .code = code});
-    }
-
-  private:
-    std::string heard_;
-};
-
-}  // namespace
 
 TEST_CASE_METHOD(Scene, "the will is prompted for, also when the client repeats itself") {
     const Message topic{.type = WillTopic, .flags = kQos1 | kRetain, .data = "w"};
@@ -92,11 +30,10 @@ TEST_CASE_METHOD(Scene, "an unanswered prompt is not repeated, and its state is 
     CHECK_FALSE(connected());
 }
 
-TEST_CASE_METHOD(Scene, "a late CONNECT is ignored, and a later one starts again") {
+TEST_CASE_METHOD(Scene, "a late CONNECT cleans nothing, and a later one starts again") {
     connect(kCleanSession);
     const uint16_t id = subscribe("a/b");
-    say(connect_with(kCleanSession));
-    CHECK(sent.empty());
+    connect(kCleanSession);
     CHECK(shard.filters.size() == 1);
     pass(settings.retry);
     connect(kCleanSession);
@@ -138,7 +75,11 @@ TEST_CASE_METHOD(Scene, "a refusal is never acknowledged as accepted") {
     ask(predefined(kQos2, 2, "x"), Puback, ReturnCode::NotSupported);
     ask({.type = Subscribe, .message_id = 3, .data = "#"}, Suback, ReturnCode::NotSupported);
     shard.verdict = mqtt::ReasonCode::QuotaExceeded;
-    ask(predefined(kQos1, 4, "x"), Puback, ReturnCode::Congestion);
+    say(predefined(kQos1, 4, "x"));
+    say(predefined(kQos2, 7, "x"));
+    CHECK(sent.empty());  // some clients take every PUBACK for a success
+    CHECK(refused.back() == "mqttsn_publish_unanswered");
+    ask({.type = Subscribe, .message_id = 8, .data = "#"}, Suback, ReturnCode::Congestion);
     shard.verdict = mqtt::ReasonCode::UnspecifiedError;
     say({.type = Unsubscribe, .message_id = 5, .data = "#"});
     CHECK(sent.empty());
@@ -147,6 +88,7 @@ TEST_CASE_METHOD(Scene, "a refusal is never acknowledged as accepted") {
     channels.limits.retain_available = false;
     ask(predefined(kQos1 | kRetain, 6, "x"), Puback, ReturnCode::NotSupported);
     CHECK(shard.published.empty());
+    ask(predefined(kQos2 | kDup, 7, "x"), Pubrec);
 }
 
 TEST_CASE_METHOD(Scene, "copies of QoS 2 are absorbed in every phase, also after a sleep") {
@@ -233,7 +175,7 @@ TEST_CASE_METHOD(Scene, "predefined and short topics need no REGISTER unless the
     CHECK(std::string(hear(Register).data) == "pre/defined");
 }
 
-TEST_CASE_METHOD(Scene, "after a fail-over only the IDs that the client asked for are assumed") {
+TEST_CASE_METHOD(Scene, "after a fail-over the client is told its IDs again") {
     connect();
     const uint16_t asked = subscribe("asked");
     enqueue("offered", "x");
@@ -245,6 +187,7 @@ TEST_CASE_METHOD(Scene, "after a fail-over only the IDs that the client asked fo
     answer(again, Regack);
     answer(hear(Publish), Puback);
     enqueue("asked", "y");
+    answer(hear(Register), Regack);
     CHECK(hear(Publish).topic_id == asked);
 }
 
@@ -270,6 +213,7 @@ TEST_CASE_METHOD(Scene, "a client that does not acknowledge is lost, and its mes
     for (uint32_t retry = 0; retry < settings.retries; ++retry) {
         pass(settings.retry);
         CHECK(hear(Publish).has(kDup));
+        if (retry >= 2) hear(Pingreq);
     }
     pass(settings.retry);
     hear(Disconnect);
@@ -296,6 +240,7 @@ TEST_CASE_METHOD(Scene, "sleep is confirmed when it is committed, and is bounded
     commit();
     hear(Disconnect);
     CHECK(shard.sleep_s.value_or(0) == 15);
+    address_proved = true;
     ask({.type = Disconnect, .duration = 1'000}, Disconnect);
     CHECK(shard.sleep_s.value_or(0) == 220);
     CHECK(exceeded.size() == 1);
@@ -340,7 +285,7 @@ TEST_CASE_METHOD(Scene, "repeated PINGREQs earn a bounded number of transmission
     enqueue("ab", "queued");
     ask(kWake, Publish);
     for (int ping = 0; ping < 50; ++ping)
-        say({.type = Pingreq});
+        say(kWake);
     CHECK(sent.size() == settings.retries);
 }
 

@@ -1,4 +1,5 @@
 // The sessions of MQTT-SN clients in the state machine: topic IDs, sleep and stored wills.
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -396,6 +397,44 @@ TEST_CASE("A promoted message reaches the sleepers that it names, and no others"
     REQUIRE(scene.connect());
     scene.run(Enqueue{message, {}, {}, true, {scene.session.session}});
     CHECK(scene.queued() == Texts{"m:0"});
+}
+
+TEST_CASE("The keeper of an association is told once, however the client returns", "[R-11]") {
+    for (const std::string how : {"wake", "connect", "clean", "takeover"}) {
+        CAPTURE(how);
+        GatewayScene scene(true);
+        Attach next = scene.request(how == "wake");
+        next.clean_start = how == "clean";
+        next.connection.generation = 2;
+        const ConnectionRef keeper = scene.session.connection;
+        const auto told = [&] {
+            return std::ranges::count_if(scene.harness.actions.let_go, [&](const LetGo& each) {
+                return each.association && each.connection == keeper;
+            });
+        };
+        Detached left{
+            scene.session.session,         scene.session.epoch, DetachHow::Asleep, {}, {}, 10,
+            GatewayFarewell{"notes", true}};
+        if (how == "takeover") {
+            scene.attach(next);
+            left.how = DetachHow::TakenOver;
+            scene.run(left);
+        } else {
+            scene.run(left);
+            CHECK(told() == 0);
+            scene.harness.restart();
+            Attach stranger = next;
+            stranger.identity = "other";
+            scene.attach(stranger);
+            CHECK(told() == 0);
+            scene.attach(next);
+        }
+        CHECK(told() == 1);
+        CHECK(scene.session.gateway->notes == (how == "wake" || how == "connect" ? "notes" : ""));
+        scene.fall_asleep();
+        REQUIRE(scene.wake());
+        CHECK(scene.harness.actions.let_go.empty());
+    }
 }
 
 TEST_CASE("The records of ordinary sessions keep their size classes") {
