@@ -18,7 +18,8 @@ constexpr std::string_view kObsolete = "obsolete in mosquitto";
 constexpr auto kDirectives = std::to_array<Directive>({
     // Listeners
     {"listener", Listener, Text, Honoured,
-     "an entry of listeners for each address; a Unix socket gets mode 0770"},
+     "an entry of listeners for each address of the host or interface; a Unix socket gets mode "
+     "0770"},
     {"port", Global, Number, Honoured, "port of the default listener"},
     {"bind_address", Global, Word, Honoured, "address of the default listener"},
     {"bind_interface", Listener, Word, Honoured,
@@ -64,7 +65,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
      "expired certificates are always refused; renew them and remove the line", "false"},
     // Access
     {"per_listener_settings", Global, Flag, Honoured,
-     "moves the next three directives and psk_file to the listener"},
+     "moves the next three directives, psk_file and allow_zero_length_clientid to the listener"},
     {"allow_anonymous", Security, Flag, Honoured,
      "auth.allow_anonymous; false by default, unless the file has no listener"},
     {"password_file", Security, Text, Honoured, "auth.password_file, the same file"},
@@ -80,8 +81,7 @@ constexpr auto kDirectives = std::to_array<Directive>({
      "assigned client IDs have a fixed form; remove the line"},
     {"listener_auto_id_prefix", Listener, Text, Ignored,
      "assigned client IDs have a fixed form; remove the line"},
-    {"allow_zero_length_clientid", Security, Flag, Refused,
-     "a client without an ID is assigned one; remove the line to allow that", "true"},
+    {"allow_zero_length_clientid", Security, Flag, Honoured, "auth.allow_empty_client_id"},
     {"clientid_prefixes", Global, Text, Refused,
      "client IDs cannot be limited to a prefix; auth.client_ids binds them to user names"},
     {"use_username_as_clientid", Listener, Flag, Refused,

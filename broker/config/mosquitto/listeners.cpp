@@ -294,7 +294,8 @@ class ListenerWriter {
         } else if (HostPort{endpoint.host, 0}.numeric()) {
             found = Names{endpoint.host};
         } else if (!endpoint.host.empty()) {
-            found = machine_.resolve(endpoint.host);
+            found = machine_.addresses_of(endpoint.host);
+            if (found->empty()) found = machine_.resolve(endpoint.host);
         }
         if (!found) {
             findings_.error(*endpoint.from, fmt::format("cannot resolve \"{}\": {}", endpoint.host,
@@ -408,6 +409,12 @@ class ListenerWriter {
         if (!conf_.per_listener()) return;
         if (identity == nullptr) put_path("auth.password_file", section.find("password_file"));
         put_path("auth.acl", section.find("acl_file"));
+        put_empty_client_id("auth.allow_empty_client_id", section);
+    }
+
+    void put_empty_client_id(std::string_view key, const Section& security) {
+        const Setting* const from = security.find("allow_zero_length_clientid");
+        if (from != nullptr && from->number == 0) out_.put(key, "false", from);
     }
 
     void write_global_auth(const std::vector<const Section*>& listeners) {
@@ -421,6 +428,7 @@ class ListenerWriter {
             put_path("password_file", conf_.global.find("password_file"));
         }
         put_path("acl", conf_.global.find("acl_file"));
+        put_empty_client_id("allow_empty_client_id", conf_.global);
     }
 
     const ConfFile& conf_;

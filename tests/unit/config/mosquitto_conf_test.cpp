@@ -101,6 +101,17 @@ TEST_CASE("without a listener, anybody on loopback may connect", "[mosquitto]") 
     CHECK(converted("listener 5", {}, {{1}}).warns("m.conf:1: listener: -p is ignored"));
 }
 
+TEST_CASE("empty client IDs are refused everywhere, or by one listener", "[mosquitto]") {
+    const std::string line = "allow_zero_length_clientid false\n";
+    CHECK(converted("listener 1").config.auth.allow_empty_client_id);
+    CHECK_FALSE(converted(line + "listener 1").config.auth.allow_empty_client_id);
+    const Config each =
+        converted("per_listener_settings true\nlistener 1\n" + line + "listener 2").config;
+    CHECK(each.auth.allow_empty_client_id);
+    CHECK_FALSE(each.listeners.at(0).auth.allow_empty_client_id);
+    CHECK(each.listeners.at(1).auth.allow_empty_client_id);
+}
+
 TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]") {
     const std::map<std::string, Names> cases = {
         {"listener 1883", {"tcp://*:1883"}},
@@ -110,6 +121,8 @@ TEST_CASE("listeners get the addresses that mosquitto gives them", "[mosquitto]"
         {"listener 1 localhost\nsocket_domain ipv6", {"tcp://[::1]:1"}},
         {"listener 1 broker.example", {"tcp://192.0.2.1:1", "tcp://[2001:db8::1]:1"}},
         {"listener 1\nbind_interface eth0", {"tcp://192.0.2.7:1", "tcp://[2001:db8::7]:1"}},
+        {"listener 1 eth0", {"tcp://192.0.2.7:1", "tcp://[2001:db8::7]:1"}},
+        {"listener 1 lo\nprotocol websockets\nsocket_domain ipv4", {"ws://127.0.0.1:1/*"}},
         {"listener 1 0.0.0.0\nbind_interface eth0", {"tcp://192.0.2.7:1"}},
         {"listener 0 run/m.sock", {"unix:///srv/mqtt/run/m.sock"}},
         {"port 2\nlistener 1\nprotocol websockets", {"ws://*:1/*", "tcp://*:2"}},
