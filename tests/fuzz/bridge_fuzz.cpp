@@ -72,6 +72,7 @@ void fuzz_protocol(unsigned mode, std::string_view bytes) {
         message.number = message.packet_id = id;
         message.content.topic.push_back(id < 4 ? 'a' : 'b');
         message.content.qos = id % 2 == 0 ? mqtt::QoS::ExactlyOnce : mqtt::QoS::AtLeastOnce;
+        message.content.retain = id % 3 == 0;
         session.open.insert(id);
         session.events.emplace_back(Delivered{std::move(message)});
     }

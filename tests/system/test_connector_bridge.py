@@ -8,21 +8,21 @@ import ssl
 import subprocess
 import time
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 
 from lib import mqtt_wire as wire
+from lib import transport
 from lib.bridge_cases import needs_mosquitto
+from lib.bridge_connector import Case, bridge
 from lib.broker import BINARY
 from lib.certs import Certificates, make_authority, run
-from lib.connectors import ConnectorCase, Standalone, manual_example
-from lib.mosquitto import Mosquitto
+from lib.client import Client
+from lib.connectors import Standalone, manual_example
 from lib.mosquitto_conf import ConfBroker
 from lib.ports import free_port
 from lib.scripted_broker import ScriptedBroker
 from lib.sink_case import utf16_tls_files
 from lib.wait import wait_until
-
-RETAIN_AS_PUBLISHED = 0x08
-FAST = {"min": "10ms", "max": "50ms"}
 
 EVERY_KEY = """connection all/of-it
 addresses 127.0.0.1 ::1:8883
@@ -63,45 +63,8 @@ topic $SYS/broker/uptime in
 """
 
 
-def bridge(url, out=None, inward=None, common=None, **keys):
-    definition = {"mqtt": {"url": url, **keys}, "queue": {"bytes": "16MiB"}, "retry": FAST}
-    for direction, rules in (("out", out), ("in", inward)):
-        if rules:
-            definition[direction] = [{"topic": rules}] if isinstance(rules, str) else rules
-    return {**definition, **(common or {})}
-
-
 def topics(packets):
     return [each.topic for each in packets]
-
-
-class Case(ConnectorCase):
-    def mosquitto(self, options=""):
-        other = Mosquitto(self.folder, options)
-        self.addCleanup(other.stop)
-        return other
-
-    def client_of(self, other, *filters, **login):
-        client = other.client(5)
-        self.addCleanup(client.close)
-        self.assertEqual(client.connect("", **login).code, 0)
-        if filters:
-            client.subscribe(*filters, qos=1 | RETAIN_AS_PUBLISHED)
-        return client
-
-    def reader(self, *filters):
-        return self.client_of(self.nodes[0], *filters)
-
-    def start(self, name, definition):
-        self.put({name: definition})
-        self.await_state(name)
-
-    def await_count(self, counter, name, least=1):
-        wait_until(lambda: self.metric(f"{counter}_total", name) >= least,
-                   lambda: f"{counter} reaches {least}: {self.show(name)}")
-
-    def await_error(self, name, text):
-        wait_until(lambda: text in self.show(name), lambda: f"{text} in {self.show(name)}")
 
 
 @needs_mosquitto
@@ -236,6 +199,23 @@ class WithMosquitto(Case):
         self.assertEqual(checked.returncode, 0, checked.stderr)
         self.assertNotIn("left out", checked.stdout + checked.stderr)
 
+    def test_an_interface_no_empty_client_id_and_a_state_topic_below_a_rule(self):
+        other, ours, web = self.mosquitto(), ConfBroker(), free_port()
+        self.addCleanup(ours.stop)
+        pathlib.Path(ours.home, "mosquitto.conf").write_text(
+            f"allow_zero_length_clientid false\nallow_anonymous true\n"
+            f"listener {ours.ports['tcp']} 127.0.0.1\nlistener {web} lo\nprotocol websockets\n"
+            f"connection hq\naddress 127.0.0.1:{other.port}\nremote_clientid edge\n"
+            'notification_topic up/link\ntopic up/# out 1 "" site/\n', encoding="utf-8")
+        there = self.client_of(other, "#")
+        ours.start()
+        self.assertEqual({(each.topic, each.payload, each.retain) for each in there.messages(2)},
+                         {("up/link", b"1", True), ("site/up/link", b"1", True)})
+        for client_id, version, code in (("", 4, 2), ("", 5, 0x85), ("named", 5, 0)):
+            with Client(transport.WebSocket(transport.open_tcp("127.0.0.1", web)), version) as one:
+                self.assertEqual(one.connect(client_id).code, code)
+        wait_until(lambda: "auth.allow_empty_client_id" in ours.output(), "the cause is logged")
+
     def test_a_bridge_section_of_mosquitto_conf(self):
         passwords = self.file("passwords", "")
         subprocess.run(["mosquitto_passwd", "-b", passwords, "site", "hunter2 #1"], check=True)
@@ -355,6 +335,35 @@ class WithScript(Case):
         self.assertNotEqual(remote.accept().password, peer.password)
         self.assertEqual(self.metric("retries_total", "hub"), 0)
 
+    def test_basic_ingest_and_a_content_type_for_the_hub(self):
+        aws, hub = self.scripted(), self.scripted()
+        self.put({"aws": bridge(aws.url, [{"topic": "plant/#", "add_prefix": "$aws/rules/r/"}],
+                                profile="aws_iot", client_id="a"),
+                  "hub": bridge(hub.url, "plant/#", profile="azure_iot_hub", client_id="h",
+                                content_type="application/json")})
+        self.client(version=4).publish("plant/2/3/4/5/6/7/8", b"{}", qos=1)
+        self.assertEqual(aws.accept().connack().take().topic, "$aws/rules/r/plant/2/3/4/5/6/7/8")
+        self.assertRegex(hub.accept().connack().take().topic,
+                         r"7%2F8&\$\.ct=application%2Fjson&\$\.ce=utf-8$")
+
+    def test_connector_test_fails_for_what_it_can_see_and_names_the_rest(self):
+        remote = self.scripted()
+        self.put({"seen": bridge(remote.url, "a", "b", test_client_id="probe"),
+                  "deep": bridge(f"tcp://127.0.0.1:{free_port()}", profile="aws_iot", client_id="a",
+                                 out=[{"topic": "a/#", "add_prefix": "1/2/3/4/5/6/7/8/"}])})
+        remote.accept().connack().filters()
+        self.assertIn("no message of a/# can be sent", "".join(self.ctl("test", "deep")[1:]))
+        for code, expected in ((0x87, "refused the subscription to b: 0x87"),
+                               (1, "not checked: .*the permission to publish")):
+            with ThreadPoolExecutor() as pool:
+                tested = pool.submit(self.ctl, "test", "seen")
+                peer = remote.accept().connack()
+                self.assertEqual((peer.client_id, peer.clean), ("probe", True))
+                peer.filters(code=code)
+                self.assertEqual(peer.wait_closed(), [wire.DISCONNECT])
+            self.assertRegex("".join(tested.result()[1:]), expected)
+            self.assertEqual(tested.result()[0] == 0, code == 1)
+
     def test_azure_event_grid_and_the_limits_of_connack(self):
         remote = self.scripted()
         self.put({"grid": bridge(remote.url, "grid/#", "cmd", profile="azure_event_grid",
@@ -369,7 +378,7 @@ class WithScript(Case):
         self.assertEqual((first.payload, first.retain), (b"1", False))
         self.assertEqual(peer.give("secret", b"x").code, 0)  # and no second PUBLISH came before
         peer.send(wire.acknowledge(wire.PUBACK, first.packet_id, 0x97))
-        self.assertEqual([peer.take(code).payload for code in (0x80, 0, 0x87, 0)],
+        self.assertEqual([peer.take(code).payload for code in (0x80, 0, 0x99, 0)],
                          [b"1", b"1", b"2", b"3"])
         self.assertEqual([(each.topic, each.payload) for each in here.messages(2)],
                          [("$dead-letter/grid", bytes(300)), ("$dead-letter/grid", b"2")])

@@ -3,61 +3,15 @@
 #include <algorithm>
 #include <utility>
 
-#include <poll.h>
-
 #include <fmt/format.h>
 
-#include "broker/connector/bridge/dialer.h"
+#include "broker/connector/bridge/checker.h"
 #include "broker/connector/bridge/runner.h"
-#include "broker/connector/bridge/transport/tcp_stream.h"
 #include "proto/base/environment.h"
 
 namespace quorate::broker::connector {
 namespace bridge {
 namespace {
-
-// A clean session under another client ID, which ends at once.
-Status try_login(const BridgeSettings& settings, const Login& login, Stream& stream,
-                 const Interrupt& interrupt) {
-    Options options = settings.options;
-    options.client_id = settings.test_client_id;
-    options.clean_start = true;
-    options.remote_state_topic.clear();
-    std::string output;
-    append_bridge_connect(output, options, login, false);
-    std::string input;
-    std::vector<char> buffer(Stream::kReadBytes);
-    const Deadline deadline(settings.connect_timeout);
-    mqtt::FrameScan scan;
-    while (scan.state == mqtt::FrameScan::State::NeedMore) {
-        const Result<std::size_t> written = stream.write(output);
-        if (!written) return written.error();
-        output.erase(0, *written);
-        const short events = output.empty() && !stream.wants_write() ? POLLIN : POLLIN | POLLOUT;
-        if (!stream.has_buffered()) (void)interrupt.wait(stream.fd(), events, deadline.left());
-        if (interrupt.requested() || deadline.left().count() <= 0)
-            return Error{ErrorCode::Unavailable,
-                         "the remote broker did not answer CONNECT in time"};
-        const Result<std::size_t> size = stream.read(buffer);
-        if (!size) return size.error();
-        input.append(buffer.data(), *size);
-        scan = mqtt::scan_frame(as_bytes(input), Stream::kReadBytes);
-    }
-    mqtt::Connack connack;
-    if (scan.state == mqtt::FrameScan::State::Error || scan.type != mqtt::PacketType::Connack ||
-        !mqtt::decode_connack(options.version, mqtt::frame_of(as_bytes(input), scan),
-                              remote_decode_limits(), connack)
-             .ok())
-        return Error{ErrorCode::Io, "the answer to CONNECT is no CONNACK of this MQTT version"};
-    if (mqtt::is_failure(connack.reason)) {
-        return Error{ErrorCode::NotAuthorized,
-                     "the remote broker refused the connection: " +
-                         describe_reason(connack.reason, connack.properties)};
-    }
-    mqtt::append_disconnect(output, options.version, {});
-    stream.write(output).ignore_because("the login has been shown");
-    return {};
-}
 
 class BridgeDriver final : public Driver {
   public:
@@ -115,19 +69,8 @@ class BridgeDriver final : public Driver {
         Runner(settings_, options, context).run();
     }
 
-    // Any CONNECT could displace the bridge, since a broker may take the user for the client ID.
     Result<std::string> test(const Secrets& secrets, const Interrupt& interrupt) const override {
-        for (const Endpoint& endpoint : settings_.endpoints) {
-            const Result<Login> login = read_login(settings_, endpoint, secrets);
-            if (!login) return login.error();
-            const auto stream = dial(settings_, endpoint, secrets, interrupt);
-            if (!stream) return stream.error();
-            if (settings_.test_client_id.empty()) continue;
-            if (const Status in = try_login(settings_, *login, **stream, interrupt); !in)
-                return in.error();
-        }
-        if (!settings_.test_client_id.empty()) return "logged in at " + target();
-        return fmt::format("reached {}; a login is tried only with test_client_id", target());
+        return check_bridge(settings_, target(), secrets, interrupt);
     }
 
   private:

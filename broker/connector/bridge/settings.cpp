@@ -33,14 +33,17 @@ RemoteLimits limits_of(Profile profile) {
         return limits;
     }
     limits.topic_size = 256;
-    limits.topic_levels = 8;
+    limits.connect_interval = 1s;
     if (profile == Profile::AwsIot) {
+        limits.topic_levels = 8;
+        limits.basic_ingest = true;
         limits.payload_size = 128 * kKiB;
         limits.byte_rate = uint64_t{512} * kKiB;
         limits.filters_per_subscribe = 8;
-        limits.connect_interval = 1s;
     } else {
-        limits.packet_size = 512 * kKiB;
+        limits.topic_levels = 15;
+        limits.packet_size = 1024 * kKiB;
+        limits.in_flight = 1000;
         limits.retained_size = 64 * kKiB;
         limits.in_flight_size = 64 * kKiB;
         limits.publish_rate = 1000;
@@ -108,9 +111,7 @@ void read_limits(Section section, Profile profile, Options& options) {
     };
     limits.max_qos = static_cast<mqtt::QoS>(
         section.number("max_qos", {0, 2}, static_cast<uint64_t>(limits.max_qos)));
-    // Event Grid has added retained messages, and only an MQTT 5 CONNACK tells whether it has them.
-    limits.retain = section.flag("retain", profile != Profile::AzureEventGrid ||
-                                               options.version == mqtt::ProtocolVersion::V5);
+    limits.retain = section.flag("retain", true);
     size("packet_size", limits.packet_size, mqtt::kPacketSizeMax);
     size("payload_size", limits.payload_size, mqtt::kPacketSizeMax);
     size("retained_size", limits.retained_size, mqtt::kPacketSizeMax);
@@ -258,6 +259,17 @@ void read_forwarding(Section& section, Profile profile, Options& options) {
         state.fail("remote", "azure_iot_hub has no topic for the state");
 }
 
+void read_content(Section& section, Options& options) {
+    options.content_type = mqtt_text(section, "content_type");
+    const std::size_t encoding =
+        section.choice("content_encoding", {"utf-8", "utf-16", "utf-32"}, 0);
+    if (!section.has("content_type") && !section.has("content_encoding")) return;
+    options.content_encoding = fmt::format("utf-{}", 8U << encoding);
+    if (options.iot_hub) return;
+    section.fail(section.has("content_type") ? "content_type" : "content_encoding",
+                 "content_type and content_encoding are for the profile azure_iot_hub");
+}
+
 void check_filters(Section& connector, const Options& options) {
     const RemoteLimits& limits = options.limits;
     const std::vector<Rule> subscriptions = remote_subscriptions(options);
@@ -291,6 +303,7 @@ BridgeSettings read_bridge_settings(Section& connector, const Settings& common) 
     read_tls(section.section("tls"), out);
     read_limits(section.section("limits"), out.profile, options);
     read_forwarding(section, out.profile, options);
+    read_content(section, options);
     check_filters(connector, options);
     if (options.out.empty() && options.in.empty())
         connector.fail("mqtt", "a bridge needs at least one rule in out or in");
@@ -313,6 +326,8 @@ BridgeSettings read_bridge_settings(Section& connector, const Settings& common) 
     options.where = common.where;
     options.dead_letter = common.dead_letter;
     options.retry = common.retry;
+    options.queue_messages = common.queue.messages_max / std::max(1U, common.partitions);
+    options.queue_bytes = common.queue.bytes_max / std::max(1U, common.partitions);
     return out;
 }
 

@@ -152,10 +152,11 @@ bool remote_always_rejects_one(World& w) {
     start(w);
     w.holder().commits_inputs = false;
     w.shard.enqueue("out/a", "bad", kOnce);
-    w.shard.enqueue("out/a", "2", kOnce);
+    w.shard.enqueue("out/b", "2", kOnce);
     w.run();
     w.crash();
-    return remote_got(w, {"2"}) && payloads(w.shard.published, "dead") == Payloads{"bad"};
+    w.shard.enqueue("out/b", "3", kOnce);
+    return remote_got(w, {"2", "3"}) && payloads(w.shard.published, "dead") == Payloads{"bad"};
 }
 
 bool remote_refuses_one_for_a_while(World& w) {

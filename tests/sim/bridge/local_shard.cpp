@@ -6,6 +6,7 @@ namespace quorate::sim::bridges {
 namespace {
 
 constexpr std::string_view kConnectorId = "$connector/bridge/0";
+constexpr uint64_t kConnectorPublisher = 7;
 constexpr ClusterTime kShardTime{1000};
 
 std::string flattened(const mqtt::Message& message) {
@@ -52,6 +53,29 @@ void LocalShard::enqueue(const std::string& topic, const std::string& payload, m
     message.topic = topic;
     message.payload = payload;
     message.qos = qos;
+    route(message);
+}
+
+void LocalShard::retain(const std::string& topic, const std::string& payload, mqtt::QoS qos) {
+    mqtt::Message message;
+    message.topic = topic;
+    message.payload = payload;
+    message.qos = qos;
+    message.retain = true;
+    route(message);
+}
+
+void LocalShard::route(const mqtt::Message& message) {
+    if (message.retain) retained[message.topic] = message;
+    if (message.retain && message.payload.empty()) retained.erase(message.topic);
+    deliver(message);
+}
+
+void LocalShard::deliver(const mqtt::Message& message) {
+    if (!message.topic.starts_with("out/") ||
+        (no_local && message.publisher == kConnectorPublisher))
+        return;
+    if (message.qos == mqtt::QoS::AtMostOnce) return live.push_back(message);
     const std::string flat = flattened(message);
     apply(cluster::Enqueue{flat, std::nullopt, std::nullopt});
 }
@@ -62,6 +86,8 @@ void LocalShard::end_node() {
 
 cluster::AttachResult LocalShard::attach() {
     end_node();
+    live.clear();
+    no_local = true;
     cluster::Attach body;
     body.client_id = kConnectorId;
     body.session_expiry_s = cluster::kNeverExpires;
@@ -69,7 +95,8 @@ cluster::AttachResult LocalShard::attach() {
     body.connection.incarnation = make_incarnation(NodeId(1), ++starts_);
     body.queue_limits = cluster::QueueLimits{10'000, 1U << 24U, cluster::QueuePolicy::Reject};
     cluster::AttachResult result = std::get<cluster::AttachResult>(apply(body).result);
-    apply(cluster::Subscribe{result.session, result.epoch, {{"out/#", mqtt::QoS::ExactlyOnce}}});
+    apply(cluster::Subscribe{
+        result.session, result.epoch, {{"out/#", mqtt::QoS::ExactlyOnce, false, true}}});
     return result;
 }
 
@@ -98,7 +125,13 @@ uint64_t LocalShard::queued() const {
 Attachment::Attachment(LocalShard& shard)
     : shard_(shard),
       attached_(shard.attach()),
-      info_{"00000000000000c1", "stream", attached_.epoch.value(), 1U << 16U},
+      info_{"00000000000000c1",
+            "stream",
+            attached_.epoch.value(),
+            1U << 16U,
+            kConnectorPublisher,
+            attached_.subscriptions.empty(),
+            shard.marked},
       next_(attached_.first_unacked) {}
 
 bool Attachment::current() const {
@@ -112,6 +145,15 @@ bool Attachment::applied(const cluster::CommandBody& body) {
 
 void Attachment::feed() {
     if (!current()) return;
+    feed_queue();
+    for (mqtt::Message& content : std::exchange(shard_.live, {})) {
+        connector::Message message;
+        message.content = std::move(content);
+        events.emplace_back(connector::Delivered{std::move(message)});
+    }
+}
+
+void Attachment::feed_queue() {
     const MessageNumber end = shard_.state().queue_status(attached_.session)->window_end;
     if (next_ > end) return;
     const auto deliver = [&](const cluster::QueueEntryView& entry) {
@@ -151,8 +193,25 @@ void Attachment::acknowledge(uint16_t packet_id, connector::Ack kind) {
 
 void Attachment::fence(uint64_t token) {
     acks_.emplace_back([this, token] {
-        if (applied(cluster::Ack{attached_.session, attached_.epoch, {}}))
-            events.emplace_back(connector::Fenced{token});
+        if (!applied(cluster::Ack{attached_.session, attached_.epoch, {}})) return;
+        feed();
+        events.emplace_back(connector::Fenced{token});
+    });
+}
+
+void Attachment::resubscribe(const connector::Resubscription& request) {
+    inputs_.emplace_back([this, request] {
+        if (!current()) return;
+        shard_.no_local = !request.own;
+        if (!request.retained) return;
+        for (const auto& [topic, message] : shard_.retained)
+            shard_.deliver(message);
+    });
+}
+
+void Attachment::mark(bool marked) {
+    inputs_.emplace_back([this, marked] {
+        if (current()) shard_.marked = marked;
     });
 }
 
@@ -169,6 +228,9 @@ mqtt::ReasonCode Attachment::take(const connector::Outgoing& outgoing) {
     if (mqtt::is_failure(reason)) return reason;
     if (message.qos != mqtt::QoS::ExactlyOnce) {
         shard_.published.push_back(message);
+        mqtt::Message own = message;
+        own.publisher = kConnectorPublisher;
+        shard_.route(own);
         return reason;
     }
     const std::string flat = flattened(message);

@@ -22,6 +22,10 @@ class LocalShard {
 
     // A client's publish.
     void enqueue(const std::string& topic, const std::string& payload, mqtt::QoS qos);
+    void retain(const std::string& topic, const std::string& payload, mqtt::QoS qos);
+    // Stores it if it is retained, and gives it to the session if that subscribes to it.
+    void route(const mqtt::Message& message);
+    void deliver(const mqtt::Message& message);
     // Ends the present holder's node, and attaches the next holder.
     [[nodiscard]] cluster::AttachResult attach();
     // As `connector remove` does: the next holder gets a new queue.
@@ -33,6 +37,10 @@ class LocalShard {
 
     std::vector<mqtt::Message> published;  // by the bridge, dead letters included
     std::function<mqtt::ReasonCode(const mqtt::Message&)> verdict;
+    std::map<std::string, mqtt::Message> retained;
+    std::deque<mqtt::Message> live;  // QoS 0 on its way to the present holder
+    bool no_local = true;
+    bool marked = false;
 
   private:
     void end_node();
@@ -53,6 +61,8 @@ class Attachment final : public connector::Session {
     void publish(connector::Outgoing outgoing) override;
     void release(uint16_t packet_id) override;
     std::size_t publish_backlog() const override { return 0; }
+    void resubscribe(const connector::Resubscription& request) override;
+    void mark(bool marked) override;
 
     // Commits the oldest command. Acknowledgements pass publishes, as Session allows.
     void commit_ack();
@@ -64,6 +74,7 @@ class Attachment final : public connector::Session {
 
   private:
     [[nodiscard]] bool current() const;
+    void feed_queue();
     [[nodiscard]] bool applied(const cluster::CommandBody& body);
     [[nodiscard]] mqtt::ReasonCode take(const connector::Outgoing& outgoing);
 

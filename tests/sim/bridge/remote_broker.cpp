@@ -1,9 +1,11 @@
 #include "tests/sim/bridge/remote_broker.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proto/base/assert.h"
 #include "proto/mqtt/encoder.h"
+#include "proto/mqtt/topic.h"
 
 namespace quorate::sim::bridges {
 namespace {
@@ -15,7 +17,7 @@ void require_valid(const mqtt::DecodeResult& result) {
 }  // namespace
 
 void RemoteBroker::read(Wire& wire) {
-    if (wire.closed || wire.to_remote.empty()) return;
+    if (wire.closed || wire.frozen || wire.to_remote.empty()) return;
     const mqtt::FrameScan scan = mqtt::scan_frame(as_bytes(wire.to_remote), mqtt::kPacketSizeMax);
     ASSERT(scan.state == mqtt::FrameScan::State::Complete, "the bridge writes whole packets");
     const std::string packet = wire.to_remote.substr(0, scan.total_size);
@@ -48,6 +50,11 @@ std::vector<std::string> RemoteBroker::lose_session(bool restart_ids) {
     return lost;
 }
 
+void RemoteBroker::lose_data() {
+    lose_session(true);
+    retained.clear();
+}
+
 void RemoteBroker::on_connect(Wire& wire, const mqtt::Frame& frame) {
     std::string scratch;
     mqtt::Connect connect;
@@ -65,11 +72,16 @@ void RemoteBroker::on_connect(Wire& wire, const mqtt::Frame& frame) {
 void RemoteBroker::on_subscribe(const mqtt::Frame& frame) {
     mqtt::Subscribe subscribe;
     require_valid(mqtt::decode_subscribe(version_, frame, {}, subscribe));
-    subscribed_ = true;
+    const bool is_new = !std::exchange(subscribed_, true);
+    filter_ = subscribe.requests.front().filter;
     mqtt::Suback suback;
     suback.packet_id = subscribe.packet_id;
     suback.reasons.assign(subscribe.requests.size(), mqtt::ReasonCode::GrantedQos2);
     mqtt::append_suback(wire_->to_bridge, version_, suback);
+    if (!is_new && subscribe.requests.front().retain_handling != mqtt::RetainHandling::Send) return;
+    for (const auto& [topic, message] : retained) {
+        if (mqtt::filter_matches(filter_, topic)) owe(message);
+    }
 }
 
 void RemoteBroker::on_publish(const mqtt::Frame& frame) {
@@ -81,8 +93,12 @@ void RemoteBroker::on_publish(const mqtt::Frame& frame) {
     const bool twice = view.qos == mqtt::QoS::ExactlyOnce;
     if (twice && held_.contains(id)) return answer(mqtt::PacketType::Pubrec, id);
     const mqtt::ReasonCode reason = verdict ? verdict(message) : mqtt::ReasonCode::Success;
-    if (reason == kHangUp) return hang_up();
+    if (reason == kDisconnect) mqtt::append_disconnect(wire_->to_bridge, version_, {reason, {}});
+    if (reason == kHangUp || reason == kDisconnect) return hang_up();
+    wire_->frozen = reason == kFreeze;
+    if (reason == kIgnore || reason == kFreeze) return;
     if (!mqtt::is_failure(reason)) {
+        if (message.retain) store(message);
         if (twice) held_[id] = message;
         if (!twice || !delivers_at_pubrel) delivered.push_back(message);
     }
@@ -94,6 +110,7 @@ void RemoteBroker::on_ack(const mqtt::Frame& frame) {
     require_valid(mqtt::decode_ack(version_, frame, {}, ack));
     const uint16_t id = ack.packet_id.value();
     if (ack.type == mqtt::PacketType::Pubrel) {
+        if (id == ignored_pubrel) return;
         if (held_.contains(id) && delivers_at_pubrel) delivered.push_back(held_[id]);
         held_.erase(id);
         return answer(mqtt::PacketType::Pubcomp, id);
@@ -110,13 +127,34 @@ void RemoteBroker::on_ack(const mqtt::Frame& frame) {
 
 bool RemoteBroker::offer(const std::string& topic, const std::string& payload, mqtt::QoS qos) {
     if (!subscribed_) return false;
-    Owed& owed = owed_.emplace_back();
-    owed.message.topic = topic;
-    owed.message.payload = payload;
-    owed.message.qos = qos;
-    owed.id = ++last_id_;
-    if (wire_ != nullptr && !wire_->closed) send(owed);
+    mqtt::Message message;
+    message.topic = topic;
+    message.payload = payload;
+    message.qos = qos;
+    owe(message);
     return true;
+}
+
+void RemoteBroker::retain(const std::string& topic, const std::string& payload, mqtt::QoS qos) {
+    mqtt::Message message;
+    message.topic = topic;
+    message.payload = payload;
+    message.qos = qos;
+    message.retain = true;
+    store(message);
+    if (subscribed_) owe(message);
+}
+
+void RemoteBroker::store(const mqtt::Message& message) {
+    retained[message.topic] = message;
+    if (message.payload.empty()) retained.erase(message.topic);
+}
+
+void RemoteBroker::owe(const mqtt::Message& message) {
+    Owed live{message};
+    const bool queued = message.qos != mqtt::QoS::AtMostOnce;
+    Owed& owed = queued ? owed_.emplace_back(Owed{message, ++last_id_}) : live;
+    if (wire_ != nullptr && !wire_->closed) send(owed);
 }
 
 void RemoteBroker::send(Owed& owed) {
@@ -125,6 +163,8 @@ void RemoteBroker::send(Owed& owed) {
     fields.topic = owed.message.topic;
     fields.payload = owed.message.payload;
     fields.qos = owed.message.qos;
+    fields.retain = owed.message.retain;
+    fields.forward = owed.message.forward;
     fields.packet_id = PacketId(owed.id);
     fields.dup = owed.sent;
     owed.sent = true;

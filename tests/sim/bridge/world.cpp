@@ -30,7 +30,8 @@ void World::drive(Holder& holder, std::size_t read_bytes) {
     for (connector::SessionEvent& event : std::exchange(holder.session.events, {}))
         protocol.on_event(now_, std::move(event));
     Wire*& wire = holder.wire;
-    if (wire != nullptr && holder.reads && protocol.wants_input()) {
+    const bool withheld = answers_in_batches && wire != nullptr && !wire->to_remote.empty();
+    if (wire != nullptr && !withheld && holder.reads && protocol.wants_input()) {
         const std::string bytes = wire->to_bridge.substr(0, read_bytes);
         wire->to_bridge.erase(0, read_bytes);
         if (!bytes.empty()) {
@@ -41,7 +42,9 @@ void World::drive(Holder& holder, std::size_t read_bytes) {
         }
     }
     const Kind kind = protocol.next(now_).kind;
-    if (kind == Kind::Dial && holder.dials) {
+    if (kind == Kind::Dial && !reachable) {
+        protocol.on_closed(now_, "unreachable");
+    } else if (kind == Kind::Dial && holder.dials) {
         wire = &wires_.emplace_back();
         protocol.on_open(now_, {});
     }
@@ -49,6 +52,7 @@ void World::drive(Holder& holder, std::size_t read_bytes) {
     wire->to_remote += protocol.output();
     protocol.on_written(now_, protocol.output().size());
     if (kind != Kind::Close) return;
+    if (answers_in_batches) wire->closed = true;  // the rest of its batch is not done
     wire = nullptr;
     protocol.on_closed(now_, {});
 }
@@ -63,6 +67,7 @@ void World::step(Random* random) {
         if (acts()) each.session.feed();
         if (acts()) drive(each, random != nullptr ? 1 + random->below(64) : SIZE_MAX);
     }
+    if (now_.count() / 10 % steps_per_packet != 0) return;
     for (Wire& wire : wires_) {
         if (remote_reads && !wire.closed && acts()) remote.read(wire);
     }

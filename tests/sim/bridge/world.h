@@ -17,12 +17,17 @@ class Tally final : public connector::Reporter {
     void count(connector::Counter counter, uint64_t amount) override {
         counts_.at(static_cast<std::size_t>(counter)) += amount;
     }
-    void connected() override {}
-    void failed(std::string_view /*cause*/) override { count(connector::Counter::Retries, 1); }
+    void connected() override { retrying = false; }
+    void failed(std::string_view /*cause*/) override {
+        retrying = true;
+        count(connector::Counter::Retries, 1);
+    }
     void warn(std::string_view /*cause*/) override {}
     [[nodiscard]] uint64_t of(connector::Counter counter) const {
         return counts_.at(static_cast<std::size_t>(counter));
     }
+
+    bool retrying = false;
 
   private:
     std::array<uint64_t, connector::kCounters> counts_{};
@@ -66,6 +71,9 @@ class World {
     RemoteBroker remote;
     Tally tally;
     bool remote_reads = true;
+    bool reachable = true;
+    int steps_per_packet = 1;         // of the remote
+    bool answers_in_batches = false;  // nothing reaches the bridge while the remote has input
 
   private:
     void drive(Holder& holder, std::size_t read_bytes);

@@ -79,12 +79,53 @@ TEST_CASE("properties of IoT Hub are escaped in both directions", "[bridge]") {
     writer.user("topic", "forged");
     writer.user("$.mid", "forged");
     writer.user("k&", "v=/#");
-    CHECK(hub_event_topic("d", "a/b c", properties) ==
+    Options options;
+    options.client_id = "d";
+    CHECK(hub_event_topic(options, "a/b c", properties) ==
           "devices/d/messages/events/topic=a%2Fb%20c&k%26=v%3D%2F%23");
     CHECK(parse_hub_topic("d", "devices/d/messages/devicebound/x&topic=a%2Fb")->topic == "a/b");
     CHECK(parse_hub_topic("d", "devices/d/messages/devicebound/topic=%23%")->topic ==
           "devicebound");
     CHECK_FALSE(parse_hub_topic("d", "devices/e/messages/devicebound/").has_value());
+}
+
+TEST_CASE("IoT Hub gets the configured content type unless the message has one", "[bridge]") {
+    Options options;
+    options.client_id = "d";
+    options.content_type = "application/json";
+    options.content_encoding = "utf-8";
+    CHECK(hub_event_topic(options, "a", "") ==
+          "devices/d/messages/events/topic=a&$.ct=application%2Fjson&$.ce=utf-8");
+    std::string properties;
+    mqtt::PropertyWriter(properties).text(mqtt::PropertyId::ContentType, "text/csv");
+    CHECK(
+        hub_event_topic(options, "a", properties).ends_with("topic=a&$.ct=text%2Fcsv&$.ce=utf-8"));
+    CHECK(says(refusal("url: 'tcp://h', content_type: text/csv"), "azure_iot_hub"));
+}
+
+TEST_CASE("AWS does not count the prefix of Basic Ingest", "[bridge]") {
+    RemoteLimits limits;
+    limits.topic_size = 256;
+    limits.topic_levels = 8;
+    limits.basic_ingest = true;
+    const auto fits = [&](const std::string& topic) {
+        mqtt::PublishFields fields;
+        fields.topic = topic;
+        return violation(limits, fields, 1) == nullptr;
+    };
+    CHECK(fits("$aws/rules/r/1/2/3/4/5/6/7/8"));
+    CHECK(fits("$aws/rules/r/" + std::string(256, 'x')));
+    CHECK(fits("$aws/rules/r"));
+    CHECK_FALSE(fits("$aws/rules/r/1/2/3/4/5/6/7/8/9"));
+    CHECK_FALSE(fits("$aws/rules/r/" + std::string(257, 'x')));
+    CHECK_FALSE(fits("$aws/things/r/1/2/3/4/5/6"));
+}
+
+TEST_CASE("Event Grid takes 15 levels", "[bridge]") {
+    const std::string grid = "url: 'tcp://h', profile: azure_event_grid, client_id: d";
+    const std::string levels = "a/2/3/4/5/6/7/8/9/10/11/12/13/14/15";
+    CHECK(refusal(grid, "in: [{topic: " + levels + "}]").empty());
+    CHECK(says(refusal(grid, "in: [{topic: " + levels + "/16}]"), "15 levels"));
 }
 
 TEST_CASE("no second exceeds a rate limit", "[bridge]") {

@@ -64,6 +64,7 @@ const mqtt::DecodeLimits& remote_decode_limits() {
         limits.properties = {UINT32_MAX, UINT32_MAX};
         limits.topic_alias_maximum = 0;
         limits.check_payload_format = false;
+        limits.check_reason_codes = false;  // mosquitto answers a PUBLISH with 0x95
         limits.sender = mqtt::Sender::Server;
         return limits;
     }();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "broker/connector/bridge/core/mutants.h"
 
@@ -11,6 +12,7 @@ namespace {
 constexpr uint64_t kInboundLetterTokens = uint64_t{1} << 61U;
 constexpr std::size_t kInboundBytesMax = std::size_t{16} << 20U;
 constexpr std::size_t kReleasesMax = 65'536;
+constexpr Time kQuotaPatience{30'000};
 
 }  // namespace
 
@@ -42,6 +44,7 @@ void Inbound::on_closed() {
     refused_topics_.clear();
     bytes_ = 0;
     publishing_ = 0;
+    witness_due_ = false;
     ++connection_;
 }
 
@@ -68,7 +71,8 @@ bool Inbound::translate(const mqtt::PublishView& publish, mqtt::Message& out) co
         if (!hub) return false;
     }
     std::optional<std::string> topic = map_topic(options.in, hub ? hub->topic : publish.topic);
-    if (!topic) return false;
+    // The remote's copy of the state may be that of an earlier connection.
+    if (!topic || (*topic == options.local_state_topic && !topic->empty())) return false;
     out.topic = std::move(*topic);
     out.payload = publish.payload;
     out.forward = hub ? hub->properties : publish.forward;
@@ -78,18 +82,19 @@ bool Inbound::translate(const mqtt::PublishView& publish, mqtt::Message& out) co
     return true;
 }
 
-void Inbound::on_publish(const mqtt::PublishView& publish) {
+const mqtt::Message* Inbound::on_publish(const mqtt::PublishView& publish) {
     const uint16_t id = publish.packet_id.value();
     Entry& entry = add(publish.qos, id);
-    if (!translate(publish, entry.message.content))
-        return parts_.reporter.count(Counter::Filtered, 1);
-    if (entry.message.content.topic.size() > UINT16_MAX)
-        return parts_.reporter.count(Counter::Dropped, 1);
+    const bool wanted = translate(publish, entry.message.content);
+    if (!wanted || entry.message.content.topic.size() > UINT16_MAX) {
+        parts_.reporter.count(wanted ? Counter::Dropped : Counter::Filtered, 1);
+        return nullptr;
+    }
     entry.message.dup = publish.dup;
     entry.state = State::Waiting;
     entry.bytes += entry.message.bytes();
     bytes_ += entry.message.bytes();
-    if (publish.qos != mqtt::QoS::ExactlyOnce) return;
+    if (publish.qos != mqtt::QoS::ExactlyOnce) return &entry.message.content;
     // With DUP 0 it is new, even if the session holds its ID from a remote session that has ended.
     if (!publish.dup && !free_ids_[id] && !mutated(Mutant::HeldIdIsRepeat)) {
         entry.state = State::Clearing;
@@ -97,6 +102,7 @@ void Inbound::on_publish(const mqtt::PublishView& publish) {
         parts_.session.release(id);
     }
     free_ids_.reset(id);
+    return &entry.message.content;
 }
 
 void Inbound::drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause) {
@@ -136,7 +142,9 @@ void Inbound::on_published(Time now, const Published& answer) {
     const mqtt::Message& content = entry->message.content;
     const bool refused = mqtt::is_failure(answer.reason);
     const bool retried = std::exchange(retried_token_, 0) == answer.token;
-    if (refused && !is_permanent(answer.reason)) {
+    if (!refused) ++accepted_;
+    const bool quota = answer.reason == mqtt::ReasonCode::QuotaExceeded;
+    if (refused && !is_permanent(answer.reason) && !(quota && gives_up(now, *entry, retried))) {
         if (refused_topics_.empty() || retried) {
             retry_at_ = now + backoff_.next();
             parts_.reporter.count(Counter::Retries, 1);
@@ -150,6 +158,7 @@ void Inbound::on_published(Time now, const Published& answer) {
     if (retried) {
         refused_topics_.clear();
         backoff_.reset();
+        witnesses_ = 0;
     }
     if (refused) {
         entry->state = State::Rejected;
@@ -161,6 +170,41 @@ void Inbound::on_published(Time now, const Published& answer) {
         entry->state = State::Done;
         parts_.reporter.count(Counter::Received, 1);
     }
+}
+
+// A quota can be that of one subscriber's queue or of the retained messages, and stay exceeded.
+// Other refusals are the cluster's, and pass.
+bool Inbound::gives_up(Time now, Entry& entry, bool retried) {
+    if (entry.give_up_at == kNever) {
+        entry.give_up_at = now + kQuotaPatience;
+        entry.accepted_before = accepted_;
+    }
+    if (now < entry.give_up_at) return false;
+    if (accepted_ > entry.accepted_before) return true;
+    witness_due_ = retried;
+    return false;
+}
+
+// In turn: the first message of each other topic, then the later ones of the oldest one's topic.
+void Inbound::publish_witness() {
+    std::vector<uint64_t> candidates;
+    std::vector<uint64_t> followers;
+    std::unordered_set<std::string_view> topics;
+    std::string_view refused;
+    for (std::size_t i = 0; i < entries_.size() && entries_[i].state != State::Clearing; ++i) {
+        const mqtt::Message& content = entries_[i].message.content;
+        if (entries_[i].state != State::Waiting || content.qos == mqtt::QoS::AtMostOnce) continue;
+        if (topics.empty()) refused = content.topic;
+        if (!topics.insert(content.topic).second) {
+            if (content.topic == refused) followers.push_back(first_token_ + i);
+        } else if (content.topic != refused) {
+            candidates.push_back(first_token_ + i);
+        }
+    }
+    candidates.insert(candidates.end(), followers.begin(), followers.end());
+    if (candidates.empty()) return;
+    const uint64_t token = candidates[witnesses_++ % candidates.size()];
+    publish(token, *find(token));
 }
 
 void Inbound::publish(uint64_t token, Entry& entry) {
@@ -183,6 +227,7 @@ void Inbound::publish(uint64_t token, Entry& entry) {
 // After a refusal, the oldest message is retried alone until the broker takes it.
 void Inbound::publish_waiting(Time now) {
     const bool retrying = !refused_topics_.empty();
+    if (retrying && publishing_ == 0 && std::exchange(witness_due_, false)) publish_witness();
     if (retrying && (publishing_ != 0 || now < retry_at_)) return;
     if (retrying || next_token_ < first_token_) next_token_ = first_token_;
     for (Entry* entry = nullptr; (entry = find(next_token_)) != nullptr; ++next_token_) {

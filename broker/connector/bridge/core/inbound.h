@@ -22,7 +22,8 @@ class Inbound {
     void on_released(uint16_t packet_id);
 
     void on_connected(bool session_present);
-    void on_publish(const mqtt::PublishView& publish);
+    // What will be published here, until the next call; null: nothing.
+    const mqtt::Message* on_publish(const mqtt::PublishView& publish);
     // A PUBLISH that is invalid or too large. It is acknowledged, or it would come again for ever.
     void drop(mqtt::QoS qos, uint16_t packet_id, std::string_view cause);
     void on_pubrel(uint16_t packet_id);
@@ -34,6 +35,7 @@ class Inbound {
     // The session holds no ID of a remote session that has ended.
     [[nodiscard]] bool ready() const { return clearing_all_ == 0; }
     [[nodiscard]] bool full() const;
+    [[nodiscard]] bool idle() const { return entries_.empty(); }
 
   private:
     enum class State : uint8_t {
@@ -47,6 +49,8 @@ class Inbound {
         Message message;
         std::size_t bytes = 0;
         State state = State::Done;
+        Time give_up_at = kNever;      // set by its first refusal for a quota
+        uint64_t accepted_before = 0;  // that refusal
     };
     struct Release {
         uint16_t packet_id = 0;
@@ -57,6 +61,8 @@ class Inbound {
     [[nodiscard]] Entry& add(mqtt::QoS qos, uint16_t packet_id);
     [[nodiscard]] Entry* find(uint64_t token);
     [[nodiscard]] bool translate(const mqtt::PublishView& publish, mqtt::Message& out) const;
+    [[nodiscard]] bool gives_up(Time now, Entry& entry, bool retried);
+    void publish_witness();
     void publish_waiting(Time now);
     void publish(uint64_t token, Entry& entry);
 
@@ -70,11 +76,14 @@ class Inbound {
     uint64_t first_token_ = 1;
     uint64_t next_token_ = 1;  // none before it is Waiting, unless one was refused
     uint64_t retried_token_ = 0;
+    uint64_t accepted_ = 0;
+    uint64_t witnesses_ = 0;
     uint64_t connection_ = 0;
     std::size_t bytes_ = 0;
     uint32_t publishing_ = 0;
     uint32_t clearing_all_ = 0;
     Time retry_at_{0};
+    bool witness_due_ = false;
 };
 
 }  // namespace quorate::broker::connector::bridge

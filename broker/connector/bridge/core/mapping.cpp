@@ -57,13 +57,38 @@ std::optional<std::string> map_topic(std::span<const Rule> rules, std::string_vi
     return std::nullopt;
 }
 
+std::string there(const Rule& out) {
+    return out.add_prefix + out.filter.substr(std::min(out.strip_prefix.size(), out.filter.size()));
+}
+
+// AWS's documents write the prefix in both ways.
+bool is_basic_ingest(std::string_view topic) {
+    return topic.starts_with("$aws/rules/") || topic.starts_with("$AWS/rules/");
+}
+
+const char* violation(const RemoteLimits& limits, const mqtt::PublishFields& fields,
+                      uint32_t size) {
+    std::string_view topic = fields.topic;
+    if (limits.basic_ingest && is_basic_ingest(topic)) {
+        const std::size_t name_end = topic.find('/', std::string_view("$aws/rules/").size());
+        if (name_end != std::string_view::npos) topic.remove_prefix(name_end + 1);
+    }
+    if (topic.size() > limits.topic_size || fields.topic.size() > UINT16_MAX)
+        return "its topic is longer than the remote broker allows";
+    if (limits.topic_levels <= topic.size() && mqtt::level_count(topic) > limits.topic_levels)
+        return "its topic has more levels than the remote broker allows";
+    if (size == 0 || size > limits.packet_size || fields.payload.size() > limits.payload_size ||
+        (fields.retain && fields.payload.size() > limits.retained_size))
+        return "it is larger than the remote broker allows";
+    return nullptr;
+}
+
 bool may_echo(const Options& options) {
     if (options.iot_hub) return false;
     for (const Rule& out : options.out) {
-        const std::string there = out.add_prefix + out.filter.substr(std::min(
-                                                       out.strip_prefix.size(), out.filter.size()));
+        const std::string filter = there(out);
         for (const Rule& in : options.in) {
-            if (filters_intersect(there, plain_filter(in.filter))) return true;
+            if (filters_intersect(filter, plain_filter(in.filter))) return true;
         }
     }
     return false;
@@ -101,6 +126,10 @@ bool Via::must_stay(std::string_view properties) const {
                    [&](std::string_view via) { return via == left_ || via == entered_; });
 }
 
+bool Via::has_entered(std::string_view properties) const {
+    return has_via(properties, [&](std::string_view via) { return via == entered_; });
+}
+
 bool Via::has_passed(std::string_view properties) const {
     return has_via(properties, [&](std::string_view via) { return via.starts_with(cluster_); });
 }
@@ -119,15 +148,17 @@ std::string url_encode(std::string_view text) {
     return out;
 }
 
-std::string hub_event_topic(std::string_view device, std::string_view topic,
+std::string hub_event_topic(const Options& options, std::string_view topic,
                             std::string_view properties) {
-    std::string out = std::string("devices/").append(device).append("/messages/events/topic=");
+    std::string out = "devices/" + options.client_id + "/messages/events/topic=";
     out += url_encode(topic);
+    std::string_view type = options.content_type;
+    std::string_view encoding = options.content_encoding;
     for (const mqtt::Property& each : mqtt::PropertyView(properties)) {
         if (each.id == mqtt::PropertyId::ContentType) {
-            out.append("&$.ct=").append(url_encode(each.text));
+            type = each.text;
         } else if (each.id == mqtt::PropertyId::PayloadFormatIndicator && each.number == 1) {
-            out.append("&$.ce=utf-8");
+            encoding = "utf-8";
         } else if (each.id == mqtt::PropertyId::UserProperty && !each.text.empty() &&
                    each.text != "topic" && !each.text.starts_with('$')) {
             // A publisher can set neither the topic nor the hub's system properties this way.
@@ -135,6 +166,8 @@ std::string hub_event_topic(std::string_view device, std::string_view topic,
             out.append(url_encode(each.value));
         }
     }
+    if (!type.empty()) out.append("&$.ct=").append(url_encode(type));
+    if (!encoding.empty()) out.append("&$.ce=").append(encoding);
     return out;
 }
 

@@ -8,12 +8,19 @@
 #include <vector>
 
 #include "broker/connector/bridge/core/options.h"
+#include "proto/mqtt/encoder.h"
 
 namespace quorate::broker::connector::bridge {
 
 // The topic on the other side by the first rule that matches. It may be an invalid one.
 [[nodiscard]] std::optional<std::string> map_topic(std::span<const Rule> rules,
                                                    std::string_view topic);
+// The filter of a rule of `out`, with the prefix that its topics have at the remote.
+[[nodiscard]] std::string there(const Rule& out);
+[[nodiscard]] bool is_basic_ingest(std::string_view topic);
+// Why the remote would not take a PUBLISH of `size` bytes; null: it is within the limits.
+[[nodiscard]] const char* violation(const RemoteLimits& limits, const mqtt::PublishFields& fields,
+                                    uint32_t size);
 // Whether `in` may match at the remote what `out` publishes there.
 [[nodiscard]] bool may_echo(const Options& options);
 // The subscriptions at the remote, one for each filter.
@@ -28,6 +35,7 @@ class Via {
 
     // It has left this cluster before, or has come in through this connector.
     [[nodiscard]] bool must_stay(std::string_view properties) const;
+    [[nodiscard]] bool has_entered(std::string_view properties) const;  // through this connector
     [[nodiscard]] bool has_passed(std::string_view properties) const;
     void mark_leaving(std::string& properties) const;
     void mark_entering(std::string& properties) const;
@@ -41,7 +49,7 @@ class Via {
 [[nodiscard]] std::string url_encode(std::string_view text);
 
 // Azure IoT Hub has two fixed topics for a device, followed by URL-encoded properties.
-[[nodiscard]] std::string hub_event_topic(std::string_view device, std::string_view topic,
+[[nodiscard]] std::string hub_event_topic(const Options& options, std::string_view topic,
                                           std::string_view properties);
 struct HubMessage {
     std::string topic;       // the property `topic`, or "devicebound"

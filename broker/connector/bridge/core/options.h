@@ -32,6 +32,7 @@ struct RemoteLimits {
     uint32_t retained_size = mqtt::kPacketSizeMax;
     uint32_t topic_size = UINT16_MAX;
     uint32_t topic_levels = UINT16_MAX;
+    bool basic_ingest = false;  // those two do not count AWS's prefix $aws/rules/NAME/
     uint32_t in_flight = 1024;
     uint32_t in_flight_size = UINT32_MAX;  // a larger message goes alone
     uint32_t in_flight_unstated = 1024;    // for a remote that states no Receive Maximum
@@ -57,6 +58,9 @@ struct Options {
     bool via = true;
     bool strict_order = false;
     bool iot_hub = false;  // topics travel as a property of the device's fixed topics
+    // For IoT Hub, of messages that state none.
+    std::string content_type;
+    std::string content_encoding;
     std::string local_state_topic;
     std::string remote_state_topic;
     RemoteLimits limits;
@@ -66,6 +70,8 @@ struct Options {
     Condition where;
     std::string dead_letter;
     RetrySettings retry;
+    uint64_t queue_messages = UINT64_MAX;  // the limits of one partition's queue
+    uint64_t queue_bytes = UINT64_MAX;
     uint64_t seed = 0;
 };
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "broker/connector/bridge/core/mutants.h"
-#include "proto/mqtt/topic.h"
 
 namespace quorate::broker::connector::bridge {
 namespace {
@@ -13,12 +12,18 @@ namespace {
 constexpr uint64_t kOutboundLetterTokens = uint64_t{1} << 62U;
 constexpr std::size_t kBatchBytes = std::size_t{256} << 10U;
 constexpr std::size_t kLiveBytesMax = std::size_t{8} << 20U;
+// The session stops a replay before this is reached.
+constexpr std::size_t kLiveRetainedBytesMax = std::size_t{40} << 20U;
 constexpr std::size_t kLiveLetterBytesMax = std::size_t{8} << 20U;
-// After a refusal, each topic has one message in flight for this long.
+// After a refusal that is no denial, each topic has one message in flight for this long.
 constexpr Time kCarefulFor{60'000};
 
 std::size_t live_cost(const Message& message) {
     return message.number == 0 ? 2 * sizeof(Message) + message.bytes() : 0;
+}
+
+std::string answered(mqtt::ReasonCode reason) {
+    return "the remote broker answered " + mqtt::describe(reason);
 }
 
 uint16_t wire_id(const Session& session, uint16_t id) {
@@ -44,6 +49,7 @@ Outbound::Place Outbound::add(Time now, Message message) {
     if (message.packet_id != 0) by_id_[message.packet_id] = place;
     place->message = std::move(message);
     place->taken_at = now;
+    place->position = ++position_;
     if (next_ == entries_.end()) next_ = place;
     return place;
 }
@@ -65,13 +71,19 @@ void Outbound::set_in_flight(Entry& entry, bool in_flight) {
 }
 
 bool Outbound::has_room(const Entry& entry) const {
-    return in_flight_ == 0 || (in_flight_ < limits_.in_flight &&
+    return in_flight_ == 0 || (in_flight_ < std::min(limits_.in_flight, window_.size()) &&
                                in_flight_bytes_ + entry.size() <= limits_.in_flight_size);
 }
 
-void Outbound::on_delivered(Time now, Message message) {
+bool Outbound::has_live_room(const Message& message) const {
+    return live_bytes_ <= (message.content.retain ? kLiveRetainedBytesMax : kLiveBytesMax);
+}
+
+void Outbound::on_delivered(Time now, Message message, Admit admit) {
     const Options& options = parts_.options;
-    bool wanted = !options.via || !parts_.via.must_stay(message.content.forward);
+    bool wanted =
+        admit == Admit::Back || (admit == Admit::Unless &&
+                                 (!options.via || !parts_.via.must_stay(message.content.forward)));
     if (wanted && self_loop_.came_back(message.content)) {
         parts_.reporter.warn("the remote broker is this one; what comes back is not sent again");
         wanted = false;
@@ -80,7 +92,7 @@ void Outbound::on_delivered(Time now, Message message) {
         Fields fields(message, parts_.session.info().stream);
         wanted = options.where.holds(fields);
     }
-    if (wanted && message.number == 0 && (outage_ || live_bytes_ > kLiveBytesMax))
+    if (wanted && message.number == 0 && (outage_ || !has_live_room(message)))
         return parts_.reporter.count(Counter::Dropped, 1);
     const Place place = add(now, std::move(message));
     if (!wanted) {
@@ -92,8 +104,8 @@ void Outbound::on_delivered(Time now, Message message) {
     std::optional<std::string> topic = map_topic(options.out, content.topic);
     if (!topic) return reject(place, "no out rule matches its topic");
     if (topic->empty()) return reject(place, "its topic is empty without the prefix");
-    place->topic = options.iot_hub ? hub_event_topic(options.client_id, *topic, content.forward)
-                                   : std::move(*topic);
+    place->topic =
+        options.iot_hub ? hub_event_topic(options, *topic, content.forward) : std::move(*topic);
 }
 
 void Outbound::on_releasable(uint16_t packet_id) {
@@ -125,13 +137,32 @@ void Outbound::on_connected(const RemoteLimits& limits, bool session_present) {
     if (!session_present) free_at_remote_.set();
 }
 
+// A remote answers in order, so it is not merely slow if it has accepted a later message.
+Blame Outbound::judge_timeout() {
+    const uint64_t serial = oldest_unanswered();
+    if (serial == 0) return Blame::None;
+    if (serial > accepted_serial_) {
+        if (!mutated(Mutant::WindowKept)) window_.on_timeout(in_flight_);
+        return Blame::Overdue;
+    }
+    const Place place = std::ranges::find(entries_, serial, &Entry::serial);
+    if (place->state == State::Sent) return Blame::Ignored;
+    if (++place->ignored_pubrels == 2) {  // its PUBREC has made the message the remote's
+        parts_.reporter.warn("the remote broker does not answer the PUBREL of one message");
+        complete(place);
+    }
+    return Blame::None;
+}
+
 void Outbound::on_closed(Blame blame) {
+    if (blame == Blame::Overdue) blame = judge_timeout();
     Place first = entries_.end();
     uint64_t last = 0;
     releasable_.clear();
     for (Place next = entries_.begin(); next != entries_.end();) {
         const Place place = next++;
         place->holds_topic = place->early_copy = place->stray_pubcomp = false;
+        place->denied = {};
         if (place->state == State::Sent) {
             if (first == entries_.end()) first = place;
             last = place->message.number;
@@ -148,21 +179,28 @@ void Outbound::on_closed(Blame blame) {
     next_ = entries_.begin();
     unanswered_ = 0;
     busy_topics_.clear();
-    refused_topics_.clear();
+    pause_ = {};
+    denials_ = {};
     refusal_ = {};
     refusal_reported_ = false;
     outage_ = true;
-    if (suspect_.on_closed(blame, last == 0 ? 0 : first->message.number, last))
-        reject(first, "the remote broker closes the connection whenever it gets this message");
+    if (!suspect_.on_closed(blame, last == 0 ? 0 : first->message.number, last)) return;
+    reject(first, blame == Blame::Overdue || blame == Blame::Ignored
+                      ? "the remote broker does not answer this message, while it accepts others"
+                      : "the remote broker closes the connection whenever it gets this message");
+}
+
+void Outbound::complete(Place place) {
+    parts_.session.acknowledge(place->message.packet_id, Ack::Completed);
+    if (place->forwarded) parts_.reporter.count(Counter::Sent, 1);
+    remove(place);
 }
 
 void Outbound::send_releases() {
     for (const uint16_t id : releasable_) {
         const Place place = by_id_.at(id);
         if (limits_.max_qos != mqtt::QoS::ExactlyOnce) {
-            parts_.session.acknowledge(id, Ack::Completed);
-            if (place->forwarded) parts_.reporter.count(Counter::Sent, 1);
-            remove(place);
+            complete(place);
             continue;
         }
         parts_.send_ack(mqtt::PacketType::Pubrel, wire_id(parts_.session, id));
@@ -172,16 +210,48 @@ void Outbound::send_releases() {
     releasable_.clear();
 }
 
-Time Outbound::send(Time now, bool new_messages) {
-    send_releases();
-    if (!refused_topics_.empty()) {
-        if (unanswered_ != 0) return kNever;
-        if (now < retry_at_) return retry_at_;
-        refused_topics_.clear();
-        next_ = entries_.begin();
-        careful_until_ = now + kCarefulFor;
+bool Outbound::end_pause(Time now, Time& until) {
+    if (!pause_.vague && !pause_.progress) until = send_other_topics(now);
+    if (unanswered_ != 0 || until != kNever) return false;
+    if (now < pause_.until) {
+        until = pause_.until;
+        return false;
     }
-    const bool one_per_topic = parts_.options.strict_order || now < careful_until_;
+    if (pause_.vague) careful_until_ = now + kCarefulFor;
+    denied_ = !pause_.progress;
+    pause_ = {};
+    next_ = entries_.begin();
+    return true;
+}
+
+// A denial is likely to be about its topic, so the first message of each other one is a witness.
+Time Outbound::send_other_topics(Time now) {
+    while (next_ != entries_.end() && parts_.output.size() < kBatchBytes) {
+        const Message& message = next_->message;
+        if (next_->state != State::Queued || pause_.topics.contains(message.content.topic) ||
+            busy_topics_.contains(message.content.topic)) {
+            ++next_;
+            continue;
+        }
+        if (message.number != 0 && !has_room(*next_)) break;
+        const bool alone = message.number != 0 && suspect_.alone(message.number);
+        if (unanswered_ != 0 && (sent_alone_ || alone)) break;
+        const Time ready = std::max(publishes_.ready_at(), bytes_.ready_at());
+        if (now < ready) return ready;
+        sent_alone_ = alone;
+        send_one(now, next_++, true);
+    }
+    return kNever;
+}
+
+Time Outbound::send(Time now, bool new_messages) {
+    if (entries_.empty()) recover();
+    send_releases();
+    if (Time until = kNever; pause_.active() && (!new_messages || !end_pause(now, until))) {
+        send_releases();
+        return until;
+    }
+    const bool one_per_topic = parts_.options.strict_order || denied_ || now < careful_until_;
     while (new_messages && next_ != entries_.end() && parts_.output.size() < kBatchBytes) {
         if (next_->state != State::Queued) {
             ++next_;
@@ -249,18 +319,6 @@ Outbound::Witness Outbound::witness(bool may_overtake) {
     return {candidates[index]};
 }
 
-const char* Outbound::violation(const mqtt::PublishFields& fields, uint32_t size) const {
-    if (fields.topic.size() > limits_.topic_size)
-        return "its topic is longer than the remote broker allows";
-    if (limits_.topic_levels <= fields.topic.size() &&
-        mqtt::level_count(fields.topic) > limits_.topic_levels)
-        return "its topic has more levels than the remote broker allows";
-    if (size == 0 || size > limits_.packet_size || fields.payload.size() > limits_.payload_size ||
-        (fields.retain && fields.payload.size() > limits_.retained_size))
-        return "it is larger than the remote broker allows";
-    return nullptr;
-}
-
 void Outbound::send_one(Time now, Place place, bool one_per_topic) {
     Message& message = place->message;
     const Options& options = parts_.options;
@@ -284,7 +342,7 @@ void Outbound::send_one(Time now, Place place, bool one_per_topic) {
     fields.packet_id = PacketId(id);
     fields.dup = message.dup && fields.qos != mqtt::QoS::AtMostOnce;
     const uint32_t size = mqtt::publish_size(options.version, fields).total;
-    if (const char* cause = violation(fields, size)) return reject(place, cause);
+    if (const char* cause = violation(limits_, fields, size)) return reject(place, cause);
     // A queue that was removed or restored may have left this ID at the remote, which would then
     // take the message for a repeat.
     if (fields.qos == mqtt::QoS::ExactlyOnce && !fields.dup && !free_at_remote_[id] &&
@@ -314,61 +372,97 @@ bool Outbound::on_ack(Time now, const mqtt::Ack& ack) {
         if (std::exchange(place->stray_pubcomp, false) || place->state != State::Released)
             return true;
         free_at_remote_.set(ack.packet_id.value());
-        parts_.session.acknowledge(place->message.packet_id, Ack::Completed);
-        if (place->forwarded) parts_.reporter.count(Counter::Sent, 1);
-        remove(place);
+        complete(place);
         return true;
     }
     if (place->state != State::Sent) return true;
     const bool twice =
         std::min(place->message.content.qos, limits_.max_qos) == mqtt::QoS::ExactlyOnce;
-    if (twice != (ack.type == mqtt::PacketType::Pubrec)) return false;
+    const bool accepted = !mqtt::is_failure(ack.reason);
+    if (accepted && twice != (ack.type == mqtt::PacketType::Pubrec)) return false;
     --unanswered_;
     if (std::exchange(place->holds_topic, false)) busy_topics_.erase(place->message.content.topic);
-    const bool accepted = !mqtt::is_failure(ack.reason);
     suspect_.on_answered(place->message.number, accepted);
     if (accepted) {
-        on_accepted(place);
+        on_accepted(now, place);
     } else {
         on_refused(now, place, ack.reason);
     }
     return true;
 }
 
-void Outbound::on_accepted(Place place) {
+void Outbound::on_accepted(Time now, Place place) {
     const mqtt::Message& content = place->message.content;
+    accepted_serial_ = place->serial;
+    denied_ = false;
+    window_.on_accepted();
+    denials_.on_accepted(now, content.topic);
     refusal_.on_accepted(place->message.number);
     if (place->message.number == tried_.last) tried_ = {};
+    if (!pause_.too_large.empty()) reject_larger_than(place->size());
+    pause_.progress = pause_.active();
+    if (pause_.progress && !pause_.vague) pause_.until = now;
     // It has passed a refused message of its topic, so it is sent again after that one.
-    const bool passed = !refused_topics_.empty() && content.qos == mqtt::QoS::AtLeastOnce &&
-                        refused_topics_.contains(content.topic) && !mutated(Mutant::NoGoBack);
+    const bool passed = pause_.active() && content.qos == mqtt::QoS::AtLeastOnce &&
+                        pause_.topics.contains(content.topic) && !mutated(Mutant::NoGoBack);
     if (std::exchange(place->early_copy, false) || passed) {
         place->state = State::Queued;
+        if (passed) ++pause_.topics[content.topic];
         return set_in_flight(*place, false);
     }
     ++confirmed_;
-    if (refused_topics_.empty() && std::exchange(refusal_reported_, false)) {
-        backoff_.reset();
-        parts_.reporter.connected();
-    }
+    if (!pause_.active()) recover();
     confirm(place);
 }
 
+// The remote has just accepted a message of that size, so a retry would prove nothing more. It
+// would only repeat the later messages of their topics.
+void Outbound::reject_larger_than(std::size_t size) {
+    std::erase_if(pause_.too_large, [&](uint16_t id) {
+        const Place place = by_id_.at(id);
+        if (place->size() <= size) return false;
+        const auto topic = pause_.topics.find(place->message.content.topic);
+        if (--topic->second == 0) pause_.topics.erase(topic);
+        reject(place, answered(mqtt::ReasonCode::PacketTooLarge));
+        return true;
+    });
+    if (pause_.active()) return;
+    pause_ = {};
+    next_ = entries_.begin();
+}
+
+void Outbound::recover() {
+    if (!std::exchange(refusal_reported_, false)) return;
+    backoff_.reset();
+    parts_.reporter.connected();
+}
+
 void Outbound::on_refused(Time now, Place place, mqtt::ReasonCode reason) {
-    const std::string cause = "the remote broker answered " + mqtt::describe(reason);
+    const Message& message = place->message;
+    const bool denial = is_denial(reason);
     set_in_flight(*place, false);
     place->early_copy = false;
-    if (is_permanent(reason) && !mutated(Mutant::RejectionRetried)) return reject(place, cause);
-    if (refusal_.on_refused(now, place->message.number, reason))
-        return reject(place, cause + " while it accepted other messages");
-    place->state = State::Queued;
-    if (refused_topics_.empty()) {
-        retry_at_ = now + backoff_.next();
-        refusal_reported_ = true;
-        parts_.reporter.failed(cause);
+    const bool guilty =
+        reason == mqtt::ReasonCode::PayloadFormatInvalid ||
+        (denial && (denials_.on_denied(now, message.content.topic, reason, place->denied) ||
+                    mutated(Mutant::DenialBlamed)));
+    const bool blamed = !guilty && refusal_.on_refused(now, message.number, reason);
+    if ((guilty || blamed) && !mutated(Mutant::RejectionRetried)) {
+        pause_.progress = pause_.active();
+        if (pause_.progress && !pause_.vague) pause_.until = now;
+        return reject(place,
+                      answered(reason) + (blamed ? " while it accepted other messages" : ""));
     }
-    retry_at_ = std::min(retry_at_, refusal_.retry_by(now));
-    refused_topics_.insert(place->message.content.topic);
+    place->state = State::Queued;
+    if (!pause_.active()) {
+        pause_.until = now + backoff_.next();
+        refusal_reported_ = true;
+        parts_.reporter.failed(answered(reason));
+    }
+    pause_.until = std::min(pause_.until, refusal_.retry_by(now));
+    pause_.vague = pause_.vague || !denial;
+    ++pause_.topics[message.content.topic];
+    if (reason == mqtt::ReasonCode::PacketTooLarge) pause_.too_large.push_back(message.packet_id);
 }
 
 void Outbound::confirm(Place place) {
@@ -408,11 +502,23 @@ void Outbound::discard(Place place, Ack kind) {
     remove(place);
 }
 
+// A PUBREL is written behind the PUBLISH packets of later messages.
 uint64_t Outbound::oldest_unanswered() const {
-    const auto found = std::ranges::find_if(entries_, [](const Entry& entry) {
-        return entry.state == State::Sent || entry.state == State::Released;
-    });
-    return found == entries_.end() ? 0 : found->serial;
+    uint64_t oldest = 0;
+    for (const Entry& entry : entries_) {
+        if (entry.state != State::Sent && entry.state != State::Released) continue;
+        if (oldest == 0 || entry.serial < oldest) oldest = entry.serial;
+    }
+    return oldest;
+}
+
+uint64_t Outbound::first_unsettled() const {
+    return entries_.empty() ? position_ + 1 : entries_.front().position;
+}
+
+uint64_t Outbound::first_unwritten() const {
+    if (pause_.active()) return first_unsettled();
+    return next_ == entries_.end() ? position_ + 1 : next_->position;
 }
 
 uint16_t Outbound::spare_id() const {

@@ -18,6 +18,14 @@ struct Parts {
     Reporter& reporter;
     Via via;
     std::string output{};  // for the remote
+    uint64_t pings = 0;
+    uint64_t pongs = 0;  // also counts the pings of connections that have ended
+
+    // When `pongs` reaches the result, the remote has read all that was written before.
+    uint64_t send_ping() {
+        mqtt::append_pingreq(output);
+        return ++pings;
+    }
 
     void send_ack(mqtt::PacketType type, uint16_t packet_id) {
         const std::size_t at = output.size();

@@ -13,14 +13,23 @@ constexpr std::size_t kUnwrittenMargin = std::size_t{1} << 20U;
 // A connection that lasted this long resets the back-off, even without a message.
 constexpr Time kStableAfter{10'000};
 
+// Any code may be a remote's way to refuse one message, except those that are about the connection.
 Blame blame_of(mqtt::ReasonCode reason) {
     using enum mqtt::ReasonCode;
-    if (reason == TopicNameInvalid || reason == PacketTooLarge || reason == PayloadFormatInvalid)
-        return Blame::Message;
-    const bool vague = reason == UnspecifiedError || reason == MalformedPacket ||
-                       reason == ProtocolError || reason == ImplementationSpecificError ||
-                       reason == NotAuthorized || reason == RetainNotSupported;
-    return vague ? Blame::Unknown : Blame::None;
+    if (reason == PayloadFormatInvalid) return Blame::Message;
+    const bool unrelated = reason == ServerShuttingDown || reason == KeepAliveTimeout ||
+                           reason == SessionTakenOver || reason == UseAnotherServer ||
+                           reason == ServerMoved || reason == MaximumConnectTime;
+    return unrelated ? Blame::None : Blame::Unknown;
+}
+
+mqtt::Message state_message(const std::string& topic, char state) {
+    mqtt::Message message;
+    message.topic = topic;
+    message.payload.push_back(state);
+    message.qos = mqtt::QoS::AtLeastOnce;
+    message.retain = true;
+    return message;
 }
 
 }  // namespace
@@ -30,11 +39,12 @@ Protocol::Protocol(const Options& options, Session& session, Reporter& reporter)
       outbound_(parts_),
       inbound_(parts_),
       subscriber_(parts_),
+      retained_(parts_, outbound_, inbound_, subscriber_),
       backoff_(options.retry, options.seed) {}
 
 void Protocol::on_event(Time now, SessionEvent event) {
     if (auto* delivered = std::get_if<Delivered>(&event)) {
-        outbound_.on_delivered(now, std::move(delivered->message));
+        retained_.on_delivered(now, std::move(delivered->message));
     } else if (const auto* releasable = std::get_if<Releasable>(&event)) {
         outbound_.on_releasable(releasable->packet_id);
     } else if (const auto* published = std::get_if<Published>(&event)) {
@@ -44,6 +54,8 @@ void Protocol::on_event(Time now, SessionEvent event) {
         inbound_.on_released(released->packet_id);
     } else if (std::get<Fenced>(event).token == fence_) {
         fence_ = 0;
+    } else {
+        retained_.on_fenced(std::get<Fenced>(event).token);
     }
 }
 
@@ -82,6 +94,8 @@ void Protocol::on_closed(Time now, std::string_view cause) {
     const Connection ended = std::exchange(connection_, {});
     state_ = State::Down;
     parts_.output.clear();
+    parts_.pongs = parts_.pings;
+    retained_.on_closed(ended.accepted);
     outbound_.on_closed(ended.blame);
     inbound_.on_closed();
     if (!ended.running) ++failed_attempts_;
@@ -102,10 +116,7 @@ void Protocol::on_closed(Time now, std::string_view cause) {
 void Protocol::publish_local_state(char state) {
     if (parts_.options.local_state_topic.empty()) return;
     Outgoing outgoing;
-    outgoing.message.topic = parts_.options.local_state_topic;
-    outgoing.message.payload.push_back(state);
-    outgoing.message.qos = mqtt::QoS::AtLeastOnce;
-    outgoing.message.retain = true;
+    outgoing.message = state_message(parts_.options.local_state_topic, state);
     parts_.session.publish(std::move(outgoing));
 }
 
@@ -152,7 +163,8 @@ void Protocol::parse(Time now) {
         }
         const mqtt::FrameScan scan = mqtt::scan_frame(as_bytes(rest), mqtt::kPacketSizeMax);
         if (scan.state == mqtt::FrameScan::State::Error)
-            return fail(std::string("the remote broker sent an invalid packet: ") + scan.error.why);
+            return fail(std::string("the remote broker sent an invalid packet: ") + scan.error.why,
+                        Blame::Unknown);
         if (scan.total_size == 0) break;
         if ((state_ == State::Connecting) != (scan.type == mqtt::PacketType::Connack))
             return fail(std::string("the remote broker sent an unexpected ") +
@@ -198,7 +210,7 @@ void Protocol::on_packet(Time now, const mqtt::Frame& frame) {
     using enum mqtt::PacketType;
     mqtt::DecodeResult result = mqtt::protocol_error("a server does not send this type");
     if (frame.type == Publish) {
-        result = on_publish(frame);
+        result = on_publish(now, frame);
     } else if (frame.type >= Puback && frame.type <= Pubcomp) {
         result = on_ack(now, frame);
     } else if (frame.type == Connack) {
@@ -209,18 +221,20 @@ void Protocol::on_packet(Time now, const mqtt::Frame& frame) {
         result = on_disconnect(frame);
     } else if (frame.type == Pingresp) {
         result = mqtt::decode_ping(frame);
+        parts_.pongs = std::min(parts_.pongs + 1, parts_.pings);
     }
     if (result.ok()) return;
     fail(std::string("the remote broker sent an invalid ") + to_string(frame.type) + ": " +
-         result.why);
+             result.why,
+         Blame::Unknown);
 }
 
-mqtt::DecodeResult Protocol::on_publish(const mqtt::Frame& frame) {
+mqtt::DecodeResult Protocol::on_publish(Time now, const mqtt::Frame& frame) {
     mqtt::PublishView publish;
     const mqtt::DecodeResult result = mqtt::decode_publish(
         parts_.options.version, frame, remote_decode_limits(), scratch_, publish);
     if (result.ok()) {
-        inbound_.on_publish(publish);
+        retained_.on_inbound(now, inbound_.on_publish(publish));
         return result;
     }
     // The decoder sets the packet ID before it checks the topic and the properties.
@@ -264,11 +278,13 @@ mqtt::DecodeResult Protocol::on_connack(Time now, const mqtt::Frame& frame) {
     connection_.accepted = true;
     connection_.retain = limits.retain;
     connection_.confirmed_before = outbound_.confirmed();
+    connection_.session_present = connack.session_present;
     connection_.session_absent = !connack.session_present && !options.clean_start;
     silent_closes_ = 0;
     outbound_.on_connected(limits, connack.session_present);
     inbound_.on_connected(connack.session_present);
     subscriber_.on_connected(connack.session_present);
+    retained_.on_connected(now, connack.session_present, limits.retain);
     report_lost_session();
     had_session_ = true;
     state_ = State::Fencing;
@@ -344,6 +360,7 @@ Protocol::Step Protocol::next(Time now) {
     }
     if (state_ == State::Up) until = std::min(until, exchange(now));
     if (state_ == State::Up) until = std::min(until, watch(now));
+    parts_.session.hold_live(outbound_.live_bytes());
     if (state_ == State::Dialing) return {Step::Kind::Dial, now};
     return {state_ == State::Closing ? Step::Kind::Close : Step::Kind::Wait, until};
 }
@@ -351,16 +368,19 @@ Protocol::Step Protocol::next(Time now) {
 Time Protocol::exchange(Time now) {
     report_lost_session();
     Time until = inbound_.work(now);
-    if (now >= subscriber_.due()) {
+    const bool held = retained_.holds_subscriptions();
+    if (!held && now >= subscriber_.due()) {
         subscriber_.send(now, outbound_.spare_id());
         connection_.request_at = now;
     }
-    until = std::min(until, subscriber_.due());
+    if (!held) until = std::min(until, subscriber_.due());
     // A request shares the packet IDs with the messages, so they wait for its answer.
-    if (!subscriber_.done()) return until;
-    if (!std::exchange(connection_.running, true)) announce();
+    if (!held && !subscriber_.done()) return until;
+    if ((!held || connection_.session_present) && !std::exchange(connection_.running, true))
+        announce(now);
     const bool renewing = now >= connection_.renew_at;
     until = std::min(until, outbound_.send(now, !renewing));
+    until = std::min(until, retained_.work(now));
     if (renewing && outbound_.idle()) {
         mqtt::append_disconnect(parts_.output, parts_.options.version, {});
         state_ = State::Closing;
@@ -368,11 +388,20 @@ Time Protocol::exchange(Time now) {
     return renewing ? until : std::min(until, connection_.renew_at);
 }
 
-void Protocol::announce() {
+void Protocol::announce(Time now) {
+    const Options& options = parts_.options;
     parts_.reporter.connected();
     if (local_state_ != true) publish_local_state('1');
     local_state_ = true;
-    if (parts_.options.remote_state_topic.empty()) return;
+    // No Local keeps the state from the bridge's own rules.
+    const auto mapped = map_topic(options.out, options.local_state_topic);
+    if (!options.local_state_topic.empty() && mapped && *mapped != options.remote_state_topic) {
+        Message state;
+        state.content = state_message(options.local_state_topic, '1');
+        state.content.qos = mqtt::QoS::AtMostOnce;
+        outbound_.on_delivered(now, std::move(state));
+    }
+    if (options.remote_state_topic.empty()) return;
     mqtt::PublishFields fields;
     fields.topic = parts_.options.remote_state_topic;
     fields.payload = "1";
@@ -389,19 +418,23 @@ Time Protocol::watch(Time now) {
     }
     if (now >= c.check_at) {
         const uint64_t oldest = outbound_.oldest_unanswered();
-        if (std::exchange(c.oldest, oldest) != oldest || oldest == 0) c.oldest_since = now;
-        if (now - c.oldest_since >= timeout) fail("the remote broker did not acknowledge in time");
+        const uint64_t before = std::exchange(c.oldest, oldest);
+        if (before != oldest || oldest == 0) c.oldest_since = now;
+        // A slow remote is still working on what was written before the request.
+        if (before != oldest && before != 0) c.request_at = now;
+        if (now - c.oldest_since >= timeout)
+            fail("the remote broker did not acknowledge in time", Blame::Overdue);
         if (subscriber_.awaits_answer() && now - c.request_at >= timeout)
             fail("the remote broker did not answer a change of subscriptions in time");
         if (c.ping_at != kNever && now - c.ping_at >= timeout)
-            fail("the remote broker did not answer PINGREQ in time");
+            fail("the remote broker did not answer PINGREQ in time", Blame::Overdue);
         c.check_at = now + timeout / 4;
     }
     if (c.ping_at != kNever) return c.check_at;
     // Also while we are sending: at QoS 0 nothing else shows that the link is dead.
     const Time ping_due = std::min(c.sent_at, c.received_at) + c.keep_alive;
     if (now < ping_due) return std::min(c.check_at, ping_due);
-    mqtt::append_pingreq(parts_.output);
+    parts_.send_ping();
     c.sent_at = c.ping_at = now;
     return c.check_at;
 }

@@ -15,6 +15,7 @@
 #include "broker/connector/bridge/core/handshake.h"
 #include "broker/connector/bridge/core/inbound.h"
 #include "broker/connector/bridge/core/outbound.h"
+#include "broker/connector/bridge/core/retained_sync.h"
 #include "broker/connector/bridge/core/subscriber.h"
 
 namespace quorate::broker::connector::bridge {
@@ -63,14 +64,14 @@ class Protocol {
     void parse(Time now);
     [[nodiscard]] bool skip_oversized(std::string_view rest, const mqtt::FrameScan& scan);
     void on_packet(Time now, const mqtt::Frame& frame);
-    [[nodiscard]] mqtt::DecodeResult on_publish(const mqtt::Frame& frame);
+    [[nodiscard]] mqtt::DecodeResult on_publish(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_connack(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_ack(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_subscription_answer(Time now, const mqtt::Frame& frame);
     [[nodiscard]] mqtt::DecodeResult on_disconnect(const mqtt::Frame& frame);
     [[nodiscard]] Time exchange(Time now);
     [[nodiscard]] Time watch(Time now);
-    void announce();
+    void announce(Time now);
     void report_lost_session();
     void publish_local_state(char state);
 
@@ -78,6 +79,7 @@ class Protocol {
     Outbound outbound_;
     Inbound inbound_;
     Subscriber subscriber_;
+    RetainedSync retained_;
     Backoff backoff_;
     State state_ = State::Down;
     uint64_t fence_ = 0;  // the token that is awaited
@@ -110,6 +112,7 @@ class Protocol {
         bool retain = false;
         bool accepted = false;
         bool running = false;
+        bool session_present = false;
         bool session_absent = false;  // and not yet reported
     };
     Connection connection_;

@@ -10,15 +10,19 @@ namespace quorate::broker::connector::bridge {
 
 void Subscriber::on_connected(bool session_present) {
     const Options& options = parts_.options;
-    const std::vector<Rule> wanted = remote_subscriptions(options);
-    todo_.assign(wanted.begin(), wanted.end());
+    subscribe_again();
     if (session_present && mutated(Mutant::SubscribeOnce)) todo_.clear();
     retired_.clear();
     if (session_present)
         retired_.assign(options.retired_filters.begin(), options.retired_filters.end());
-    refused_.clear();
     asked_.clear();
     request_id_ = 0;
+}
+
+void Subscriber::subscribe_again() {
+    const std::vector<Rule> wanted = remote_subscriptions(parts_.options);
+    todo_.assign(wanted.begin(), wanted.end());
+    refused_.clear();
 }
 
 Time Subscriber::due() const {
@@ -54,8 +58,8 @@ void Subscriber::send(Time now, uint16_t packet_id) {
         if (options.version != mqtt::ProtocolVersion::V5) continue;
         request.no_local = !rule.filter.starts_with("$share/");  // [MQTT-3.8.3-4]
         request.retain_as_published = true;
-        request.retain_handling =
-            rule.retained ? mqtt::RetainHandling::SendIfNew : mqtt::RetainHandling::DoNotSend;
+        using enum mqtt::RetainHandling;
+        request.retain_handling = !rule.retained ? DoNotSend : retained_again_ ? Send : SendIfNew;
     }
     mqtt::append_subscribe(parts_.output, options.version, subscribe);
 }

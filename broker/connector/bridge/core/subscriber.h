@@ -16,6 +16,10 @@ class Subscriber {
     explicit Subscriber(Parts& parts) : parts_(parts) {}
 
     void on_connected(bool session_present);
+    // Whether the next requests also want the retained messages of filters that the remote has.
+    void ask_for_retained(bool again) { retained_again_ = again; }
+    // Requires: done().
+    void subscribe_again();
     // False: it answers no request of ours.
     [[nodiscard]] bool on_suback(Time now, const mqtt::Suback& suback);
     [[nodiscard]] bool on_unsuback(const mqtt::Unsuback& unsuback);
@@ -37,6 +41,7 @@ class Subscriber {
     std::deque<Rule> refused_;
     std::vector<Rule> asked_;
     uint16_t request_id_ = 0;
+    bool retained_again_ = false;
     Time next_at_{0};
     Time retry_at_{0};
 };

@@ -1,4 +1,4 @@
-// Tells a message that makes the remote disconnect from a remote that disconnects anyway.
+// Tells a message that makes the remote disconnect or fall silent from a remote that does anyway.
 //
 // MQTT 3.1.1 can refuse a PUBLISH only by closing, and does the same when it is out of quota. So a
 // message is rejected only if several connections ended on it, and the last of them had just
@@ -16,6 +16,8 @@ enum class Blame : uint8_t {
     None,     // we closed it, or the remote gave another reason
     Unknown,  // the remote closed it
     Message,  // the remote said that it cannot take a message
+    Overdue,  // the remote did not answer in time
+    Ignored,  // the same, although it accepted later messages
 };
 
 class Suspect {
@@ -28,7 +30,11 @@ class Suspect {
         if (first != number_ && !was_witness) {
             number_ = first;
             strikes_ = 0;
+            ignored_ = false;
         }
+        const bool unanswered = blame == Blame::Overdue || blame == Blame::Ignored;
+        if (!was_witness && unanswered && std::exchange(ignored_, blame == Blame::Ignored))
+            return true;
         if (++strikes_ >= kIsolateAt) alone_to_ = std::max(alone_to_, last);
         if (was_witness || first != last || !alone(first)) return false;
         return witnessed || blame == Blame::Message;
@@ -61,6 +67,7 @@ class Suspect {
     uint64_t witness_ = 0;  // of this connection
     unsigned strikes_ = 0;
     bool witnessed_ = false;
+    bool ignored_ = false;  // at its last timeout
 };
 
 }  // namespace quorate::broker::connector::bridge
