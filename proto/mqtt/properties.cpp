@@ -16,6 +16,8 @@ constexpr std::size_t kIdEnd = 0x2B;
 struct Row {
     PropertyType type = PropertyType::None;
     uint16_t owners = 0;  // one bit per PropertyOwner
+    const char* repeated = nullptr;
+    const char* misplaced = nullptr;
 };
 
 template <typename... Owners>
@@ -27,44 +29,60 @@ constexpr uint16_t kEverywhereButWill =
     in(Connect, Connack, Publish, Puback, Pubrec, Pubrel, Pubcomp, Subscribe, Suback, Unsubscribe,
        Unsuback, Disconnect, Auth);
 
+// A macro, because the texts of a DecodeResult are literals.
+#define QUORATE_PROPERTY(ID, NAME, TYPE, OWNERS)                                         \
+    table[static_cast<std::size_t>(ID)] = {TYPE, OWNERS, "property occurs twice: " NAME, \
+                                           "property is not allowed in this packet: " NAME}
+
 // MQTT 5 §2.2.2.2, table 2-4.
 constexpr std::array<Row, kIdEnd> make_table() {
     std::array<Row, kIdEnd> table{};
-    const auto row = [&table](PropertyId id, PropertyType type, uint16_t owners) {
-        table[static_cast<std::size_t>(id)] = {type, owners};
-    };
     using enum PropertyId;
     using enum PropertyType;
-    row(PayloadFormatIndicator, Byte, in(Publish, Will));
-    row(MessageExpiryInterval, FourByteInteger, in(Publish, Will));
-    row(ContentType, Utf8String, in(Publish, Will));
-    row(ResponseTopic, Utf8String, in(Publish, Will));
-    row(CorrelationData, BinaryData, in(Publish, Will));
-    row(SubscriptionIdentifier, VariableByteInteger, in(Publish, Subscribe));
-    row(SessionExpiryInterval, FourByteInteger, in(Connect, Connack, Disconnect));
-    row(AssignedClientIdentifier, Utf8String, in(Connack));
-    row(ServerKeepAlive, TwoByteInteger, in(Connack));
-    row(AuthenticationMethod, Utf8String, in(Connect, Connack, Auth));
-    row(AuthenticationData, BinaryData, in(Connect, Connack, Auth));
-    row(RequestProblemInformation, Byte, in(Connect));
-    row(WillDelayInterval, FourByteInteger, in(Will));
-    row(RequestResponseInformation, Byte, in(Connect));
-    row(ResponseInformation, Utf8String, in(Connack));
-    row(ServerReference, Utf8String, in(Connack, Disconnect));
-    row(ReasonString, Utf8String,
+    QUORATE_PROPERTY(PayloadFormatIndicator, "Payload Format Indicator", Byte, in(Publish, Will));
+    QUORATE_PROPERTY(MessageExpiryInterval, "Message Expiry Interval", FourByteInteger,
+                     in(Publish, Will));
+    QUORATE_PROPERTY(ContentType, "Content Type", Utf8String, in(Publish, Will));
+    QUORATE_PROPERTY(ResponseTopic, "Response Topic", Utf8String, in(Publish, Will));
+    QUORATE_PROPERTY(CorrelationData, "Correlation Data", BinaryData, in(Publish, Will));
+    QUORATE_PROPERTY(SubscriptionIdentifier, "Subscription Identifier", VariableByteInteger,
+                     in(Publish, Subscribe));
+    QUORATE_PROPERTY(SessionExpiryInterval, "Session Expiry Interval", FourByteInteger,
+                     in(Connect, Connack, Disconnect));
+    QUORATE_PROPERTY(AssignedClientIdentifier, "Assigned Client Identifier", Utf8String,
+                     in(Connack));
+    QUORATE_PROPERTY(ServerKeepAlive, "Server Keep Alive", TwoByteInteger, in(Connack));
+    QUORATE_PROPERTY(AuthenticationMethod, "Authentication Method", Utf8String,
+                     in(Connect, Connack, Auth));
+    QUORATE_PROPERTY(AuthenticationData, "Authentication Data", BinaryData,
+                     in(Connect, Connack, Auth));
+    QUORATE_PROPERTY(RequestProblemInformation, "Request Problem Information", Byte, in(Connect));
+    QUORATE_PROPERTY(WillDelayInterval, "Will Delay Interval", FourByteInteger, in(Will));
+    QUORATE_PROPERTY(RequestResponseInformation, "Request Response Information", Byte, in(Connect));
+    QUORATE_PROPERTY(ResponseInformation, "Response Information", Utf8String, in(Connack));
+    QUORATE_PROPERTY(ServerReference, "Server Reference", Utf8String, in(Connack, Disconnect));
+    QUORATE_PROPERTY(
+        ReasonString, "Reason String", Utf8String,
         in(Connack, Puback, Pubrec, Pubrel, Pubcomp, Suback, Unsuback, Disconnect, Auth));
-    row(ReceiveMaximum, TwoByteInteger, in(Connect, Connack));
-    row(TopicAliasMaximum, TwoByteInteger, in(Connect, Connack));
-    row(TopicAlias, TwoByteInteger, in(Publish));
-    row(MaximumQos, Byte, in(Connack));
-    row(RetainAvailable, Byte, in(Connack));
-    row(UserProperty, Utf8StringPair, kEverywhereButWill | in(Will));
-    row(MaximumPacketSize, FourByteInteger, in(Connect, Connack));
-    row(WildcardSubscriptionAvailable, Byte, in(Connack));
-    row(SubscriptionIdentifierAvailable, Byte, in(Connack));
-    row(SharedSubscriptionAvailable, Byte, in(Connack));
+    QUORATE_PROPERTY(ReceiveMaximum, "Receive Maximum", TwoByteInteger, in(Connect, Connack));
+    QUORATE_PROPERTY(TopicAliasMaximum, "Topic Alias Maximum", TwoByteInteger,
+                     in(Connect, Connack));
+    QUORATE_PROPERTY(TopicAlias, "Topic Alias", TwoByteInteger, in(Publish));
+    QUORATE_PROPERTY(MaximumQos, "Maximum QoS", Byte, in(Connack));
+    QUORATE_PROPERTY(RetainAvailable, "Retain Available", Byte, in(Connack));
+    QUORATE_PROPERTY(UserProperty, "User Property", Utf8StringPair, kEverywhereButWill | in(Will));
+    QUORATE_PROPERTY(MaximumPacketSize, "Maximum Packet Size", FourByteInteger,
+                     in(Connect, Connack));
+    QUORATE_PROPERTY(WildcardSubscriptionAvailable, "Wildcard Subscription Available", Byte,
+                     in(Connack));
+    QUORATE_PROPERTY(SubscriptionIdentifierAvailable, "Subscription Identifier Available", Byte,
+                     in(Connack));
+    QUORATE_PROPERTY(SharedSubscriptionAvailable, "Shared Subscription Available", Byte,
+                     in(Connack));
     return table;
 }
+
+#undef QUORATE_PROPERTY
 
 constexpr std::array<Row, kIdEnd> kTable = make_table();
 
@@ -211,11 +229,11 @@ DecodeResult check_properties(PropertyOwner owner, std::string_view bytes,
     while (next_property(bytes, property)) {
         const Row& row = row_of(property.id);
         if (!property_allowed(owner, property.id)) {
-            return malformed("property is not allowed in this packet");
+            return malformed(row.misplaced);
         }
         const PropertySet bit = set_of(property.id);
         if ((seen & bit) != 0 && !may_repeat(owner, property.id)) {
-            return protocol_error("property occurs twice");
+            return protocol_error(row.repeated);
         }
         seen |= bit;
         if (property.id == PropertyId::UserProperty) {

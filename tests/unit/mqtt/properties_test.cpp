@@ -124,6 +124,14 @@ TEST_CASE("a property twice is a protocol error unless it may repeat") {
     }
 }
 
+TEST_CASE("a repeated or misplaced property is named") {
+    const std::string size = wire("27 00 00 10 00");
+    CHECK(std::string(check_properties(Owner::Connect, size + size, {}).why) ==
+          "property occurs twice: Maximum Packet Size");
+    CHECK(std::string(check_properties(Owner::Publish, size, {}).why) ==
+          "property is not allowed in this packet: Maximum Packet Size");
+}
+
 TEST_CASE("a property cut anywhere is malformed") {
     for (const Row& row : table()) {
         for (std::size_t size = 1; size < row.bytes.size(); ++size) {
