@@ -41,6 +41,8 @@ struct DtlsHandshake {
     std::string backlog;  // whole records that wait for a step
     std::size_t bytes = 0;
     uint32_t encrypted_records = 0;
+    uint16_t hello_sequence = 0;
+    bool undecryptable = false;  // its Finished
 };
 
 class DtlsAssociation final : public DtlsSession {
@@ -98,6 +100,7 @@ class DtlsAssociation final : public DtlsSession {
     DtlsRandom random{};
     DtlsTime deadline = DtlsTime::max();
     std::unique_ptr<DtlsHandshake> handshake;  // null: it has finished
+    bool has_spoken = false;                   // a message has arrived
 
   private:
     UdpHost& host_;
@@ -130,6 +133,14 @@ class DtlsAssociations final : public DtlsServer {
     static DtlsAssociation* find(const Table& table, const UdpPath& path) {
         const auto found = table.find(path);
         return found != table.end() ? found->second.get() : nullptr;
+    }
+
+    [[nodiscard]] DtlsTime handshake_deadline() const {
+        return host_.now() + kHandshakeTimeouts * environment_->connect_timeout();
+    }
+    Dropped refuse(const UdpPath& path, DatagramDrop cause, LogMessage message) {
+        host_.log_refusal(message, path.peer, {});
+        return cause;
     }
 
     Dropped on_record(const UdpPath& path, const DtlsRecord& record);
@@ -174,7 +185,10 @@ void DtlsAssociations::on_datagram(const UdpPath& path, ByteView datagram) {
         }
         datagram = datagram.subspan(record->bytes.size());
     }
-    if (!used && cause) host_.drop(*cause);
+    if (used || !cause) return;
+    if (cause == DatagramDrop::Malformed)
+        host_.log_refusal({"dtls_malformed", "datagram dropped: not DTLS 1.2"}, path.peer, {});
+    host_.drop(*cause);
 }
 
 DtlsAssociations::Dropped DtlsAssociations::on_record(const UdpPath& path,
@@ -183,17 +197,37 @@ DtlsAssociations::Dropped DtlsAssociations::on_record(const UdpPath& path,
     DtlsAssociation* const open = find(open_, path);
     if (open != nullptr && deliver(*open, record)) return std::nullopt;
     if (DtlsAssociation* const pending = find(pending_, path)) return enqueue(*pending, record);
-    return open != nullptr ? DatagramDrop::Forged : DatagramDrop::UnknownPeer;
+    if (open == nullptr) {
+        // An alert may be the answer to our close_notify.
+        if (record.type == DtlsRecord::Type::Alert) return DatagramDrop::UnknownPeer;
+        return refuse(path, DatagramDrop::UnknownPeer,
+                      {"dtls_association_unknown",
+                       "datagram dropped: no DTLS association at this address and port; the "
+                       "client needs a new handshake"});
+    }
+    // Late copies of the handshake's records are normal.
+    if (record.type != DtlsRecord::Type::ApplicationData) return DatagramDrop::Forged;
+    return refuse(path, DatagramDrop::Forged,
+                  {"dtls_record_forged", "datagram dropped: a DTLS record is forged or repeated"});
 }
 
 DtlsAssociations::Dropped DtlsAssociations::on_hello(const UdpPath& path, const DtlsRecord& record,
                                                      const DtlsClientHello& hello) {
     DtlsAssociation* const pending = find(pending_, path);
-    if (pending != nullptr && pending->random == hello.random) return enqueue(*pending, record);
+    if (pending != nullptr && pending->random == hello.random &&
+        hello.message_sequence <= pending->handshake->hello_sequence) {
+        return enqueue(*pending, record);
+    }
     const DtlsAssociation* const open = find(open_, path);
     if (open != nullptr && open->random == hello.random) return DatagramDrop::Forged;  // a replay
-    if (!host_.listening()) return DatagramDrop::Refused;
-    if (hello.message_sequence != 1 || !cookies_.accepts(host_.now(), path, hello)) {
+    if (!host_.listening()) return refuse(path, DatagramDrop::Refused, kNotListening);
+    if (hello.message_sequence > DtlsConnection::kCookieExchangesMax) {
+        return refuse(path, DatagramDrop::Refused,
+                      {"dtls_cookie_exchanges_exceeded",
+                       "DTLS handshake refused: too many cookie exchanges; the client's address "
+                       "may change with each datagram"});
+    }
+    if (hello.message_sequence == 0 || !cookies_.accepts(host_.now(), path, hello)) {
         // Smaller than any hello. With a rate, forged hellos would deny cookies to real clients.
         host_.send(path,
                    make_hello_verify_request(record, cookies_.make(host_.now(), path, hello)));
@@ -211,7 +245,9 @@ DtlsAssociations::Dropped DtlsAssociations::on_hello(const UdpPath& path, const 
     made->random = hello.random;
     made->handshake = std::make_unique<DtlsHandshake>();
     made->handshake->started = host_.now();
-    made->close_at(host_.now() + environment_->connect_timeout());
+    made->handshake->hello_sequence = hello.message_sequence;
+    made->connection.set_round_trip(cookies_.age(host_.now(), hello));
+    made->close_at(handshake_deadline());
     return enqueue(*pending_.emplace(path, std::move(made)).first->second, record);
 }
 
@@ -221,7 +257,9 @@ DtlsAssociations::Dropped DtlsAssociations::enqueue(DtlsAssociation& pending,
     const std::size_t size = record.bytes.size();
     if (handshake.backlog.size() + size > kHandshakeBacklogMax ||
         handshake.bytes + size > kHandshakeBytesMax) {
-        return DatagramDrop::Overload;
+        return refuse(pending.path(), DatagramDrop::Overload,
+                      {"dtls_handshake_too_large",
+                       "datagram dropped: the DTLS handshake has sent too many bytes"});
     }
     if (handshake.backlog.empty()) waiting_.push_back(&pending);
     handshake.backlog += as_text(record.bytes);
@@ -236,6 +274,8 @@ bool DtlsAssociations::deliver(DtlsAssociation& association, const DtlsRecord& r
     // The timer stays: on_timer() looks at the deadline again.
     association.deadline =
         std::max(association.deadline, host_.now() + environment_->connect_timeout());
+    if (received.size > 0 && !std::exchange(association.has_spoken, true))
+        association.close_at(host_.now() + environment_->connect_timeout());
     if (association.over()) association.schedule();
     if (received.size > 0) receiver_.on_message(association, {message_.data(), received.size});
     return true;
@@ -259,6 +299,12 @@ void DtlsAssociations::step(DtlsAssociation& pending) {
         }
         pending.connection.handshake(*record);
         if (pending.over()) return abandon_failed(pending);
+        if (record->encrypted && pending.connection.awaits_finished()) {
+            // No slow link explains this, so it does not get the long deadline.
+            pending.handshake->undecryptable = true;
+            pending.deadline =
+                std::min(pending.deadline, host_.now() + environment_->connect_timeout());
+        }
         if (pending.connection.state() == DtlsState::Open && !finish(pending)) return;
     }
     pending.schedule();
@@ -273,7 +319,7 @@ bool DtlsAssociations::finish(DtlsAssociation& pending) {
     }
     environment_->on_handshake_done(host_.now() - pending.handshake->started);
     pending.handshake.reset();
-    pending.deadline = host_.now() + environment_->connect_timeout();
+    pending.deadline = handshake_deadline();
     if (DtlsAssociation* const old = find(open_, pending.path())) remove(*old);
     open_.insert(pending_.extract(pending.path()));
     return true;
@@ -297,9 +343,10 @@ void DtlsAssociations::on_timer(DtlsAssociation& association) {
         if (expired) association.connection.close();
         if (association.over()) return remove(association);
     } else if (expired) {
+        association.connection.send_failure_alert();
         // DTLS has no answer to a Finished that cannot be decrypted.
         return abandon(association, TlsFailure::Timeout,
-                       association.handshake->encrypted_records > 0
+                       association.handshake->undecryptable
                            ? "timed out; the client may have a wrong pre-shared key"
                            : "timed out");
     } else {

@@ -19,6 +19,9 @@ namespace {
 constexpr std::size_t kDtlsMtuMin = 256;    // OpenSSL accepts no less
 constexpr std::size_t kDtlsMtuMax = 1'400;  // larger flights would be fragmented by IP
 constexpr std::size_t kCbcBodyMin = 48;     // the IV, and the blocks of a SHA-1 MAC
+constexpr std::chrono::microseconds kFirstTimeoutMin = std::chrono::seconds(1);
+constexpr std::chrono::microseconds kFirstTimeoutMax = std::chrono::seconds(20);
+constexpr unsigned kTimeoutMaxUs = 60'000'000;  // RFC 6347 §4.2.4.1
 
 }  // namespace
 
@@ -38,9 +41,20 @@ struct DtlsConnection::Wire {
     static int write(BIO* bio, const char* from, int size) noexcept {
         if (size <= 0) return 0;
         DtlsConnection& self = of(bio);
-        self.host_.send(self.path_, as_bytes({from, static_cast<std::size_t>(size)}));
+        if (self.state_ == State::Hello) return size;  // see skip_hellos()
+        const ByteView datagram = as_bytes({from, static_cast<std::size_t>(size)});
+        if (self.sequence_offset_ == 0) {
+            self.host_.send(self.path_, datagram);
+        } else {
+            self.host_.send(self.path_,
+                            as_bytes(renumber_plain_records(datagram, self.sequence_offset_)));
+        }
         self.wrote_ = true;
         return size;
+    }
+    static unsigned next_timeout(SSL* ssl, unsigned previous_us) noexcept {
+        if (previous_us == 0) return of(SSL_get_rbio(ssl)).first_timeout_us_;
+        return std::min(2 * previous_us, kTimeoutMaxUs);
     }
     static long control(BIO*, int command, long, void*) noexcept {
         return command == BIO_CTRL_FLUSH ? 1 : 0;
@@ -100,17 +114,47 @@ DtlsConnection::~DtlsConnection() {
     SSL_free(ssl_);
 }
 
+void DtlsConnection::set_round_trip(std::chrono::nanoseconds round_trip) {
+    const auto twice = std::chrono::duration_cast<std::chrono::microseconds>(2 * round_trip);
+    first_timeout_us_ =
+        static_cast<uint32_t>(std::clamp(twice, kFirstTimeoutMin, kFirstTimeoutMax).count());
+    DTLS_set_timer_cb(ssl_, Wire::next_timeout);
+}
+
+// Puts OpenSSL in the state that follows the cookie exchanges.
+void DtlsConnection::begin(const DtlsRecord& hello) {
+    const uint16_t exchanges = DtlsClientHello::parse(hello).value().message_sequence;
+    if (exchanges > 1) {
+        skip_hellos(exchanges);
+        // The client would take lower numbers for replays of the HelloVerifyRequests that it got.
+        sequence_offset_ = hello.sequence() - std::min<uint64_t>(hello.sequence(), exchanges);
+        input_ = hello.bytes;
+        state_ = State::Handshake;
+        return;
+    }
+    const std::unique_ptr<BIO_ADDR, decltype(&BIO_ADDR_free)> unused(BIO_ADDR_new(),
+                                                                     &BIO_ADDR_free);
+    ASSERT(unused != nullptr, "out of memory");
+    state_ = State::Handshake;
+    if (DTLSv1_listen(ssl_, unused.get()) != 1) fail();
+}
+
+// DTLSv1_listen() knows of one exchange only, and Finished covers the message numbers. So OpenSSL
+// counts them up itself, over hellos without a cookie whose answers are discarded.
+void DtlsConnection::skip_hellos(uint16_t count) {
+    SSL_set_options(ssl_, SSL_OP_COOKIE_EXCHANGE);
+    for (uint16_t sequence = 0; sequence < count; ++sequence) {
+        const std::string hello = make_bare_client_hello(sequence);
+        input_ = as_bytes(hello);
+        SSL_do_handshake(ssl_);  // a failure shows again at the next call
+        input_ = {};
+    }
+}
+
 void DtlsConnection::handshake(const DtlsRecord& record) {
     ERR_clear_error();
     input_ = record.bytes;
-    if (state_ == State::Hello) {
-        // Puts OpenSSL in the state that follows a cookie exchange.
-        const std::unique_ptr<BIO_ADDR, decltype(&BIO_ADDR_free)> unused(BIO_ADDR_new(),
-                                                                         &BIO_ADDR_free);
-        ASSERT(unused != nullptr, "out of memory");
-        state_ = State::Handshake;
-        if (DTLSv1_listen(ssl_, unused.get()) != 1) fail();
-    }
+    if (state_ == State::Hello) begin(record);
     if (state_ == State::Handshake) {
         const int result = SSL_do_handshake(ssl_);
         if (result == 1) {
@@ -120,6 +164,15 @@ void DtlsConnection::handshake(const DtlsRecord& record) {
         }
     }
     input_ = {};
+}
+
+bool DtlsConnection::awaits_finished() const {
+    return state_ == State::Handshake && SSL_get_state(ssl_) == TLS_ST_SR_CHANGE;
+}
+
+// OpenSSL sends no alert on request.
+void DtlsConnection::send_failure_alert() {
+    host_.send(path_, as_bytes(make_handshake_failure_alert()));
 }
 
 void DtlsConnection::open() {

@@ -24,6 +24,7 @@ class DtlsConnection {
     // Hello: before the first record. Ended: either side sent close_notify.
     enum class State : uint8_t { Hello, Handshake, Open, Ended, Failed };
     static constexpr std::size_t kMessageMax = 16U << 10U;
+    static constexpr uint16_t kCookieExchangesMax = 8;
 
     struct Received {
         bool authentic = false;
@@ -37,8 +38,15 @@ class DtlsConnection {
     DtlsConnection(const DtlsConnection&) = delete;
     DtlsConnection& operator=(const DtlsConnection&) = delete;
 
-    // Requires: Hello or Handshake. The first record is the start of the ClientHello.
+    // Before the handshake: flights are repeated after twice this time, and a second at least.
+    void set_round_trip(std::chrono::nanoseconds round_trip);
+    // Requires: Hello or Handshake. The first record is the start of the ClientHello, whose message
+    // sequence is from 1 to kCookieExchangesMax.
     void handshake(const DtlsRecord& record);
+    // The client has changed its cipher, so its next record has to be a Finished that decrypts.
+    [[nodiscard]] bool awaits_finished() const;
+    // Tells the client that its handshake is given up.
+    void send_failure_alert();
     // None: no flight waits for an answer. OpenSSL keeps this timer by its own clock.
     [[nodiscard]] std::optional<std::chrono::nanoseconds> retransmit_in() const;
     void retransmit();
@@ -62,6 +70,8 @@ class DtlsConnection {
     struct Wire;  // what OpenSSL reads from and writes to
     class Buffers;
 
+    void begin(const DtlsRecord& hello);
+    void skip_hellos(uint16_t count);
     void open();
     void fail();
 
@@ -72,6 +82,8 @@ class DtlsConnection {
     ByteView input_;
     TlsPeer peer_;
     std::string error_;
+    uint64_t sequence_offset_ = 0;  // of the records that it sends in the clear
+    uint32_t first_timeout_us_ = 0;
     uint16_t mtu_;
     uint16_t body_min_ = 0;  // of an encrypted record
     uint16_t message_max_ = kMessageMax;

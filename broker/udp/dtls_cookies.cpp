@@ -37,6 +37,12 @@ DtlsCookie compute_cookie(std::span<const unsigned char> secret, const UdpPath& 
     return cookie;
 }
 
+uint64_t tag_of(ByteView cookie) {
+    uint64_t tag = 0;
+    std::memcpy(&tag, cookie.data(), sizeof(tag));
+    return tag;
+}
+
 }  // namespace
 
 void DtlsCookies::rotate(std::chrono::nanoseconds now) {
@@ -54,7 +60,17 @@ void DtlsCookies::rotate(std::chrono::nanoseconds now) {
 DtlsCookie DtlsCookies::make(std::chrono::nanoseconds now, const UdpPath& path,
                              const DtlsClientHello& hello) {
     rotate(now);
-    return compute_cookie(current_, path, hello);
+    const DtlsCookie cookie = compute_cookie(current_, path, hello);
+    const uint64_t tag = tag_of(cookie);
+    if (Made& made = made_[tag % made_.size()]; made.tag != tag) made = {tag, now};
+    return cookie;
+}
+
+std::chrono::nanoseconds DtlsCookies::age(std::chrono::nanoseconds now,
+                                          const DtlsClientHello& hello) const {
+    const uint64_t tag = tag_of(hello.cookie);
+    const Made& made = made_[tag % made_.size()];
+    return made.tag == tag ? now - made.at : std::chrono::nanoseconds(0);
 }
 
 bool DtlsCookies::accepts(std::chrono::nanoseconds now, const UdpPath& path,

@@ -10,6 +10,8 @@ constexpr uint32_t kDtls10 = 0xFEFF;
 constexpr uint32_t kDtls12 = 0xFEFD;
 constexpr std::size_t kRecordBodyMax = (16U << 10U) + 96;
 constexpr std::size_t kHandshakeHeaderBytes = 12;
+constexpr std::size_t kSequenceAt = 5;
+constexpr std::size_t kSequenceBytes = 6;
 constexpr uint32_t kClientHelloType = 1;
 constexpr uint32_t kHelloVerifyRequestType = 3;
 
@@ -20,7 +22,25 @@ uint32_t read_big_endian(RecordReader& in, std::size_t size) {
     return value;
 }
 
+std::string to_big_endian(uint64_t value, std::size_t size) {
+    std::string out;
+    while (size-- > 0)
+        out += static_cast<char>(value >> (8 * size));
+    return out;
+}
+
+std::string plain_record(DtlsRecord::Type type, uint64_t sequence, const std::string& body) {
+    return static_cast<char>(type) + to_big_endian(kDtls12, 2) + to_big_endian(0, 2) +
+           to_big_endian(sequence, kSequenceBytes) + to_big_endian(body.size(), 2) + body;
+}
+
 }  // namespace
+
+uint64_t DtlsRecord::sequence() const {
+    RecordReader in(as_text(bytes.subspan(kSequenceAt, kSequenceBytes)));
+    const uint64_t high = read_big_endian(in, 2);
+    return high << 32U | read_big_endian(in, 4);
+}
 
 std::optional<DtlsRecord> DtlsRecord::parse(ByteView datagram) {
     RecordReader in(as_text(datagram));
@@ -80,11 +100,40 @@ DtlsHelloVerifyRequest make_hello_verify_request(const DtlsRecord& hello,
     number(kHandshakeHeaderBytes + kBodyBytes, 2);
     number(kHelloVerifyRequestType, 1);
     number(kBodyBytes, 3);
-    number(0, 5);  // message sequence and fragment offset
+    raw(hello.body().subspan(4, 2));  // its message sequence
+    number(0, 3);                     // fragment offset
     number(kBodyBytes, 3);
     number(kDtls10, 2);
     number(cookie.size(), 1);
     raw(cookie);
+    return out;
+}
+
+std::string make_bare_client_hello(uint16_t sequence) {
+    using namespace std::string_view_literals;
+    std::string body = to_big_endian(kDtls12, 2) + std::string(sizeof(DtlsRandom), '\0');
+    body += "\0\0\0\2\xC0\xA8\1\0"sv;  // no session ID, no cookie, one suite, no compression
+    const std::string size = to_big_endian(body.size(), 3);
+    return plain_record(DtlsRecord::Type::Handshake, sequence,
+                        to_big_endian(kClientHelloType, 1) + size + to_big_endian(sequence, 2) +
+                            to_big_endian(0, 3) + size + body);
+}
+
+std::string make_handshake_failure_alert() {
+    constexpr uint64_t kAboveAll = uint64_t{1} << 32U;
+    return plain_record(DtlsRecord::Type::Alert, kAboveAll, "\x02\x28");
+}
+
+std::string renumber_plain_records(ByteView datagram, uint64_t offset) {
+    std::string out(as_text(datagram));
+    std::size_t at = 0;
+    while (const auto record = DtlsRecord::parse(datagram.subspan(at))) {
+        if (!record->encrypted) {
+            out.replace(at + kSequenceAt, kSequenceBytes,
+                        to_big_endian(record->sequence() + offset, kSequenceBytes));
+        }
+        at += record->bytes.size();
+    }
     return out;
 }
 

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "proto/base/bytes.h"
 
@@ -22,6 +23,7 @@ struct DtlsRecord {
 
     // The record that `datagram` begins with. None: malformed.
     [[nodiscard]] static std::optional<DtlsRecord> parse(ByteView datagram);
+    [[nodiscard]] uint64_t sequence() const;
     [[nodiscard]] ByteView body() const { return bytes.subspan(kHeaderBytes); }
 };
 
@@ -38,9 +40,17 @@ struct DtlsClientHello {
     [[nodiscard]] static std::optional<DtlsClientHello> parse(const DtlsRecord& record);
 };
 
-// Smaller than any record that DtlsClientHello::parse() accepts.
+// Smaller than any record that DtlsClientHello::parse() accepts. It has both sequence numbers of
+// the hello, so a client whose cookie is no longer valid takes it for new.
 using DtlsHelloVerifyRequest = std::array<std::byte, 44>;
 [[nodiscard]] DtlsHelloVerifyRequest make_hello_verify_request(const DtlsRecord& hello,
                                                                const DtlsCookie& cookie);
+
+// A record with the shortest ClientHello that has no cookie, numbered twice with `sequence`.
+[[nodiscard]] std::string make_bare_client_hello(uint16_t sequence);
+// A fatal handshake_failure in the clear, numbered above all other records of a handshake.
+[[nodiscard]] std::string make_handshake_failure_alert();
+// A copy of `datagram` in which the records in the clear are numbered higher by `offset`.
+[[nodiscard]] std::string renumber_plain_records(ByteView datagram, uint64_t offset);
 
 }  // namespace quorate::broker

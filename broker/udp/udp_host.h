@@ -35,6 +35,9 @@ struct UdpAdmission {
     OpenCount newcomer;    // reset it when the client has a session
 };
 
+inline constexpr LogMessage kNotListening{
+    "listener_not_accepting", "connection refused: the listener is stopped or disabled"};
+
 class UdpHost {
   public:
     virtual ~UdpHost() = default;

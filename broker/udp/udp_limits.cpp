@@ -22,7 +22,10 @@ std::optional<UdpAdmission> UdpLimits::admit(const PeerAddress& peer,
         count.fetch_add(1, std::memory_order_relaxed);
         return std::nullopt;
     };
-    if (!group_.enabled()) return refuse(counts.refused_full);
+    if (!group_.enabled()) {
+        log_drop(kNotListening, peer, {}, now);
+        return refuse(counts.refused_full);
+    }
     if (!connects_.loop_ready(now)) {
         log({"connection_delayed_by_rate", "connection delayed: too many new connections"}, peer,
             "limits.connect_rate");

@@ -65,8 +65,9 @@ bool UdpListener::may_answer_stranger(const PeerAddress& peer) {
 }
 
 std::optional<UdpAdmission> UdpListener::admit(const PeerAddress& peer) {
-    if (stopped_) return std::nullopt;
-    return limits_.admit(peer, loop_.now());
+    if (!stopped_) return limits_.admit(peer, loop_.now());
+    log_refusal(kNotListening, peer, {});
+    return std::nullopt;
 }
 
 bool UdpListener::may_compute_handshake() {
@@ -82,7 +83,11 @@ void UdpListener::request_work() {
 void UdpListener::forward(uint16_t to, const UdpPath& path, ByteView datagram) {
     if (to >= siblings_.size()) return drop(DatagramDrop::UnknownPeer);
     Forwarded copy{path, {datagram.begin(), datagram.end()}};
-    if (!siblings_[to]->inbox_.try_push(copy)) drop(DatagramDrop::Overload);
+    if (siblings_[to]->inbox_.try_push(copy)) return;
+    log_refusal(
+        {"datagram_queue_full", "datagram dropped: the queue to another event loop is full"},
+        path.peer, {});
+    drop(DatagramDrop::Overload);
 }
 
 void UdpListener::on_events(unsigned /*events*/) {

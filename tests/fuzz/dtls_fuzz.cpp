@@ -63,7 +63,8 @@ void send_verified_hello(DtlsRig& rig, uint16_t port, std::string body) {
     // Any other answer is to a repetition, within its handshake.
     if (answers.size() != 1 || answers[0].size() != sizeof(DtlsHelloVerifyRequest)) return;
     body.replace(cookie_at, 1, answers[0].substr(answers[0].size() - 1 - sizeof(DtlsCookie)));
-    rig.turn(port, {hello_record(1, body)});
+    const auto exchanges = static_cast<uint16_t>(1 + static_cast<uint8_t>(body[2]) % 3);
+    rig.turn(port, {hello_record(exchanges, body)});
 }
 
 // A client that has completed its handshake and protects records itself, since OpenSSL writes only
@@ -196,7 +197,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         }
     }
     check_echo(rig, open);
-    rig.time += DtlsRig::kTimeout;
+    rig.time += DtlsServer::kHandshakeTimeouts * DtlsRig::kTimeout;
     rig.turn(0);
     ASSERT(rig.connections == 0, "something outlives its timeout");
     return 0;

@@ -12,7 +12,6 @@ from lib.dtls import DtlsLink
 from lib.file_broker import FileBroker
 from lib.mqttsn import ACCEPTED, NOT_SUPPORTED, Predefined, Short, encode, publish_packet, sn
 from lib.mqttsn_cases import OPTIONS, PSK, SnCase, prepare, write_file
-from lib.transport import Timeout
 from lib.wait import DEADLINE, let_pass
 
 OTHER_PSK = ("valve", b"fedcba9876543210")
@@ -159,8 +158,8 @@ class Dtls(SnCase):
         device.subscribe("ok", qos=1)
         device.go_to_sleep(600)
         failed = self.grows("quorate_tls_handshake_failures_total", reason="timeout")
-        with self.assertRaises(Timeout):
-            self.stranger(link=DtlsLink(self.link("psk"), (PSK[0], b"wrong"))).link.handshake(0.5)
+        with self.assertRaises(Closed):
+            self.stranger(link=DtlsLink(self.link("psk"), (PSK[0], b"wrong"))).link.handshake()
         failed()
         let_pass(0.2)  # beyond connect_timeout and retry, after which an unused one is closed
         self.mqtt().publish("ok", b"x", qos=1)
@@ -193,6 +192,8 @@ class Dtls(SnCase):
         self.stranger("psk").send(record)
         for each in counted:
             each()
+        for event in ("dtls_record_forged", "dtls_malformed", "dtls_association_unknown"):
+            self.node().lines_since(0, f"event={event}")
         device.publish(Short("ok"), b"end")
         self.assert_got(reader.until("end"), [("ok", b"once")])
 

@@ -165,6 +165,9 @@ class DtlsRig final : public UdpHost, public DtlsServer::Receiver {
         sent_[path.peer.port].emplace_back(as_text(datagram));
     }
     void drop(DatagramDrop cause) override { ++drops[cause]; }
+    void log_refusal(LogMessage message, const PeerAddress&, std::string_view) override {
+        logged.emplace_back(message.event.view());
+    }
     bool may_answer_stranger(const PeerAddress&) override { return answers_strangers; }
     std::optional<UdpAdmission> admit(const PeerAddress&) override {
         if (!admits) return std::nullopt;
@@ -199,6 +202,7 @@ class DtlsRig final : public UdpHost, public DtlsServer::Receiver {
     std::atomic<uint64_t> connections{0};
     std::atomic<uint64_t> newcomers{0};
     std::map<DatagramDrop, std::size_t> drops;
+    std::vector<std::string> logged;  // events
     std::vector<std::pair<TlsFailure, std::string>> failures;
     DtlsSession* session = nullptr;  // of the last message
     int handshakes = 0;

@@ -1,9 +1,12 @@
+#include <deque>
+#include <filesystem>
 #include <fstream>
 #include <thread>
 
 #include <malloc.h>
 
 #include "broker/net/stages/tls_peer.h"
+#include "broker/udp/dtls_connection.h"
 #include "broker/udp/dtls_cookies.h"
 #include "tests/unit/catch.h"
 #include "tests/unit/dtls/dtls_rig.h"
@@ -93,6 +96,7 @@ TEST_CASE("DTLS: a peer has no state until it returns a cookie", "[dtls]") {
         rig.time += 2 * DtlsCookies::kPeriod;
         rig.turn(1, second);
         CHECK(rig.connections == 0);
+        CHECK(rig.converse(client, second));  // with a second cookie
     }
     SECTION("a flood that has used up the answers to strangers denies no cookie") {
         rig.answers_strangers = false;
@@ -100,6 +104,140 @@ TEST_CASE("DTLS: a peer has no state until it returns a cookie", "[dtls]") {
         CHECK(rig.drops[DatagramDrop::Overload] == 0);
     }
 }
+
+TEST_CASE("DTLS: a client whose port changes gets further cookies", "[dtls]") {
+    const uint16_t changes = GENERATE(as<uint16_t>(), 1, 2, 7, 8);
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    Datagrams hello = rig.verified_hello(client);
+    while (client.port <= changes) {
+        hello = client.receive(rig.turn(++client.port, hello));
+        REQUIRE(rig.connections == 0);
+    }
+    if (changes < DtlsConnection::kCookieExchangesMax) {
+        CHECK((rig.converse(client, hello) && rig.echoes(client)));
+    } else {
+        CHECK(rig.turn(client.port, hello).empty());
+        CHECK(rig.logged == std::vector<std::string>{"dtls_cookie_exchanges_exceeded"});
+    }
+}
+
+TEST_CASE("DTLS: after a second cookie, no record has the number of an earlier one", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    Datagrams hello = rig.verified_hello(client);
+    hello.at(0)[10] = 2;  // as after a lost copy
+    hello = client.receive(rig.turn(++client.port, hello));
+    hello.at(0)[10] = 3;
+    const Datagrams flight = rig.turn(client.port, hello);
+    CHECK(DtlsRecord::parse(as_bytes(flight.at(0))).value().sequence() == 3);
+    CHECK(rig.converse(client, client.receive(flight)));
+}
+
+TEST_CASE("DTLS: a handshake outlasts a round trip of 11 s", "[dtls]") {
+    constexpr seconds kRoundTrip{11};
+    DtlsRig rig(psk_context());
+    DtlsClient client(1);
+    const Datagrams hello = rig.verified_hello(client);
+    rig.time += kRoundTrip;
+    const Datagrams finished = client.receive(rig.turn(1, hello));
+    CHECK(rig.server->next_deadline() > rig.time + kRoundTrip);  // no flight is repeated before
+    SECTION("and so does the wait for the first message") {
+        rig.time += kRoundTrip;
+        rig.turn(1);
+        REQUIRE(rig.converse(client, finished));
+        rig.time += kRoundTrip;
+        rig.turn(1);
+        CHECK(rig.echoes(client));
+    }
+    SECTION("but not silence, which ends with an alert") {
+        rig.time += DtlsServer::kHandshakeTimeouts * DtlsRig::kTimeout;
+        client.receive(rig.turn(1));
+        CHECK(client.closed);
+        CHECK(rig.failures.at(0).second == "timed out");
+    }
+}
+
+// Of a client that vanished without close_notify.
+bool resumes(DtlsRig& rig, const DtlsClient& earlier, const DtlsClientOptions& options = {}) {
+    DtlsClient client(100, options);
+    SSL_set_options(client.ssl, SSL_OP_NO_TICKET);
+    SSL_set_session(client.ssl, SSL_get_session(earlier.ssl));
+    const bool resumed =
+        rig.connect(client) && rig.echoes(client) && SSL_session_reused(client.ssl) == 1;
+    SSL_set_shutdown(client.ssl, SSL_SENT_SHUTDOWN);  // or it spoils the session of `earlier`
+    return resumed;
+}
+
+TEST_CASE("DTLS: a client with a key resumes by session ID, until a reload", "[dtls]") {
+    DtlsRig rig(psk_context());
+    DtlsClient first(1);
+    REQUIRE(rig.connect(first));
+    for (int round = 0; round < 2; ++round) {
+        REQUIRE(resumes(rig, first));
+        CHECK(rig.session->peer().psk_identity == "pump");
+        CHECK(rig.session->tls_mark() == rig.context->shared_key_mark("pump"));
+    }
+    rig.context = psk_context("pump:00112233445566778899aabbccddeeff\n");
+    CHECK_FALSE(resumes(rig, first));
+}
+
+TEST_CASE("DTLS: a client with a certificate resumes without a ticket", "[dtls]") {
+    Certificates files;
+    DtlsRig rig(dtls_context(files.options(ClientCertificate::Require)));
+    const auto options = with_certificate(files, files.make_client("device", "/CN=device-7"));
+    DtlsClient first(1, options);
+    SSL_set_options(first.ssl, SSL_OP_NO_TICKET);
+    REQUIRE(rig.connect(first));
+    REQUIRE(resumes(rig, first, options));
+    CHECK(rig.session->peer().verified);
+    CHECK(rig.session->peer().common_name == "device-7");
+}
+
+TEST_CASE("DTLS: the oldest sessions make room in the cache", "[dtls]") {
+    const TicketExpiry expiry;
+    SessionCache cache(expiry, 1'000);
+    DtlsRig rig(psk_context());
+    REQUIRE(cache.install(rig.context->get()));
+    std::deque<DtlsClient> clients;
+    for (uint16_t port = 1; port <= 5; ++port)
+        REQUIRE(rig.connect(clients.emplace_back(port)));
+    CHECK(resumes(rig, clients.back()));
+    CHECK_FALSE(resumes(rig, clients.front()));
+}
+
+#if OPENSSL_VERSION_PREREQ(3, 2)
+TEST_CASE("DTLS: a raw public key stands for its certificate in ca_dir", "[dtls]") {
+    Certificates files;
+    const TempDir trusted;
+    TlsOptions options = files.options(ClientCertificate::Require);
+    options.ca_dir = std::filesystem::path(trusted.file("any")).parent_path();
+    files.make_client("unlisted", "/CN=unlisted");
+    files.make_client("device", "/CN=device-7");
+    std::filesystem::copy_file(files.file("device.crt"), trusted.file("device.crt"));
+    DtlsRig rig(dtls_context(options));
+    const auto connects = [&](const std::string& name) {
+        const unsigned char raw = TLSEXT_cert_type_rpk;
+        DtlsClient client(1, with_certificate(files, name));
+        SSL_set1_client_cert_type(client.ssl, &raw, 1);
+        SSL_set1_server_cert_type(client.ssl, &raw, 1);
+        if (!rig.connect(client)) return false;
+        CHECK(SSL_get0_peer_rpk(client.ssl) != nullptr);
+        CHECK(SSL_SESSION_is_resumable(SSL_get_session(client.ssl)) == 0);
+        return rig.echoes(client);
+    };
+    for (const char* name : {"unlisted", "ca"})
+        CHECK_FALSE(connects(name));
+    REQUIRE(connects("device"));
+    CHECK(rig.session->peer().verified);
+    CHECK(rig.session->peer().common_name == "device-7");
+    options.crl_file = files.revoke("device");
+    rig.context = dtls_context(options);
+    rig.turn(1);
+    CHECK(rig.connections == 0);
+    CHECK_FALSE(connects("device"));
+}
+#endif
 
 TEST_CASE("DTLS: a ClientHello may come in fragments", "[dtls]") {
     DtlsRig rig(psk_context());
@@ -115,7 +253,8 @@ TEST_CASE("DTLS: the suites of devices work, and no forged record ends them", "[
     const std::string suite = GENERATE(
         "PSK-AES128-CCM8", "PSK-AES128-CCM", "PSK-AES128-GCM-SHA256", "PSK-AES128-CBC-SHA256",
         "PSK-AES128-CBC-SHA", "PSK-AES256-CBC-SHA384", "ECDHE-PSK-AES128-CBC-SHA256",
-        "ECDHE-PSK-CHACHA20-POLY1305", "ECDHE-ECDSA-AES128-CCM8", "ECDHE-ECDSA-AES128-GCM-SHA256");
+        "ECDHE-PSK-CHACHA20-POLY1305", "ECDHE-ECDSA-AES128-CCM8", "ECDHE-ECDSA-AES128-GCM-SHA256",
+        "ECDHE-ECDSA-AES128-SHA256", "ECDHE-ECDSA-AES256-SHA384");
     INFO(suite);
     DtlsRig rig(psk_context(kPumpKeyLine, files.options()));
     DtlsClient client(1, {.ciphers = suite});
@@ -150,6 +289,9 @@ TEST_CASE("DTLS: other datagrams are counted and get no answer", "[dtls]") {
     CHECK(rig.turn(2, {record, record.substr(0, record.size() - 1), "\x02\x16"}).empty());
     CHECK(rig.drops[DatagramDrop::UnknownPeer] == 1);
     CHECK(rig.drops[DatagramDrop::Malformed] == 2);
+    CHECK(rig.turn(1, {record, record}).size() == 1);
+    CHECK(rig.logged == std::vector<std::string>{"dtls_association_unknown", "dtls_malformed",
+                                                 "dtls_malformed", "dtls_record_forged"});
 }
 
 TEST_CASE("DTLS: a new handshake replaces an association only when it has finished", "[dtls]") {
@@ -321,6 +463,7 @@ TEST_CASE("DTLS: a message above the client's fragment length is dropped alone",
     DtlsClient client(1, {.fragment_length = TLSEXT_max_fragment_length_512});
     REQUIRE(rig.connect(client));
     REQUIRE(rig.echoes(client, std::string(512, 'x')));
+    CHECK(rig.session->message_max() == 512);
     rig.session->send(as_bytes(std::string(513, 'x')));
     CHECK(rig.drops[DatagramDrop::SendFailed] == 1);
     CHECK(rig.echoes(client));
