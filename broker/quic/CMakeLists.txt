@@ -13,7 +13,8 @@ if(NOT NGTCP2_FOUND)
                         "-DQUORATE_QUIC=OFF.")
 endif()
 quorate_library(quorate_quic
-    SOURCES abort_guard.cpp connection.cpp connection_ids.cpp connection_set.cpp credentials.cpp
-            handshake.cpp ngtcp2_adapter.cpp send_buffer.cpp server.cpp
+    SOURCES abort_guard.cpp answer_routes.cpp connection.cpp connection_ids.cpp connection_set.cpp
+            credentials.cpp data_streams.cpp handshake.cpp ngtcp2_adapter.cpp send_buffer.cpp
+            server.cpp
     DEPS quorate_frontend
     PRIVATE_DEPS PkgConfig::NGTCP2 OpenSSL::SSL OpenSSL::Crypto fmt::fmt)

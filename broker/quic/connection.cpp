@@ -1,7 +1,6 @@
 #include "broker/quic/connection.h"
 
 #include <algorithm>
-#include <array>
 #include <bit>
 #include <utility>
 
@@ -17,6 +16,7 @@ using std::chrono::milliseconds;
 // What a client may send beyond what the channel has taken: little until it has a session.
 constexpr std::size_t kFirstWindow = 64U << 10U;
 constexpr std::size_t kSessionWindow = 512U << 10U;
+constexpr uint32_t kFirstStreams = 8;  // likewise
 // Acknowledgements wait for output to ride on, until the second tick of this period at the latest.
 // Ticks are the same for all connections, so that one wake-up serves them all.
 constexpr milliseconds kAckPeriod{10};
@@ -54,6 +54,7 @@ Connection::Connection(ConnectionSet& set, std::unique_ptr<Handshake> handshake,
     ++shared_.handshakes;
     set_.add_id(ids_.front(), *this);
     const Engine::Options options{before_retry, &shared_.secrets.reset, kFirstWindow,
+                                  std::min(shared_.config.max_streams, kFirstStreams),
                                   shared_.config.migration};
     Engine::Events& events = *this;
     engine_ = std::make_unique<Engine>(events, handshake_->session(), initial, path, options,
@@ -73,9 +74,11 @@ LoopContext& Connection::loop() const {
 
 // The handshake.
 
-Connection::Start Connection::start(ByteView datagram) {
+Connection::Start Connection::start(ByteView datagram, bool may_retry) {
     const Engine::Read read = engine_->read(path_, datagram, shared_.host.now());
-    const bool sound = read == Engine::Read::Accepted && engine_->failure() == nullptr;
+    const bool sound =
+        engine_->failure() == nullptr &&
+        (read == Engine::Read::Accepted || (read == Engine::Read::BeforeHello && !may_retry));
     if (admission_ || (sound && may_handshake())) {
         loop().metrics.add<Metric::SocketsOpened>();
         loop().metrics.add<Metric::Sockets>(TransportLabel::Quic);
@@ -90,7 +93,8 @@ Connection::Start Connection::start(ByteView datagram) {
     for (const ConnectionId& id : std::exchange(ids_, {}))
         set_.remove_id(id);
     if (refused_) return Start::Refused;
-    if (read == Engine::Read::NeedsRetry) return Start::NeedsRetry;
+    if (read == Engine::Read::BeforeHello) return Start::NeedsRetry;
+    shared_.host.log_refusal(kInvalidInitial, path_.peer, {});
     shared_.host.drop(read == Engine::Read::Forged ? DatagramDrop::Forged
                                                    : DatagramDrop::Malformed);
     return Start::Dropped;
@@ -135,11 +139,20 @@ void Connection::retire_id(const ConnectionId& id) {
 }
 
 // Asked for each datagram, since QUIC takes data from a new address before it has validated it.
-bool Connection::may_come_from(const PeerAddress& address) const {
+bool Connection::admits(const PeerAddress& address) const {
     if (same_host(address, path_.peer)) return true;
-    if (!shared_.config.migration) return false;
+    if (!shared_.config.migration) {
+        shared_.host.log_refusal(
+            {"quic_migration_refused", "datagram dropped: the client has changed its address"},
+            address, "quic.migration");
+        return false;
+    }
     const BanList* const bans = loop().options.bans.get();
-    return bans == nullptr || !bans->holds({}, {}, address, SystemClock().wall());
+    if (bans == nullptr || !bans->holds({}, {}, address, SystemClock().wall())) return true;
+    shared_.host.log_refusal(
+        {"quic_address_banned", "datagram dropped: the client's new address is banned"}, address,
+        {});
+    return false;
 }
 
 void Connection::follow_peer() {
@@ -155,34 +168,87 @@ void Connection::follow_peer() {
 void Connection::receive(const UdpPath& path, const Header& header, ByteView datagram) {
     if (state_ == State::Closed) return repeat_close();
     if (aborted_) return;
-    if (!may_come_from(path.peer)) return shared_.host.drop(DatagramDrop::NotAllowed);
+    if (!admits(path.peer)) return shared_.host.drop(DatagramDrop::NotAllowed);
     const Engine::Read read = engine_->read(path, datagram, shared_.host.now());
     if (read == Engine::Read::Forged) {
+        shared_.host.log_refusal({"quic_packet_forged", "datagram dropped: it does not decrypt"},
+                                 path.peer, {});
         shared_.host.drop(DatagramDrop::Forged);
-    } else if (read == Engine::Read::Accepted) {
+    } else if (read != Engine::Read::Ignored) {
         heard_at_ = shared_.host.now();
     } else if (header.kind == Header::Kind::Short && !handshaking()) {
         // The others may be early or late packets of the handshake.
+        shared_.host.log_refusal(kNotQuic, path.peer, {});
         shared_.host.drop(DatagramDrop::Malformed);
     }
     after_read(datagram.size());
 }
 
-void Connection::on_stream_data(ByteView bytes, bool fin) {
-    stream_open_ = true;
-    if (fin) end_input(shared_.host.now());
+void Connection::on_stream_opened(int64_t stream) {
+    if (stream == kFirstStream) return;
+    if (!streams_) streams_ = std::make_unique<DataStreams>(shared_.chunks, kFirstWindow);
+    streams_->on_opened(stream);
+    // ngtcp2 does not tell when a client asks for more.
+    if (streams_->count() + 1 < shared_.config.max_streams) return;
+    shared_.host.log_refusal(
+        {"quic_stream_limit_reached", "the client has opened all its streams; further ones wait"},
+        path_.peer, "quic.max_streams");
+}
+
+// Whole packets, the usual case, need no memory of the connection.
+std::vector<std::byte>& Connection::arriving_input() {
+    return input_.empty() && !paused_ ? shared_.input : input_;
+}
+
+void Connection::on_stream_data(int64_t stream, ByteView bytes, bool fin) {
     arrived_ += bytes.size();
     uncredited_ += bytes.size();
-    if (!takes_input_ || bytes.empty()) return;
-    // Whole packets, the usual case, need no memory of the connection.
-    std::vector<std::byte>& into = input_.empty() && !paused_ ? shared_.input : input_;
+    if (stream != kFirstStream) {
+        if (!takes_input_ || !streams_) return;
+        const ChannelLimits& limits = shared_.host.front_end().channel_context().limits;
+        streams_->on_data(stream, bytes, limits.max_packet_size);
+        if (fin) end_data_stream(stream);
+        return;
+    }
+    stream_open_ = true;
+    if (fin) end_input(shared_.host.now());
+    if (!takes_input_ || bytes.empty() || input_broken_) return;
+    std::vector<std::byte>& into = arriving_input();
     into.insert(into.end(), bytes.begin(), bytes.end());
     unseen_ = true;
+}
+
+void Connection::on_stream_reset(int64_t stream) {
+    if (stream == kFirstStream) {
+        stream_reset_ = true;
+    } else if (streams_) {
+        end_data_stream(stream);
+    }
+}
+
+void Connection::end_data_stream(int64_t stream) {
+    if (!streams_->on_input_end(stream) || !takes_input_) return;
+    shared_.host.log_refusal(
+        {"quic_packet_incomplete", "packet dropped: its stream ended before it was complete"},
+        path_.peer, {});
+}
+
+void Connection::on_stream_closed(int64_t stream) {
+    if (streams_) streams_->on_closed(stream);
+}
+
+void Connection::merge_data_streams() {
+    if (!takes_input_) return;
+    const bool consumed_connect = client_->channel().state() != Channel::State::WaitingConnect;
+    if (streams_->merge_into(arriving_input(), consumed_connect)) unseen_ = true;
+    input_broken_ = streams_->broken();
+    if (input_broken_) end_input(shared_.host.now());
 }
 
 void Connection::after_read(std::size_t datagram_size) {
     set_.touch(*this);
     if (!handshaking()) handshake_.reset();
+    if (streams_) merge_data_streams();
     if (unseen_ && !paused_) present(shared_.input.empty() ? input_ : shared_.input);
     if (validated_) follow_peer();
     close_if_failed();
@@ -191,7 +257,8 @@ void Connection::after_read(std::size_t datagram_size) {
         return close(kAborted, "the stream was reset");
     schedule_acknowledgement(datagram_size);
     grant_credit();
-    if (input_ended_ || state_ == State::Closing || (wants_drain_ && output_.size() <= low_water()))
+    if (streams_) streams_->grant(*engine_);
+    if (input_ended_ || state_ == State::Closing || (wants_drain_ && output_bytes() <= low_water()))
         set_.make_ready(*this);
 }
 
@@ -201,8 +268,9 @@ void Connection::schedule_acknowledgement(std::size_t datagram_size) {
     const std::size_t arrived = std::exchange(arrived_, 0);
     const std::size_t losses = engine_->losses();
     const bool lost = std::exchange(losses_, losses) != losses;
+    const bool unsent = output_.unsent() > 0 || (streams_ && streams_->has_output());
     unacknowledged_ += datagram_size;
-    if (arrived == 0 || arrived > datagram_size || lost || output_.unsent() > 0 || !established_ ||
+    if (arrived == 0 || arrived > datagram_size || lost || unsent || !established_ ||
         unacknowledged_ >= kAckAfterBytes) {
         must_write_ = true;
     } else if (acknowledge_at_ == kNever) {
@@ -217,6 +285,7 @@ void Connection::present(std::vector<std::byte>& bytes) {
     std::size_t consumed = 0;
     if (takes_input_ && !bytes.empty())
         consumed = shared_.host.front_end().on_input(*client_, bytes);
+    if (streams_) streams_->on_consumed(consumed);
     const ByteView rest = ByteView(bytes).subspan(std::min(consumed, bytes.size()));
     if (&bytes != &input_) {
         input_.assign(rest.begin(), rest.end());
@@ -229,9 +298,12 @@ void Connection::present(std::vector<std::byte>& bytes) {
 }
 
 // Unconsumed bytes earn credit only while the channel asks for more, as it does for the rest of a
-// packet that is larger than the window. It pauses at its limits.
+// packet that is larger than the window. It pauses at its limits. It does not see
+// what other streams hold, so without a session that earns none.
 void Connection::grant_credit() {
-    const std::size_t held = paused_ || unseen_ ? std::min(uncredited_, input_.size()) : 0;
+    const std::size_t unmerged = streams_ && !established_ ? streams_->input_bytes() : 0;
+    const std::size_t held =
+        std::min(uncredited_, unmerged + (paused_ || unseen_ ? input_.size() : 0));
     if (uncredited_ == held) return;
     engine_->extend_receive_window(uncredited_ - held);
     uncredited_ = held;
@@ -240,7 +312,7 @@ void Connection::grant_credit() {
 void Connection::pause_reading() {
     if (!takes_input_) return;
     paused_ = true;
-    if (output_.size() > low_water()) await_drain();
+    if (output_bytes() > low_water()) await_drain();
 }
 
 void Connection::resume_reading(bool again) {
@@ -277,7 +349,7 @@ void Connection::settle_input_end(Time now) {
 
 void Connection::commit(std::size_t size) {
     if (state_ != State::Open || aborted_) return;
-    output_.commit(size);
+    if (!streams_ || !streams_->take_answer({prepared_, size})) output_.commit(size);
     must_write_ = true;
     set_.touch(*this);
 }
@@ -285,6 +357,14 @@ void Connection::commit(std::size_t size) {
 // Follows the commit() of its header.
 void Connection::append_shared(const SharedBytes& bytes) {
     if (state_ == State::Open && !aborted_) output_.append_shared(bytes);
+}
+
+std::size_t Connection::buffered_bytes() const {
+    return output_.size() + input_.capacity() + (streams_ ? streams_->memory_bytes() : 0);
+}
+
+bool Connection::flushed() const {
+    return output_.size() == 0 && (!streams_ || streams_->flushed());
 }
 
 std::size_t Connection::low_water() const {
@@ -295,7 +375,7 @@ std::size_t Connection::low_water() const {
 void Connection::await_drain() {
     if (!takes_input_) return;
     wants_drain_ = true;
-    if (output_.size() <= low_water()) set_.make_ready(*this);
+    if (output_bytes() <= low_water()) set_.make_ready(*this);
 }
 
 bool Connection::reads_output(LoopTime now) const {
@@ -303,8 +383,12 @@ bool Connection::reads_output(LoopTime now) const {
     return !blocked_ || now - progress_at_ < kStalledAfter;
 }
 
-void Connection::on_acknowledged(std::size_t bytes) {
-    output_.acknowledge(bytes);
+void Connection::on_acknowledged(int64_t stream, std::size_t bytes) {
+    if (stream == kFirstStream) {
+        output_.acknowledge(bytes);
+    } else if (streams_) {
+        streams_->on_acknowledged(stream, bytes);
+    }
     progress_at_ = shared_.host.now();
 }
 
@@ -312,7 +396,7 @@ void Connection::flush() {
     if (state_ == State::Closed || aborted_) return;
     const Time now = shared_.host.now();
     if (must_write_) write_packets(now);
-    const bool was_blocked = std::exchange(blocked_, output_.size() > low_water());
+    const bool was_blocked = std::exchange(blocked_, output_bytes() > low_water());
     if (blocked_ && !was_blocked) progress_at_ = now;
     if (blocked_) wants_drain_ = true;
     close_if_failed();
@@ -324,27 +408,35 @@ void Connection::write_packets(Time now) {
     acknowledge_at_ = resume_at_ = kNever;
     unacknowledged_ = 0;
     for (std::size_t count = 0; count < kBurstPackets; ++count) {
-        std::array<ByteView, Engine::kPiecesMax> room;
-        const std::span pieces(room.data(), stream_open_ ? output_.peek(room) : 0);
-        std::size_t offered = 0;
-        for (const ByteView piece : pieces)
-            offered += piece.size();
-        const bool fin = state_ == State::Closing && !fin_sent_ && offered == output_.unsent();
-        const Engine::Written written = engine_->write(shared_.packet, pieces, fin, now);
+        const Engine::Written written = write_packet(now);
         if (written.datagram.empty()) return;
         shared_.host.send(written.path, written.datagram);
-        output_.mark_sent(written.stream_bytes);
-        if (written.fin) {
-            fin_sent_ = true;
-            // A client that has vanished must not hold up a drain or a shutdown.
-            const Time patience = std::min<Time>(3 * engine_->probe_timeout(), kLingerMax);
-            release_at_ = std::min(release_at_, now + patience);
-            set_.make_ready(*this);
-        }
     }
     const Time pause = engine_->pacing_interval(kBurstPackets * kDatagramSize);
     resume_at_ = pause < milliseconds(1) ? now : now + pause;
     if (resume_at_ == now) set_.make_ready(*this);
+}
+
+// Answers on other streams go first, so that they neither wait behind messages nor follow a
+// DISCONNECT. But they do not pass CONNACK.
+Engine::Written Connection::write_packet(Time now) {
+    if (streams_ && stream_answered_) {
+        const Engine::Written written = streams_->write(*engine_, shared_.packet, now);
+        if (!written.datagram.empty() || engine_->failure() != nullptr) return written;
+    }
+    if (!stream_open_) return engine_->write(shared_.packet, now);
+    const std::size_t unsent = output_.unsent();
+    const bool fin = state_ == State::Closing && !fin_sent_;
+    const Engine::Written written = engine_->write(shared_.packet, kFirstStream, output_, fin, now);
+    if (output_.unsent() < unsent) stream_answered_ = true;
+    if (written.fin) {
+        fin_sent_ = true;
+        // A client that has vanished must not hold up a drain or a shutdown.
+        const Time patience = std::min<Time>(3 * engine_->probe_timeout(), kLingerMax);
+        release_at_ = std::min(release_at_, now + patience);
+        set_.make_ready(*this);
+    }
+    return written;
 }
 
 // Timers.
@@ -353,6 +445,7 @@ void Connection::set_established() {
     if (admission_) admission_->newcomer = OpenCount();
     if (state_ != State::Open || std::exchange(established_, true)) return;
     engine_->extend_receive_window(kSessionWindow - kFirstWindow);
+    engine_->allow_streams(std::max(shared_.config.max_streams, kFirstStreams) - kFirstStreams);
     settings_changed_ = true;
     set_.make_ready(*this);
 }
@@ -396,11 +489,11 @@ Time Connection::deadline() const {
 
 void Connection::run_timers(Time now) {
     if (aborted_) return close(kAborted, {});
-    if (state_ == State::Closing && fin_sent_ && output_.size() == 0) {
+    if (state_ == State::Closing && fin_sent_ && flushed()) {
         release_at_ = now;
         close_at_ = std::min<Time>(close_at_, now + kCloseAfterFin);
     }
-    if (close_at_ <= now) return close(output_.size() == 0 ? kClosedInOrder : kAborted, {});
+    if (close_at_ <= now) return close(flushed() ? kClosedInOrder : kAborted, {});
     if (silence_deadline() <= now) return close(kAborted, "no answer to PING");
     if (stall_deadline() <= now) {
         loop().metrics.add<Metric::Disconnects>(DisconnectReason::SlowReader);
@@ -431,7 +524,7 @@ void Connection::work() {
             must_write_ = true;
         }
     }
-    if (wants_drain_ && takes_input_ && output_.size() <= low_water()) {
+    if (wants_drain_ && takes_input_ && output_bytes() <= low_water()) {
         wants_drain_ = false;
         shared_.host.front_end().on_drained(*client_);
     }
@@ -506,6 +599,7 @@ void Connection::close(uint64_t code, std::string_view reason) {
     engine_.reset();
     handshake_.reset();
     output_.clear();
+    streams_.reset();
     blocked_ = false;
     end_input(now);
     if (!takes_input_) release_at_ = now;

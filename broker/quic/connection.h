@@ -16,6 +16,7 @@
 
 #include "broker/frontend/client_transport.h"
 #include "broker/quic/connection_set.h"
+#include "broker/quic/data_streams.h"
 #include "broker/quic/handshake.h"
 #include "broker/quic/send_buffer.h"
 
@@ -26,6 +27,11 @@ class LoopContext;
 
 namespace quorate::broker::quic {
 
+inline constexpr LogMessage kNotQuic{"quic_malformed", "datagram dropped: not a QUIC packet"};
+inline constexpr LogMessage kInvalidInitial{
+    "quic_initial_invalid",
+    "datagram dropped: the Initial packet is too short, malformed or does not decrypt"};
+
 class Connection final : public ClientTransport, private Engine::Events {
   public:
     Connection(ConnectionSet& set, std::unique_ptr<Handshake> handshake, const Header& initial,
@@ -35,8 +41,9 @@ class Connection final : public ClientTransport, private Engine::Events {
     Connection& operator=(const Connection&) = delete;
 
     enum class Start : uint8_t { Opened, Dropped, Refused, NeedsRetry };
-    // The first datagram. Only an authentic one counts against the listener's limits.
-    [[nodiscard]] Start start(ByteView datagram);
+    // The first datagram. Only an authentic one counts against the listener's limits. If it lacks
+    // the start of the ClientHello and no Retry may ask for that, the connection waits for it.
+    [[nodiscard]] Start start(ByteView datagram, bool may_retry);
     void receive(const UdpPath& path, const Header& header, ByteView datagram);
     [[nodiscard]] bool handshaking() const { return state_ == State::Handshake; }
     // How many of its datagrams wait in the server; later ones must not pass them.
@@ -53,16 +60,18 @@ class Connection final : public ClientTransport, private Engine::Events {
     void stop();
 
     // Of ClientTransport:
-    std::byte* prepare(std::size_t size) override { return output_.prepare(size); }
+    std::byte* prepare(std::size_t size) override { return prepared_ = output_.prepare(size); }
     void commit(std::size_t size) override;
     bool takes_shared() const override { return true; }
     void append_shared(const SharedBytes& bytes) override;
-    std::size_t output_bytes() const override { return output_.size(); }
-    OutputLoad output_load() const override { return {output_.size() - output_.shared_size()}; }
+    std::size_t output_bytes() const override {
+        return output_.size() + (streams_ ? streams_->output_bytes() : 0);
+    }
+    OutputLoad output_load() const override { return {output_bytes() - output_.shared_size()}; }
     ByteView unread() const override { return input_; }
     void await_drain() override;
     bool reads_output(LoopTime now) const override;
-    std::size_t buffered_bytes() const override { return output_.size() + input_.capacity(); }
+    std::size_t buffered_bytes() const override;
     void pause_reading() override;
     void resume_reading(bool again) override;
     void close_after_flush() override;
@@ -81,15 +90,20 @@ class Connection final : public ClientTransport, private Engine::Events {
     // Of Engine::Events:
     bool may_handshake() override;
     bool on_handshake_done() override;
-    void on_stream_data(ByteView bytes, bool fin) override;
-    void on_stream_reset() override { stream_reset_ = true; }
-    void on_acknowledged(std::size_t bytes) override;
+    void on_stream_opened(int64_t stream) override;
+    void on_stream_data(int64_t stream, ByteView bytes, bool fin) override;
+    void on_stream_reset(int64_t stream) override;
+    void on_acknowledged(int64_t stream, std::size_t bytes) override;
+    void on_stream_closed(int64_t stream) override;
     void on_path_validated(const UdpPath& path) override { validated_ = path; }
     ConnectionId issue_id() override;
     void retire_id(const ConnectionId& id) override;
 
     [[nodiscard]] LoopContext& loop() const;
-    [[nodiscard]] bool may_come_from(const PeerAddress& address) const;
+    [[nodiscard]] bool admits(const PeerAddress& address) const;
+    [[nodiscard]] std::vector<std::byte>& arriving_input();
+    void end_data_stream(int64_t stream);
+    void merge_data_streams();
     void after_read(std::size_t datagram_size);
     void follow_peer();
     void schedule_acknowledgement(std::size_t datagram_size);
@@ -98,7 +112,9 @@ class Connection final : public ClientTransport, private Engine::Events {
     [[nodiscard]] bool has_last_words() const;
     void settle_input_end(Time now);
     [[nodiscard]] std::size_t low_water() const;
+    [[nodiscard]] bool flushed() const;
     void write_packets(Time now);
+    [[nodiscard]] Engine::Written write_packet(Time now);
     void choose_ping_interval();
     void run_timers(Time now);
     [[nodiscard]] Time stall_deadline() const;
@@ -118,9 +134,11 @@ class Connection final : public ClientTransport, private Engine::Events {
     std::vector<ConnectionId> ids_;
     std::unique_ptr<Handshake> handshake_;
     std::unique_ptr<ClientIdentity> identity_;
-    SendBuffer output_;
-    std::unique_ptr<Engine> engine_;  // null when closed
-    UdpPath path_;                    // the last one that was validated
+    SendBuffer output_;  // of the first stream
+    std::byte* prepared_ = nullptr;
+    std::unique_ptr<DataStreams> streams_;  // null until the client opens a second stream
+    std::unique_ptr<Engine> engine_;        // null when closed
+    UdpPath path_;                          // the last one that was validated
     std::optional<UdpPath> validated_;
     std::vector<std::byte> input_;  // received, not consumed; no memory when empty
     std::vector<std::byte> close_packet_;
@@ -148,10 +166,12 @@ class Connection final : public ClientTransport, private Engine::Events {
     bool wants_drain_ = false;
     bool paused_ = false;
     bool present_again_ = false;
-    bool unseen_ = false;       // input_ has bytes that were never presented
-    bool takes_input_ = true;   // until either side has ended the client
-    bool input_ended_ = false;  // nothing more will come
-    bool stream_open_ = false;
+    bool unseen_ = false;        // input_ has bytes that were never presented
+    bool takes_input_ = true;    // until either side has ended the client
+    bool input_ended_ = false;   // nothing more will come
+    bool input_broken_ = false;  // see DataStreams::broken()
+    bool stream_open_ = false;   // these four are about the first stream
+    bool stream_answered_ = false;
     bool stream_reset_ = false;
     bool fin_sent_ = false;
     bool aborted_ = false;

@@ -18,7 +18,6 @@
 namespace quorate::broker::quic {
 namespace {
 
-constexpr int64_t kStreamId = 0;  // the client's first bidirectional stream
 constexpr std::chrono::seconds kRetryTokenLifetime{15};
 constexpr uint64_t kHandshakeBytesMax = 100U << 10U;  // OpenSSL's limit on a certificate chain
 constexpr std::size_t kReceivedDatagramMax = 1'472;
@@ -318,6 +317,7 @@ struct Engine::State {
             ngtcp2_conn_set_tls_alert(from, GNUTLS_A_UNEXPECTED_MESSAGE);
             return NGTCP2_ERR_CRYPTO;
         }
+        state.hello_begun = true;
         if (!state.events.may_handshake()) return NGTCP2_ERR_CALLBACK_FAILURE;
         return ngtcp2_crypto_recv_crypto_data_cb(from, level, offset, data, size, user);
     }
@@ -329,22 +329,33 @@ struct Engine::State {
         return NGTCP2_ERR_CALLBACK_FAILURE;
     }
 
-    static int on_stream_data(ngtcp2_conn*, uint32_t flags, int64_t, uint64_t, const uint8_t* data,
-                              size_t size, void* user, void*) noexcept {
-        of(user).events.on_stream_data(view_of(data, size),
+    static int on_stream_opened(ngtcp2_conn*, int64_t stream, void* user) noexcept {
+        of(user).events.on_stream_opened(stream);
+        return 0;
+    }
+
+    static int on_stream_closed(ngtcp2_conn*, uint32_t, int64_t stream, uint64_t, void* user,
+                                void*) noexcept {
+        of(user).events.on_stream_closed(stream);
+        return 0;
+    }
+
+    static int on_stream_data(ngtcp2_conn*, uint32_t flags, int64_t stream, uint64_t,
+                              const uint8_t* data, size_t size, void* user, void*) noexcept {
+        of(user).events.on_stream_data(stream, view_of(data, size),
                                        (flags & NGTCP2_STREAM_DATA_FLAG_FIN) != 0);
         return 0;
     }
 
-    static int on_stream_reset(ngtcp2_conn*, int64_t, uint64_t, uint64_t, void* user,
+    static int on_stream_reset(ngtcp2_conn*, int64_t stream, uint64_t, uint64_t, void* user,
                                void*) noexcept {
-        of(user).events.on_stream_reset();
+        of(user).events.on_stream_reset(stream);
         return 0;
     }
 
-    static int on_acknowledged(ngtcp2_conn*, int64_t, uint64_t, uint64_t size, void* user,
+    static int on_acknowledged(ngtcp2_conn*, int64_t stream, uint64_t, uint64_t size, void* user,
                                void*) noexcept {
-        of(user).events.on_acknowledged(size);
+        of(user).events.on_acknowledged(stream, size);
         return 0;
     }
 
@@ -386,6 +397,8 @@ struct Engine::State {
         };
         all.recv_crypto_data = on_crypto_data;
         all.handshake_completed = on_handshake_done;
+        all.stream_open = on_stream_opened;
+        all.stream_close = on_stream_closed;
         all.recv_stream_data = on_stream_data;
         all.stream_reset = on_stream_reset;
         all.acked_stream_data_offset = on_acknowledged;
@@ -450,6 +463,7 @@ struct Engine::State {
     std::unique_ptr<Failure> failure;
     Time latest{0};
     int error = 0;
+    bool hello_begun = false;
     bool secured = false;
     bool aborted = false;
 };
@@ -469,7 +483,7 @@ Engine::Engine(Events& events, gnutls_session_int* tls, const Header& initial, c
     // No idle timeout: the MQTT keep-alive, which is not known yet, ends a silent client.
     ngtcp2_transport_params parameters;
     ngtcp2_transport_params_default(&parameters);
-    parameters.initial_max_streams_bidi = 1;
+    parameters.initial_max_streams_bidi = options.streams;
     parameters.initial_max_stream_data_bidi_remote = options.receive_window;
     parameters.initial_max_data = options.receive_window;
     parameters.max_udp_payload_size = kReceivedDatagramMax;
@@ -516,34 +530,55 @@ Engine::Read Engine::read(const UdpPath& path, ByteView datagram, Time now) {
         return ngtcp2_conn_read_pkt(state_->conn, &native.path, nullptr, raw(datagram),
                                     datagram.size(), state_->stamp(now));
     });
+    // ngtcp2 gives up until it has the first byte of the ClientHello, but is unharmed. Some clients
+    // repeat that only when a later packet is acknowledged, and none takes a second Retry.
+    if ((code == NGTCP2_ERR_RETRY || code == NGTCP2_ERR_DROP_CONN) && !state_->hello_begun &&
+        !state_->aborted) {
+        return last_read == Read::Accepted ? Read::BeforeHello : last_read;
+    }
     if (code != 0 && code != NGTCP2_ERR_DISCARD_PKT && code != NGTCP2_ERR_DECRYPT)
         state_->fail(code);
-    return code == NGTCP2_ERR_RETRY ? Read::NeedsRetry : last_read;
+    return last_read;
 }
 
-Engine::Written Engine::write(PacketBuffer& out, std::span<const ByteView> stream, bool fin,
+Engine::Written Engine::write(PacketBuffer& out, Time now) {
+    NativePath native;
+    const ngtcp2_ssize size = state_->guarded([&] {
+        return ngtcp2_conn_write_pkt(state_->conn, &native.path, nullptr, raw(out), out.size(),
+                                     state_->stamp(now));
+    });
+    if (size < 0) state_->fail(static_cast<int>(size));
+    if (size <= 0) return {};
+    return {written_part(out, size), path_of(native.path)};
+}
+
+Engine::Written Engine::write(PacketBuffer& out, int64_t stream, SendBuffer& from, bool fin,
                               Time now) {
-    ASSERT(stream.size() <= kPiecesMax, "too many pieces");
+    if (from.unsent() == 0 && !fin) return write(out, now);
+    constexpr std::size_t kPiecesMax = 4;
+    std::array<ByteView, kPiecesMax> views;
     std::array<ngtcp2_vec, kPiecesMax> pieces{};
+    const std::size_t count = from.peek(views);
     std::size_t offered = 0;
-    for (std::size_t i = 0; i < stream.size(); ++i) {
-        pieces[i] = {const_cast<uint8_t*>(raw(stream[i])), stream[i].size()};
-        offered += stream[i].size();
+    for (std::size_t i = 0; i < count; ++i) {
+        pieces[i] = {const_cast<uint8_t*>(raw(views[i])), views[i].size()};
+        offered += views[i].size();
     }
+    fin = fin && offered == from.unsent();
     NativePath native;
     ngtcp2_ssize taken = -1;
     const ngtcp2_ssize size = state_->guarded([&] {
         return ngtcp2_conn_writev_stream(
             state_->conn, &native.path, nullptr, raw(out), out.size(), &taken,
-            fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE,
-            offered > 0 || fin ? kStreamId : -1, pieces.data(), stream.size(), state_->stamp(now));
+            fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE, stream,
+            pieces.data(), count, state_->stamp(now));
     });
-    if (size == NGTCP2_ERR_STREAM_DATA_BLOCKED) return write(out, {}, false, now);
+    if (size == NGTCP2_ERR_STREAM_DATA_BLOCKED) return write(out, now);
+    if (size == NGTCP2_ERR_STREAM_SHUT_WR && stream != kFirstStream) return {.stopped = true};
     if (size < 0) state_->fail(static_cast<int>(size));
     if (size <= 0) return {};
-    return {written_part(out, size), path_of(native.path),
-            static_cast<std::size_t>(std::max<ngtcp2_ssize>(taken, 0)),
-            fin && std::cmp_equal(taken, offered)};
+    from.mark_sent(static_cast<std::size_t>(std::max<ngtcp2_ssize>(taken, 0)));
+    return {written_part(out, size), path_of(native.path), fin && std::cmp_equal(taken, offered)};
 }
 
 Engine::Written Engine::write_close(PacketBuffer& out, uint64_t code, std::string_view reason,
@@ -578,8 +613,8 @@ bool Engine::output_shut() {
     const ngtcp2_vec impossible{nullptr, NGTCP2_MAX_VARINT + 1};
     const ngtcp2_ssize refusal = state_->guarded([&] {
         return ngtcp2_conn_writev_stream(state_->conn, nullptr, nullptr, nullptr, 0, nullptr,
-                                         NGTCP2_WRITE_STREAM_FLAG_NONE, kStreamId, &impossible, 1,
-                                         ticks(state_->latest));
+                                         NGTCP2_WRITE_STREAM_FLAG_NONE, kFirstStream, &impossible,
+                                         1, ticks(state_->latest));
     });
     return refusal == NGTCP2_ERR_STREAM_SHUT_WR;
 }
@@ -595,8 +630,16 @@ void Engine::handle_expiry(Time now) {
 }
 
 void Engine::extend_receive_window(std::size_t bytes) {
-    ngtcp2_conn_extend_max_stream_offset(state_->conn, kStreamId, bytes);
+    ngtcp2_conn_extend_max_stream_offset(state_->conn, kFirstStream, bytes);
     ngtcp2_conn_extend_max_offset(state_->conn, bytes);
+}
+
+void Engine::extend_stream_window(int64_t stream, std::size_t bytes) {
+    ngtcp2_conn_extend_max_stream_offset(state_->conn, stream, bytes);
+}
+
+void Engine::allow_streams(std::size_t count) {
+    ngtcp2_conn_extend_max_streams_bidi(state_->conn, count);
 }
 
 void Engine::set_ping_interval(Time interval) {
@@ -610,7 +653,7 @@ Time Engine::peer_idle_timeout() const {
 }
 
 std::size_t Engine::losses() const {
-    return ngtcp2_conn_get_stream_loss_count(state_->conn, kStreamId);
+    return ngtcp2_conn_get_stream_loss_count(state_->conn, kFirstStream);
 }
 
 Time Engine::probe_timeout() const {

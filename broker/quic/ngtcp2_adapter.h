@@ -1,5 +1,5 @@
 // All use of ngtcp2, whose interface differs between 0.12 and 1.x: the packets that need no state,
-// and the protocol engine of one connection with one stream.
+// and the protocol engine of one connection.
 //
 // Thread: one loop. No I/O and no clock. Spec: RFC 9000, RFC 9001, RFC 9002.
 #pragma once
@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "broker/quic/connection_ids.h"
+#include "broker/quic/send_buffer.h"
 #include "broker/udp/udp_host.h"
 
 struct gnutls_session_int;
@@ -23,6 +24,9 @@ namespace quorate::broker::quic {
 
 using Time = std::chrono::nanoseconds;
 inline constexpr Time kNever = Time::max();
+
+// The client's first bidirectional stream.
+inline constexpr int64_t kFirstStream = 0;
 
 // Every path that carries QUIC carries this much.
 inline constexpr std::size_t kDatagramSize = 1'200;
@@ -69,9 +73,13 @@ class Engine {
         virtual bool may_handshake() = 0;
         // False fails it for want of a client certificate.
         virtual bool on_handshake_done() = 0;
-        virtual void on_stream_data(ByteView bytes, bool fin) = 0;
-        virtual void on_stream_reset() = 0;
-        virtual void on_acknowledged(std::size_t bytes) = 0;
+        virtual void on_stream_opened(int64_t stream) = 0;
+        virtual void on_stream_data(int64_t stream, ByteView bytes, bool fin) = 0;
+        // Also of a stream that was never opened; ngtcp2 allows another for that by itself.
+        virtual void on_stream_reset(int64_t stream) = 0;
+        virtual void on_acknowledged(int64_t stream, std::size_t bytes) = 0;
+        // Both directions have ended.
+        virtual void on_stream_closed(int64_t stream) = 0;
         virtual void on_path_validated(const UdpPath& path) = 0;
         virtual ConnectionId issue_id() = 0;
         virtual void retire_id(const ConnectionId& id) = 0;
@@ -83,15 +91,16 @@ class Engine {
     struct Options {
         std::optional<ConnectionId> before_retry{};  // see verify_retry_token()
         const Secret* reset_secret = nullptr;        // outlives the engine
-        std::size_t receive_window = 0;
+        std::size_t receive_window = 0;              // of the connection, and of each stream
+        std::size_t streams = 1;
         bool migration = true;
     };
 
     enum class Read : uint8_t {
-        Accepted,    // a packet was authentic
-        Forged,      // none was
-        Ignored,     // none got as far as decryption
-        NeedsRetry,  // the first datagram lacks the start of the ClientHello
+        Accepted,     // a packet was authentic
+        BeforeHello,  // it was, but the start of the ClientHello is missing so far
+        Forged,       // none was
+        Ignored,      // none got as far as decryption
     };
 
     // Why the engine has stopped.
@@ -103,8 +112,8 @@ class Engine {
     struct Written {
         ByteView datagram{};  // empty: nothing may be sent now
         UdpPath path{};
-        std::size_t stream_bytes = 0;
         bool fin = false;
+        bool stopped = false;  // the client has stopped the stream, which is not the first
     };
 
     // An acknowledgement may be held back for less than this.
@@ -121,27 +130,33 @@ class Engine {
     [[nodiscard]] const Failure* failure() const;
 
     Read read(const UdpPath& path, ByteView datagram, Time now);
-    // One datagram, with every acknowledgement that is owed and as much of `stream` as fits. Those
-    // bytes must stay in place until on_acknowledged(). `fin`: the stream ends behind them.
-    static constexpr std::size_t kPiecesMax = 4;
-    [[nodiscard]] Written write(PacketBuffer& out, std::span<const ByteView> stream, bool fin,
+    // One datagram, with every acknowledgement that is owed and as many unsent bytes of `from` as
+    // fit. Those must stay in place until on_acknowledged(). `fin`: the stream ends behind the
+    // last.
+    [[nodiscard]] Written write(PacketBuffer& out, int64_t stream, SendBuffer& from, bool fin,
                                 Time now);
+    // The same without stream data.
+    [[nodiscard]] Written write(PacketBuffer& out, Time now);
     // CONNECTION_CLOSE for the failure, or else with this application error code.
     [[nodiscard]] Written write_close(PacketBuffer& out, uint64_t code, std::string_view reason,
                                       Time now);
 
-    // After STOP_SENDING, or a FIN of this side.
+    // Of the first stream: after STOP_SENDING, or a FIN of this side.
     [[nodiscard]] bool output_shut();
 
     [[nodiscard]] Time expiry() const;
     void handle_expiry(Time now);
 
+    // Of the connection and the first stream.
     void extend_receive_window(std::size_t bytes);
+    void extend_stream_window(int64_t stream, std::size_t bytes);
+    // So many more.
+    void allow_streams(std::size_t count);
     // Sends PING after so much silence. Zero: never.
     void set_ping_interval(Time interval);
     // After the handshake. Zero: the client has none.
     [[nodiscard]] Time peer_idle_timeout() const;
-    // How often stream data had to be sent again.
+    // How often data of the first stream had to be sent again.
     [[nodiscard]] std::size_t losses() const;
     [[nodiscard]] Time probe_timeout() const;
     // How long so many bytes take at the pacing rate (RFC 9002 §7.7).

@@ -14,6 +14,10 @@ namespace {
 constexpr std::size_t kDeferredMax = 1'024;
 constexpr std::size_t kDeferredBytesMax = 2U << 20U;
 
+constexpr LogMessage kInvalidToken{
+    "quic_token_invalid",
+    "connection refused: its Retry token has expired, or is for another address or node"};
+
 // Routes the datagrams of one loop, and decides which of them may open a connection.
 class Server final : public UdpHandler {
   public:
@@ -47,6 +51,10 @@ class Server final : public UdpHandler {
     void follow_reload();
     void retry(const UdpPath& path, const Header& header);
     void refuse(const UdpPath& path, const Header& header, Refusal why);
+    void drop(const UdpPath& path, DatagramDrop cause, LogMessage message) {
+        host_.log_refusal(message, path.peer, {});
+        host_.drop(cause);
+    }
     void answer(const UdpPath& path, ByteView datagram) {
         if (!datagram.empty()) host_.send(path, datagram);
     }
@@ -63,9 +71,11 @@ class Server final : public UdpHandler {
 
 void Server::on_datagram(const UdpPath& path, ByteView datagram) {
     const Header header = parse_header(datagram);
-    if (header.kind == Header::Kind::Malformed) return host_.drop(DatagramDrop::Malformed);
+    if (header.kind == Header::Kind::Malformed)
+        return drop(path, DatagramDrop::Malformed, kNotQuic);
     if (header.kind == Header::Kind::OtherVersion) {
-        host_.drop(DatagramDrop::Malformed);
+        drop(path, DatagramDrop::Malformed,
+             {"quic_version_unsupported", "connection refused: only QUIC version 1 is supported"});
         if (host_.may_answer_stranger(path.peer))
             answer(path, write_version_negotiation(shared_.packet, header));
         return;
@@ -86,9 +96,12 @@ void Server::on_datagram(const UdpPath& path, ByteView datagram) {
 }
 
 void Server::on_stranger(const UdpPath& path, const Header& header, ByteView datagram) {
-    if (header.kind == Header::Kind::BadInitial) return host_.drop(DatagramDrop::Malformed);
+    if (header.kind == Header::Kind::BadInitial)
+        return drop(path, DatagramDrop::Malformed, kInvalidInitial);
     if (header.kind != Header::Kind::Initial) {
-        host_.drop(DatagramDrop::UnknownPeer);
+        drop(path, DatagramDrop::UnknownPeer,
+             {"quic_connection_unknown",
+              "datagram dropped: its connection has ended, or belongs to another node"});
         if (header.kind == Header::Kind::Short && host_.may_answer_stranger(path.peer)) {
             answer(path, write_stateless_reset(shared_.packet, header, path, shared_.secrets.reset,
                                                datagram.size()));
@@ -103,7 +116,7 @@ void Server::on_stranger(const UdpPath& path, const Header& header, ByteView dat
 // What can be decided without state. Forged tokens must not take room in the queue.
 bool Server::may_open(const UdpPath& path, const Header& header) {
     if (!host_.listening()) {
-        host_.drop(DatagramDrop::Refused);
+        drop(path, DatagramDrop::Refused, kNotListening);
         refuse(path, header, Refusal::Busy);
         return false;
     }
@@ -113,7 +126,7 @@ bool Server::may_open(const UdpPath& path, const Header& header) {
         return false;
     }
     if (verify_retry_token(header, path, shared_.secrets.retry, host_.now())) return true;
-    host_.drop(DatagramDrop::Forged);
+    drop(path, DatagramDrop::Forged, kInvalidToken);
     refuse(path, header, Refusal::InvalidToken);
     return false;
 }
@@ -132,7 +145,7 @@ void Server::retry(const UdpPath& path, const Header& header) {
     const ByteView packet =
         write_retry(shared_.packet, header, path, shared_.secrets.make_id(host_.loop()),
                     shared_.secrets.retry, host_.now());
-    if (packet.empty()) return host_.drop(DatagramDrop::Malformed);
+    if (packet.empty()) return drop(path, DatagramDrop::Malformed, kInvalidInitial);
     loop().metrics.add<Metric::QuicEvents>(QuicEvent::Retry);
     host_.send(path, packet);
 }
@@ -147,7 +160,9 @@ void Server::defer(const UdpPath& path, ByteView datagram, Connection* connectio
     constexpr uint32_t kOfConnectionMax = 64;
     if (deferred_.size() >= kDeferredMax || deferred_bytes_ >= kDeferredBytesMax ||
         (connection != nullptr && connection->deferred() >= kOfConnectionMax)) {
-        return host_.drop(DatagramDrop::Overload);
+        return drop(path, DatagramDrop::Overload,
+                    {"quic_handshake_queue_full",
+                     "datagram dropped: too many handshakes wait for their turn"});
     }
     if (connection != nullptr) ++connection->deferred();
     deferred_bytes_ += datagram.size();
@@ -177,24 +192,29 @@ void Server::open(const UdpPath& path, const Header& header, ByteView datagram) 
     if (shared_.handshakes >= host_.handshakes_open_max()) {
         // The client sends it again, as it would a SYN.
         loop().metrics.add<Metric::Throttled>(LimitLabel::TlsHandshakes);
+        loop().log_limit({{"connection_delayed_by_handshakes",
+                           "connection delayed: too many open TLS handshakes"},
+                          path.peer.host(),
+                          "limits.max_tls_handshakes"});
         return host_.drop(DatagramDrop::Overload);
     }
     std::optional<ConnectionId> before_retry;
     if (!header.retry_token.empty()) {
         before_retry = verify_retry_token(header, path, shared_.secrets.retry, host_.now());
-        if (!before_retry) return host_.drop(DatagramDrop::Overload);  // expired in the queue
+        // It may have expired in the queue.
+        if (!before_retry) return drop(path, DatagramDrop::Overload, kInvalidToken);
     }
     follow_reload();
     Connection& connection = connections_.add(std::make_unique<Connection>(
         connections_, std::make_unique<Handshake>(credentials_, context_), header, path,
         before_retry));
-    switch (connection.start(datagram)) {
+    const bool may_retry = !before_retry && shared_.config.retry != QuicRetry::Never;
+    switch (connection.start(datagram, may_retry)) {
         case Connection::Start::Refused:
             host_.drop(DatagramDrop::Refused);
             return refuse(path, header, Refusal::Busy);
         case Connection::Start::NeedsRetry:
-            if (shared_.config.retry != QuicRetry::Never) return retry(path, header);
-            return host_.drop(DatagramDrop::UnknownPeer);
+            return retry(path, header);
         case Connection::Start::Opened:
         case Connection::Start::Dropped:
             return;

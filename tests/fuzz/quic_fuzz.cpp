@@ -3,7 +3,8 @@
 // drives through the handshake and on to MQTT.
 // Oracle: strangers get at most three times their bytes, and handshakes stay within their limit; a
 // client that keeps the protocol completes its handshake and finds no fault with the server; the
-// stream carries MQTT packets, CONNACK first; closing leaves no client.
+// first stream carries MQTT packets, CONNACK first, and the others only answers; closing leaves no
+// client.
 #include <algorithm>
 #include <utility>
 
@@ -49,8 +50,8 @@ void play_strangers(QuicRig& rig, RecordReader& in) {
 enum class Act : uint8_t {
     Write,  // the operand, 4^argument times
     Frames,
-    Patch,  // two bytes of offset, then the operand
-    Finish,
+    Patch,   // two bytes of offset, then the operand
+    Stream,  // by the argument: finish, reset or stop it, or from 4 on select one
     Wait,    // a byte, in units of 4^argument ms
     Rebind,  // the argument chooses the port and the host
     Migrate,
@@ -94,7 +95,8 @@ class Conversation {
         ASSERT(forged_ || client_.error == 0 || client_.error == NGTCP2_ERR_DRAINING ||
                    client_.error == NGTCP2_ERR_IDLE_CLOSE,
                "the server broke the protocol");
-        check_stream();
+        for (std::size_t index = 0; index < QuicClient::kStreams; ++index)
+            check_stream(index);
         rig_.server->close_all();
         answers_ = true;
         for (int round = 0; round < 4; ++round)
@@ -119,8 +121,8 @@ class Conversation {
                 const std::size_t offset = in.u16() % 1'200;
                 return client_.patch_next_packet(offset, take_operand(in));
             }
-            case Act::Finish:
-                return client_.finish();
+            case Act::Stream:
+                return act_on_stream(argument);
             case Act::Wait:
                 return rig_.pass(milliseconds(in.u8()) * factor);
             case Act::Rebind:
@@ -158,6 +160,13 @@ class Conversation {
                 exchange({std::string(take_operand(in))});
                 return;
         }
+    }
+
+    void act_on_stream(unsigned argument) {
+        if (argument >= 4) return client_.select(argument - 4);
+        if (argument == 2) return client_.reset();
+        if (argument == 3) return client_.stop_reading();
+        client_.finish();
     }
 
     void write(std::string_view bytes, unsigned times) {
@@ -225,13 +234,17 @@ class Conversation {
         front_end_.before_poll();
     }
 
-    void check_stream() const {
-        ByteView rest = as_bytes(client_.received);
-        for (bool first = true; !rest.empty(); first = false) {
+    void check_stream(std::size_t index) const {
+        using enum mqtt::PacketType;
+        constexpr std::array kAnswers{Puback, Pubrec, Pubcomp, Suback, Unsuback, Pingresp};
+        ByteView rest = as_bytes(client_.received.at(index));
+        for (bool first = index == 0; !rest.empty(); first = false) {
             const mqtt::FrameScan scan = mqtt::scan_frame(rest, mqtt::kPacketSizeMax);
             ASSERT(scan.state != mqtt::FrameScan::State::Error, "the stream is not MQTT");
             if (scan.state == mqtt::FrameScan::State::NeedMore) return;
-            ASSERT(first == (scan.type == mqtt::PacketType::Connack), "CONNACK is out of place");
+            ASSERT(first == (scan.type == Connack), "CONNACK is out of place");
+            ASSERT(index == 0 || std::ranges::count(kAnswers, scan.type) == 1,
+                   "another stream carries more than answers");
             rest = rest.subspan(scan.total_size);
         }
     }

@@ -55,17 +55,17 @@ class Mapping(QuicCase):
                     self.raw(alpn_protocols=offer)
                 self.assertEqual(caught.exception.code, NO_APPLICATION_PROTOCOL)
 
-    def test_one_stream_is_offered_and_the_broker_opens_none(self):
+    def test_bidirectional_streams_are_offered_and_the_broker_opens_none(self):
         device = self.device()
         device.subscribe(self.topic())
         device.publish(self.topic(), b"m")
         device.message()
         limits = device.stream.quic.peer_limits
-        self.assertEqual((limits["bidirectional"], limits["unidirectional"]), (1, 0))
+        self.assertEqual((limits["bidirectional"], limits["unidirectional"]), (64, 0))
         self.assertEqual(device.stream.other_streams, set())
 
-    def test_a_further_stream_ends_the_connection(self):
-        for stream_id in (4, 2):  # bidirectional, unidirectional
+    def test_a_stream_that_is_not_offered_ends_the_connection(self):
+        for stream_id in (4 * 64, 2):  # bidirectional, unidirectional
             device, watcher = self.watched_device()
             with device.stream.acting() as connection:
                 connection.ignore_peer_limits()
@@ -328,6 +328,7 @@ class OwnBroker(OwnBrokerCase):
         device.stream.move("127.0.0.2", new_id=True)
         self.assertRaises(Timeout, device.ping, 0.3)
         wait_until(lambda: broker.metric(DROPPED, reason="not_allowed"), "it is dropped")
+        broker.lines_since(0, "event=quic_migration_refused")
 
     def test_metrics_and_the_ready_line_name_quic(self):
         broker = self.own_broker().start()
@@ -391,6 +392,7 @@ class AddressRules(OwnBrokerCase):
         device.stream.move("127.0.9.1")
         device.send(wire.pingreq())
         wait_until(lambda: self.broker.metric(DROPPED, reason="not_allowed"), "it is dropped")
+        self.broker.lines_since(0, "event=quic_address_banned")
         device.silence(0.1)
         device.stream.move("127.0.0.2")
         self.assertEqual(device.expect(wire.PINGRESP).kind, wire.PINGRESP)

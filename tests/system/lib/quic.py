@@ -74,7 +74,7 @@ class Connection(QuicConnection):
         return len(self._peer_cid_available)
 
     def ignore_peer_limits(self):
-        self._remote_max_streams_bidi = self._remote_max_streams_uni = 100
+        self._remote_max_streams_bidi = self._remote_max_streams_uni = 1000
         self._remote_max_stream_data_uni = 100
         self._remote_max_stream_data_bidi_remote = 100
         self._remote_max_data = max(self._remote_max_data, 1000)
@@ -87,6 +87,10 @@ class Connection(QuicConnection):
         sent = stream.sender.highest_offset
         return (stream.sender._buffer_stop - sent,
                 sent >= min(stream.max_stream_data_remote, self._remote_max_data))
+
+    def sent(self, stream_id):
+        stream = self._streams.get(stream_id)
+        return stream.sender.highest_offset if stream else 0
 
     def all_acknowledged(self):
         return STREAM not in self._streams or self._streams[STREAM].sender.is_finished
@@ -109,6 +113,45 @@ def udp_socket(source):
     return sock
 
 
+class DataStream:
+    """A further stream of a QuicStream's connection. send() does not wait."""
+
+    def __init__(self, first, stream_id):
+        self.first, self.id = first, stream_id
+        self.received = bytearray()
+        self.finished = self.reset = False  # by the broker
+
+    def on_event(self, event):
+        if isinstance(event, events.StreamDataReceived):
+            self.received += event.data
+            self.finished |= event.end_stream
+        self.reset |= isinstance(event, events.StreamReset)
+
+    def send(self, data, end=False):
+        with self.first.acting() as quic:
+            quic.send_stream_data(self.id, data, end)
+
+    def recv(self, deadline):
+        with self.first.changed:
+            self.first.wait(lambda: self.received or self.finished or self.reset,
+                            max(0.0, deadline - time.monotonic()))
+            data, self.received = bytes(self.received), bytearray()
+            return data
+
+    def finish_sending(self):
+        self.send(b"", True)
+
+    close = finish_sending
+
+    def abort(self):
+        with self.first.acting() as quic:
+            quic.reset_stream(self.id, 1)
+
+    def stop_reading(self):
+        with self.first.acting() as quic:
+            quic.stop_stream(self.id, 1)
+
+
 class QuicStream:
     """Begins the handshake; `settings` go to new_connection()."""
 
@@ -120,6 +163,7 @@ class QuicStream:
         self.wake_out.setblocking(False)
         self.changed = threading.Condition()
         self.received, self.other_streams = bytearray(), set()
+        self.data_streams = {}  # by ID
         self.handshake = None  # the HandshakeCompleted
         self.finished = self.reset = False  # by the broker
         self.writable, self.closing, self.stopped = True, False, False
@@ -163,6 +207,8 @@ class QuicStream:
     def on_event(self, event):
         if isinstance(event, events.HandshakeCompleted):
             self.handshake = event
+        elif getattr(event, "stream_id", STREAM) in self.data_streams:
+            self.data_streams[event.stream_id].on_event(event)
         elif getattr(event, "stream_id", STREAM) != STREAM:
             self.other_streams.add(event.stream_id)
         elif isinstance(event, events.StreamDataReceived):
@@ -243,6 +289,12 @@ class QuicStream:
             quic.close(code)
 
     # what only QUIC has
+
+    def open_stream(self):
+        with self.changed:
+            made = DataStream(self, 4 * (len(self.data_streams) + 1))
+            self.data_streams[made.id] = made
+            return made
 
     def await_handshake(self, seconds=DEADLINE):
         try:

@@ -28,6 +28,10 @@ uint8_t* bytes_in(std::string& text) {
     return reinterpret_cast<uint8_t*>(text.data());
 }
 
+int64_t stream_id(std::size_t index) {
+    return 4 * static_cast<int64_t>(index);
+}
+
 ngtcp2_vec vec_of(std::string_view text) {
     return {reinterpret_cast<uint8_t*>(const_cast<char*>(text.data())), text.size()};
 }
@@ -110,9 +114,9 @@ struct QuicClient::Callbacks {
             of(user).confirmed = true;
             return 0;
         };
-        all.recv_stream_data = [](ngtcp2_conn*, uint32_t, int64_t, uint64_t, const uint8_t* data,
+        all.recv_stream_data = [](ngtcp2_conn*, uint32_t, int64_t id, uint64_t, const uint8_t* data,
                                   size_t size, void* user, void*) {
-            of(user).received.append(data, data + size);
+            of(user).received.at(static_cast<std::size_t>(id / 4)).append(data, data + size);
             return 0;
         };
         return all;
@@ -179,7 +183,7 @@ std::vector<std::string> QuicClient::output() {
     while (error == 0) {
         std::string packet(kClientDatagramSize, '\0');
         const ngtcp2_ssize size =
-            confirmed && !frames_.empty() ? write_frames(packet) : write_stream(packet);
+            confirmed && !frames_.empty() ? write_frames(packet) : write_streams(packet);
         if (size < 0) error = static_cast<int>(size);
         if (size <= 0) break;
         packet.resize(static_cast<std::size_t>(size));
@@ -202,41 +206,71 @@ ngtcp2_ssize QuicClient::write_frames(std::string& packet) {
     return size;
 }
 
-ngtcp2_ssize QuicClient::write_stream(std::string& packet) {
-    const bool fin = finishing_ && !finished_ && unsent_.empty();
-    const bool offers = fin || !unsent_.empty();
+// 0: the stream has nothing to send, or may not.
+ngtcp2_ssize QuicClient::write_stream(std::size_t index, std::string& packet) {
+    Stream& stream = streams_.at(index);
+    const bool fin = stream.finishing && !stream.finished && stream.unsent.empty();
+    if (!fin && stream.unsent.empty()) return 0;
     // It fails until the server's transport parameters are known.
-    if (offers && stream_ < 0) ngtcp2_conn_open_bidi_stream(conn_, &stream_, nullptr);
-    if (offers && stream_ >= 0) {
-        const ngtcp2_vec data = vec_of(fin ? std::string_view() : unsent_.front());
-        ngtcp2_ssize taken = -1;
-        const ngtcp2_ssize size = ngtcp2_conn_writev_stream(
-            conn_, nullptr, nullptr, bytes_in(packet), packet.size(), &taken,
-            fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE, stream_, &data,
-            fin ? 0 : 1, now());
-        if (taken >= 0 && fin) finished_ = true;
-        if (taken > 0) {
-            unsent_.front().remove_prefix(static_cast<std::size_t>(taken));
-            if (unsent_.front().empty()) unsent_.pop_front();
-        }
-        if (size != NGTCP2_ERR_STREAM_DATA_BLOCKED && size != NGTCP2_ERR_STREAM_SHUT_WR &&
-            size != NGTCP2_ERR_STREAM_NOT_FOUND) {
-            return size;
-        }
+    for (int64_t id = 0; opened_ <= index; ++opened_) {
+        if (ngtcp2_conn_open_bidi_stream(conn_, &id, nullptr) != 0) return 0;
+    }
+    const ngtcp2_vec data = vec_of(fin ? std::string_view() : stream.unsent.front());
+    ngtcp2_ssize taken = -1;
+    const ngtcp2_ssize size = ngtcp2_conn_writev_stream(
+        conn_, nullptr, nullptr, bytes_in(packet), packet.size(), &taken,
+        fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : NGTCP2_WRITE_STREAM_FLAG_NONE, stream_id(index), &data,
+        fin ? 0 : 1, now());
+    if (taken >= 0 && fin) stream.finished = true;
+    if (taken > 0) {
+        stream.unsent.front().remove_prefix(static_cast<std::size_t>(taken));
+        if (stream.unsent.front().empty()) stream.unsent.pop_front();
+    }
+    const bool held = size == NGTCP2_ERR_STREAM_DATA_BLOCKED || size == NGTCP2_ERR_STREAM_SHUT_WR ||
+                      size == NGTCP2_ERR_STREAM_NOT_FOUND;
+    return held ? 0 : size;
+}
+
+ngtcp2_ssize QuicClient::write_streams(std::string& packet) {
+    for (std::size_t index = 0; index < kStreams; ++index) {
+        if (const ngtcp2_ssize size = write_stream(index, packet); size != 0) return size;
     }
     return ngtcp2_conn_writev_stream(conn_, nullptr, nullptr, bytes_in(packet), packet.size(),
                                      nullptr, NGTCP2_WRITE_STREAM_FLAG_NONE, -1, nullptr, 0, now());
 }
 
 void QuicClient::write(std::string_view bytes) {
-    if (!finishing_ && !bytes.empty()) unsent_.emplace_back(written_.emplace_back(bytes));
+    Stream& stream = streams_.at(selected_);
+    if (!stream.finishing && !bytes.empty())
+        stream.unsent.emplace_back(written_.emplace_back(bytes));
+}
+
+void QuicClient::reset() {
+    if (error != 0) return;
+#if NGTCP2_VERSION_NUM >= 0x010000
+    ngtcp2_conn_shutdown_stream_write(conn_, 0, stream_id(selected_), 1);
+#else
+    ngtcp2_conn_shutdown_stream_write(conn_, stream_id(selected_), 1);
+#endif
+}
+
+void QuicClient::stop_reading() {
+    if (error != 0) return;
+#if NGTCP2_VERSION_NUM >= 0x010000
+    ngtcp2_conn_shutdown_stream_read(conn_, 0, stream_id(selected_), 1);
+#else
+    ngtcp2_conn_shutdown_stream_read(conn_, stream_id(selected_), 1);
+#endif
 }
 
 void QuicClient::grant_credit() {
-    const std::size_t bytes = received.size() - std::exchange(credited_, received.size());
-    if (bytes == 0 || error != 0) return;
-    ngtcp2_conn_extend_max_stream_offset(conn_, stream_, bytes);
-    ngtcp2_conn_extend_max_offset(conn_, bytes);
+    for (std::size_t index = 0; index < kStreams && error == 0; ++index) {
+        const std::size_t size = received.at(index).size();
+        const std::size_t bytes = size - std::exchange(streams_.at(index).credited, size);
+        if (bytes == 0) continue;
+        ngtcp2_conn_extend_max_stream_offset(conn_, stream_id(index), bytes);
+        ngtcp2_conn_extend_max_offset(conn_, bytes);
+    }
 }
 
 void QuicClient::send_frames(std::string_view frames) {

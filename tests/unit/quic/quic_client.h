@@ -1,7 +1,8 @@
-// An ngtcp2 client with datagrams in memory and one stream, which can also send any frames in
+// An ngtcp2 client with datagrams in memory and a few streams, which can also send any frames in
 // correctly protected packets.
 #pragma once
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -33,9 +34,14 @@ class QuicClient {
     // Runs its timers, and returns what it has to send.
     [[nodiscard]] std::vector<std::string> output();
 
+    static constexpr std::size_t kStreams = 4;
+    // Chooses the stream of the next four functions; at first it is 0.
+    void select(std::size_t index) { selected_ = index; }
     // Ignored after finish().
     void write(std::string_view bytes);
-    void finish() { finishing_ = true; }
+    void finish() { streams_.at(selected_).finishing = true; }
+    void reset();
+    void stop_reading();
     // Gives the server credit for all that has been received.
     void grant_credit();
     // They go into a 1-RTT packet, once. The client's own state knows nothing of them.
@@ -48,15 +54,22 @@ class QuicClient {
 
     bool confirmed = false;  // the server has sent HANDSHAKE_DONE
     int error = 0;           // of ngtcp2; it ends the client
-    std::string received;    // on the stream
+    std::array<std::string, kStreams> received;
 
   private:
     struct Callbacks;
+    struct Stream {
+        std::deque<std::string_view> unsent;
+        std::size_t credited = 0;
+        bool finishing = false;
+        bool finished = false;
+    };
 
     [[nodiscard]] ngtcp2_tstamp now() const { return static_cast<ngtcp2_tstamp>(time_.count()); }
     [[nodiscard]] ngtcp2_path path();
     [[nodiscard]] ngtcp2_ssize write_frames(std::string& packet);
-    [[nodiscard]] ngtcp2_ssize write_stream(std::string& packet);
+    [[nodiscard]] ngtcp2_ssize write_streams(std::string& packet);
+    [[nodiscard]] ngtcp2_ssize write_stream(std::size_t index, std::string& packet);
 
     const std::chrono::nanoseconds& time_;
     gnutls_session_t tls_ = nullptr;
@@ -64,16 +77,14 @@ class QuicClient {
     ngtcp2_crypto_conn_ref reference_{};
     sockaddr_in local_{};
     sockaddr_in remote_{};
-    int64_t stream_ = -1;
+    std::array<Stream, kStreams> streams_;
+    std::size_t opened_ = 0;
+    std::size_t selected_ = 0;
     std::deque<std::string> written_;  // ngtcp2 points into them for retransmissions
-    std::deque<std::string_view> unsent_;
     std::deque<std::string> frames_;
     std::string patch_;
     std::size_t patch_offset_ = 0;
-    std::size_t credited_ = 0;
     uint32_t ids_ = 0;
-    bool finishing_ = false;
-    bool finished_ = false;
 };
 
 }  // namespace quorate::broker::test

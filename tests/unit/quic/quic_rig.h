@@ -38,6 +38,9 @@ class QuicRig final : public UdpHost {
     std::shared_ptr<const TlsContext> tls() const override { return context_; }
     void send(const UdpPath& path, ByteView datagram) override;
     void drop(DatagramDrop cause) override { drops.push_back(cause); }
+    void log_refusal(LogMessage message, const PeerAddress&, std::string_view) override {
+        logged.push_back(message.event.view());
+    }
     bool may_answer_stranger(const PeerAddress&) override { return true; }
     std::optional<UdpAdmission> admit(const PeerAddress& peer) override;
     bool listening() const override { return true; }
@@ -55,6 +58,7 @@ class QuicRig final : public UdpHost {
     bool work_requested = false;
     std::atomic<uint64_t> connections{0};
     std::vector<DatagramDrop> drops;
+    std::vector<std::string_view> logged;  // events
     std::vector<uint16_t> forwarded;
     std::unique_ptr<UdpHandler> server;
 

@@ -19,11 +19,11 @@ bool is_retry(const std::vector<std::string>& answers) {
 }
 
 // The Initial that follows a Retry.
-std::string after_retry(const std::string& retry) {
+std::string after_retry(const std::string& retry, std::string_view frames = kHelloBegins) {
     constexpr std::size_t kIdAt = 13;  // behind the version and "client"
     constexpr std::size_t kTokenAt = kIdAt + quic::ConnectionId::kOwnSize;
     constexpr std::size_t kTag = 16;
-    return initial_packet(retry.substr(kIdAt, quic::ConnectionId::kOwnSize), kHelloBegins,
+    return initial_packet(retry.substr(kIdAt, quic::ConnectionId::kOwnSize), frames,
                           retry.substr(kTokenAt, retry.size() - kTokenAt - kTag), 1);
 }
 
@@ -71,6 +71,41 @@ TEST_CASE("Retry begins at a quarter of the handshakes, and its token is for one
         rig.turn(3, {after_retry(retry[0])});
         CHECK(rig.connections == 2);
     }
+}
+
+TEST_CASE("an Initial without the start of the ClientHello is always answered") {
+    const std::string_view frames = GENERATE("\x01"sv, "\x06\x20\x02zz"sv);  // PING; later CRYPTO
+    const std::string early = initial_packet("connection", frames);
+    SECTION("with a Retry, and after that with an acknowledgement") {
+        QuicRig rig;
+        const std::vector<std::string> retry = rig.turn(1, {early});
+        REQUIRE(is_retry(retry));
+        CHECK(rig.connections == 0);
+        const std::vector<std::string> answer = rig.turn(1, {after_retry(retry[0], frames)});
+        CHECK((answer.size() == 1 && !is_retry(answer)));
+        CHECK(rig.connections == 1);
+    }
+    SECTION("without Retry, with an acknowledgement each time") {
+        QuicRig rig({.retry = QuicRetry::Never});
+        for (const std::string& each : {early, initial_packet("connection", frames, {}, 1)}) {
+            const std::vector<std::string> answer = rig.turn(1, {each});
+            CHECK((answer.size() == 1 && !is_retry(answer)));
+        }
+        CHECK(rig.connections == 1);
+        CHECK(rig.drops.empty());
+    }
+}
+
+TEST_CASE("a datagram that opens no connection is logged with its cause") {
+    QuicRig rig({.retry = QuicRetry::Always});
+    std::string other_version = hello(1);
+    other_version[1] = '\x1a';
+    const std::string retry = rig.turn(2, {hello(1)}).at(0);
+    rig.turn(1, {"\xc0", other_version, hello(1).substr(0, 600), std::string(40, 'A'),
+                 after_retry(retry)});
+    CHECK(rig.logged == std::vector{"quic_malformed"sv, "quic_version_unsupported"sv,
+                                    "quic_initial_invalid"sv, "quic_connection_unknown"sv,
+                                    "quic_token_invalid"sv});
 }
 
 TEST_CASE("handshakes beyond the share of a turn wait for the next one") {
