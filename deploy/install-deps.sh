@@ -10,7 +10,8 @@
 #
 # Where micromamba is on PATH, --tests also puts Kubernetes and Helm from conda-forge, and Debian's
 # containerd and etcd, into build-kubernetes/ (or QUORATE_KUBERNETES_TOOLS). On Debian 12, which has
-# no python3-aioquic, it puts conda-forge's into build-tools/aioquic/ (or QUORATE_AIOQUIC_TOOLS).
+# no python3-aioquic, it puts conda-forge's into build-tools/aioquic/ (or QUORATE_AIOQUIC_TOOLS),
+# with an OpenSSL that has a QUIC client.
 #
 # Does nothing, and needs neither root nor network, where everything is installed already. Messages
 # go to standard error. Exit codes: 0 all is there, 1 something is missing and cannot be installed.
@@ -45,7 +46,7 @@ test_requirements=(
 quick_optional_requirements=(haproxy curl)
 optional_requirements=(
     cmd:node=nodejs cmd:npm=npm cmd:chromium=chromium debootstrap
-    chromium-driver python3-selenium logrotate cmd:systemd-nspawn=systemd-container
+    chromium-driver python3-selenium logrotate cmd:systemd-nspawn=systemd-container libmbedtls-dev
 )
 
 # For the suite `kubernetes`, which is skipped without them.
@@ -55,7 +56,7 @@ kubernetes_from_conda=('kubernetes-'{server,node,client}'=1.34.3' 'kubernetes-he
 kubernetes_unpacked=(containerd etcd-server)
 project=$(realpath "$(dirname "$0")/..")
 kubernetes_tools=${QUORATE_KUBERNETES_TOOLS:-$project/build-kubernetes}
-aioquic_from_conda=('python=3.11' 'aioquic=1.3')
+aioquic_from_conda=('python=3.11' 'aioquic=1.3' 'openssl>=3.5')
 aioquic_tools=${QUORATE_AIOQUIC_TOOLS:-$project/build-tools/aioquic}
 
 installed() { [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
