@@ -5,6 +5,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/frontend/socket_client.h"
 #include "broker/mqtt/bridge_state.h"
+#include "proto/mqtt/dead_letter.h"
 #include "proto/mqtt/origin.h"
 
 namespace quorate::broker {
@@ -156,6 +157,13 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         const ContentOutcome outcome = access_.judge_content(client, stamped.message, place);
         if (!outcome.goes_on) return access_.refuse(client, publish, outcome.reason);
     }
+    std::string unforged;
+    if (!stamped.message.forward.empty() &&
+        reads_as_dead_letter(stamped.message.topic, stamped.message.forward) &&
+        obeys_content_rules(client)) [[unlikely]] {
+        unforged = mqtt::without_dead_letter_properties(stamped.message.forward);
+        stamped.message.forward = unforged;
+    }
     stamped.message.publisher = client.publisher();
     if (loop_.options.origin_filters != nullptr) [[unlikely]]
         stamp_origin(client, stamped.message);
@@ -173,6 +181,11 @@ PublishVerdict FrontEnd::publish(Client& client, const InboundPublish& publish) 
         sparkplug_.after_publish(client, stamped.message);
     if (verdict.kind == PublishVerdict::Kind::Done) loop_.note_ack(publish.message.qos, loop_.now);
     return verdict;
+}
+
+bool FrontEnd::reads_as_dead_letter(std::string_view topic, std::string_view forward) const {
+    return std::ranges::binary_search(loop_.options.dead_letter_topics, topic, std::less<>()) &&
+           mqtt::has_dead_letter_properties(forward);
 }
 
 void FrontEnd::stamp_origin(const Client& client, mqtt::MessageView& message) {

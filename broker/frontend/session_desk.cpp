@@ -9,6 +9,7 @@
 #include "broker/frontend/limit_events.h"
 #include "broker/mqtt/bridge_state.h"
 #include "broker/security/will_rights.h"
+#include "proto/mqtt/dead_letter.h"
 
 namespace quorate::broker {
 namespace {
@@ -121,6 +122,11 @@ SessionDesk::WillVerdict SessionDesk::encode_will(Client& client, const WillRequ
     if (mqtt::is_failure(content.reason))
         return {content.reason, "a content rule rejects the will"};
     if (!content.goes_on) return {};
+    std::string unforged;
+    if (front_end_.reads_as_dead_letter(message.topic, message.forward)) {
+        unforged = mqtt::without_dead_letter_properties(message.forward);
+        message.forward = unforged;
+    }
     message.publisher = client.publisher();
     WillOrigin origin;
     origin.proof = client.auth.proof.get();
@@ -450,7 +456,11 @@ bool SessionDesk::on_answer(uint64_t token, const cluster::Answer& answer) {
         return true;
     }
     if (std::holds_alternative<Storing>(operation.kind)) {
-        front_end_.gateways().on_stored(*client, token, answer.code);
+        if (InternalClient* internal = client->internal_transport()) {
+            internal->on_stored(token, answer.code);
+        } else {
+            front_end_.gateways().on_stored(*client, token, answer.code);
+        }
         return true;
     }
     if (const auto* acking = std::get_if<Acking>(&operation.kind); acking && acking->fence != 0) {

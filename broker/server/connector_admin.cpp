@@ -16,6 +16,7 @@ using ConnectorState = connector::Record::State;
 void add_definition(const connector::Definition& definition, ConnectorEntry& out) {
     out.kind = definition.kind;
     out.target = readable(definition.driver->target());
+    out.affinity = definition.driver->affinity();
     for (const std::string& node : definition.settings.nodes)
         out.allowed_nodes.push_back(readable(node));
 }
@@ -71,12 +72,18 @@ class ManagedConnectors final : public ConnectorTarget {
         return {};
     }
 
+    std::string queue_of(const std::string& name, uint32_t partition) const override {
+        return connector::client_id_of(name, partition);
+    }
+
     std::vector<std::string> placement(const ConnectorEntry& entry) const override {
-        const std::vector<std::string> serving = manager_.serving_nodes();
+        const connector::Manager::Members members = manager_.members();
+        const std::string affinity = members.by_affinity ? entry.affinity : "";
         std::vector<std::string> out;
         for (uint32_t partition = 0; partition < entry.partitions; ++partition) {
-            const std::string_view node = connector::preferred_node(
-                connector::client_id_of(entry.name, partition), serving, entry.allowed_nodes);
+            const std::string_view node =
+                connector::preferred_node(connector::placement_key(entry.name, partition, affinity),
+                                          members.serving, entry.allowed_nodes);
             if (!node.empty() && std::ranges::count(out, node) == 0) out.emplace_back(node);
         }
         return out;

@@ -233,6 +233,7 @@ FrontEndOptions Reconfigurer::loop_options() const {
     FrontEndOptions options = front_end_options(node_.config, loop_count(node_.config));
     options.stamps = true;
     options.origin_filters = parts_.connectors.origin_filters();
+    options.dead_letter_topics = parts_.connectors.dead_letter_topics();
     options.sparkplug_decoded = parts_.connectors.decodes_sparkplug();
     options.auth = parts_.credentials.credentials().files.chain;
     options.bans = parts_.credentials.bans();

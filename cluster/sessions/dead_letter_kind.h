@@ -8,7 +8,7 @@ namespace quorate::cluster {
 // Stored format.
 enum class DeadLetterKind : uint8_t {
     Queued = 0,   // from the connector's queue
-    Live = 1,     // QoS 0 that was never queued
+    Live = 1,     // never queued as it is: QoS 0, or some records of a message
     Inbound = 2,  // from the far side; the broker refused it
     Partial = 3,  // the rest of the message was delivered, so it is never redriven
 };

@@ -194,8 +194,11 @@ bool ShardState::may_refuse(const Command& command) const {
         return !has_received(put->session, put->packet_id);
     }
     // That of a queued message frees as much as it takes.
-    if (const auto* keep = std::get_if<KeepDeadLetter>(&body))
-        return keep->kind != DeadLetterKind::Queued;
+    if (const auto* keep = std::get_if<KeepDeadLetter>(&body)) {
+        const auto message = mqtt::decode_message(keep->message);
+        return keep->kind == DeadLetterKind::Inbound ||
+               (message && message->qos == mqtt::QoS::AtMostOnce);
+    }
     return std::holds_alternative<Subscribe>(body);
 }
 

@@ -12,7 +12,7 @@ namespace quorate::broker::connector {
 [[nodiscard]] std::string message_id(std::string_view stream, const Message& message);
 
 // QoS 1 with the same payload and properties, and the user properties quorate-topic, quorate-error
-// and quorate-id. The caller sets the token.
+// and quorate-id in place of any that the publisher has set. The caller sets the token.
 [[nodiscard]] Outgoing dead_letter_of(const Message& message, std::string_view topic,
                                       std::string_view stream, std::string_view cause);
 

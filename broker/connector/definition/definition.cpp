@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/connector/api/dead_letter.h"
+#include "broker/connector/definition/newer_keys.h"
 #include "broker/connector/definition/reading.h"
 #include "proto/base/text.h"
 #include "proto/mqtt/topic.h"
@@ -96,6 +97,15 @@ std::string read_dead_letter(Section& connector, const std::string& name) {
     return topic;
 }
 
+DeadLetterLimits read_dead_letter_queue(Section& connector) {
+    constexpr uint64_t kLettersMax = 1'000'000;
+    Section queue = connector.section("dead_letter_queue");
+    DeadLetterLimits out;
+    out.messages = static_cast<uint32_t>(queue.number("messages", {1, kLettersMax}, out.messages));
+    out.bytes = queue.size("bytes", {1024, uint64_t{1} << 40U}, out.bytes);
+    return out;
+}
+
 Condition read_where(Section& connector) {
     Result<Condition> where = Condition::parse(connector.text("where", ""));
     if (where.ok()) return std::move(where).value();
@@ -125,6 +135,7 @@ Settings read_settings(Section& connector, const Element& element, Queues queues
     out.queue = read_queue(connector, forwards);
     out.persist_qos0 = connector.choice("qos0", {"live", "persist"}, 0) == 1;
     out.dead_letter = read_dead_letter(connector, out.name);
+    out.dead_letter_queue = read_dead_letter_queue(connector);
     out.where = read_where(connector);
     out.retry = read_retry(connector);
     return out;
@@ -170,6 +181,7 @@ Result<Definition> read_definition(const DefinitionSource& source, Element& elem
     if (out.driver == nullptr) connector.fail("", "the definition is incomplete");
     if (const Status read = reading.finish(); !read.ok()) return read.error();
     check_subscriptions(connector, element, out);
+    out.level11_key = level11_key(element);
     out.text = canonical_text(element);
     if (out.text.size() > kDefinitionBytesMax) {
         connector.fail("", fmt::format("the definition is larger than the limit of {} KiB",

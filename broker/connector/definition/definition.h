@@ -27,6 +27,7 @@ struct Definition {
     // A document with this connector alone, without comments, anchors or merge keys. Equal
     // definitions have equal texts, and read_definitions() reads it.
     std::string text;
+    std::string level11_key;  // one that needs that feature level; empty: none does
     std::shared_ptr<const Driver> driver;
     std::vector<std::string> warnings;  // each as "connector NAME: cause"
 };

@@ -173,8 +173,11 @@ void LoopClient::on_message(const DirectMessage& direct) {
     message.number = direct.number.value();
     message.packet_id = direct.packet_id.value();
     message.dup = direct.dup;
+    message.outbound = true;
     mqtt::MessageView content = *direct.message;
-    const auto origin = mqtt::decode_origin(std::exchange(content.origin, {}));
+    const auto origin = mqtt::decode_origin(content.origin);
+    // A sink drops `birth` once it has decoded the message, and a dead letter still needs it.
+    if (!origin || origin->birth.empty()) content.origin = {};
     content.qos = direct.qos;
     content.retain = direct.retain;
     message.content = mqtt::Message(content);
@@ -188,14 +191,42 @@ void LoopClient::on_message(const DirectMessage& direct) {
         message.received_us = static_cast<uint64_t>(
             std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
     }
-    const auto bytes = static_cast<uint32_t>(message.bytes());
+    const auto bytes = static_cast<uint32_t>(message.bytes() + content.origin.size());
     if (message.number == 0) {
         live_bytes_ += sizeof(Message) + bytes;
     } else {
-        unacknowledged_[message.packet_id] = {bytes, direct.qos};
-        unacknowledged_bytes_ += bytes;
+        // However large it is, another one may follow, by which a driver can tell whose fault a
+        // refusal is.
+        const uint32_t counted = std::min<uint32_t>(bytes, kHeldBytesMax / 4 * 3);
+        unacknowledged_[message.packet_id] = {counted, direct.qos};
+        unacknowledged_bytes_ += counted;
     }
-    emit(Delivered{std::move(message)});
+    if (std::ranges::count(direct.subscription_ids, cluster::kInboundLetterId) == 0)
+        return emit(Delivered{std::move(message)});
+    redrive_.add(std::move(message));
+    wake();
+}
+
+void LoopClient::on_stored(uint64_t token, cluster::AnswerCode code) {
+    const std::optional<Published> published = letters_.on_stored(token, code);
+    if (!published) return end("another node has taken the session");
+    answer(*published);
+}
+
+void LoopClient::on_published(Unanswered publish, std::optional<ReasonCode> reason) {
+    if (publish.dead_letter == nullptr)
+        return answer({publish.token, reason.value_or(ReasonCode::Success)});
+    if (const auto published = letters_.keep(std::move(*publish.dead_letter), reason))
+        return answer(*published);
+    wake();
+}
+
+void LoopClient::answer(const Published& published) {
+    if (published.token != InboundRedrive::kToken) return emit(published);
+    const auto now = std::chrono::duration_cast<InboundRedrive::Time>(front_end_.now());
+    if (const auto packet_id = redrive_.on_published(now, published.reason))
+        commands_.acks.push_back({*packet_id, Ack::Done});
+    front_end_.post([] {});
 }
 
 void LoopClient::on_fenced(uint64_t token, FenceResult result) {
@@ -251,10 +282,10 @@ void LoopClient::on_ack(const mqtt::Ack& ack) {
     if (ack.type == PacketType::Pubrel) return emit(Releasable{ack.packet_id.value()});
     if (ack.type == PacketType::Pubcomp) return emit(Released{ack.packet_id.value()});
     // Answers of one QoS come in the order of their publishes.
-    std::deque<uint64_t>& tokens = tokens_[ack.type == PacketType::Puback ? 0 : 1];
-    if (tokens.empty()) return;
-    emit(Published{tokens.front(), ack.reason});
-    tokens.pop_front();
+    std::deque<Unanswered>& publishes = unanswered_[ack.type == PacketType::Puback ? 0 : 1];
+    if (publishes.empty()) return;
+    on_published(std::move(publishes.front()), ack.reason);
+    publishes.pop_front();
 }
 
 bool LoopClient::work(Client& client) {
@@ -269,6 +300,7 @@ bool LoopClient::work(Client& client) {
     }
     if (!ending_ && !commands_.close) {
         feed(client);
+        letters_.send(client);
         if (!commands_.fences.empty()) send_fences(client);
     }
     if (!events_.empty()) pipe_->deliver(events_, std::exchange(live_bytes_, 0));
@@ -324,12 +356,20 @@ bool LoopClient::next_packet(Client& client) {
         opening_.pop_front();
         return true;
     }
-    if (inputs_.empty() || tokens_[0].size() + tokens_[1].size() >= kUnansweredMax) return false;
-    const SessionCommands::Input input = std::move(inputs_.front());
+    if (unanswered_[0].size() + unanswered_[1].size() + letters_.size() >= kUnansweredMax)
+        return false;
+    const auto now = std::chrono::duration_cast<InboundRedrive::Time>(front_end_.now());
+    if (std::optional<Outgoing> redriven = redrive_.next(now)) {
+        publish(std::move(*redriven));
+        return true;
+    }
+    if (inputs_.empty()) return false;
+    SessionCommands::Input input = std::move(inputs_.front());
     inputs_.pop_front();
-    if (const auto* outgoing = std::get_if<Outgoing>(&input)) {
-        encode_publish(*outgoing);
-        pipe_->on_input_taken(backlog_cost(*outgoing));
+    if (auto* outgoing = std::get_if<Outgoing>(&input)) {
+        const std::size_t cost = backlog_cost(*outgoing);
+        publish(std::move(*outgoing));
+        pipe_->on_input_taken(cost);
         return true;
     }
     if (const auto* request = std::get_if<Resubscription>(&input)) {
@@ -368,7 +408,18 @@ void LoopClient::encode_resubscribe(const Resubscription& request) {
     mqtt::append_subscribe(input_, kVersion, subscribe);
 }
 
-void LoopClient::encode_publish(const Outgoing& outgoing) {
+void LoopClient::publish(Outgoing outgoing) {
+    std::optional<ReasonCode> reason;
+    if (!outgoing.dead_letter || letters_.may_publish(outgoing)) reason = encode_publish(outgoing);
+    const QoS qos = outgoing.message.qos;
+    if (qos == QoS::AtMostOnce) return;
+    Unanswered publish{outgoing.token, nullptr};
+    if (outgoing.dead_letter) publish.dead_letter = std::make_unique<Outgoing>(std::move(outgoing));
+    if (input_.empty()) return on_published(std::move(publish), reason);
+    unanswered_[qos == QoS::ExactlyOnce ? 1 : 0].push_back(std::move(publish));
+}
+
+ReasonCode LoopClient::encode_publish(const Outgoing& outgoing) {
     const mqtt::Message& message = outgoing.message;
     const bool answered = message.qos != QoS::AtMostOnce;
     const bool twice = message.qos == QoS::ExactlyOnce;
@@ -395,12 +446,8 @@ void LoopClient::encode_publish(const Outgoing& outgoing) {
     // The front-end would answer 0x97, which reads as temporary.
     if (message.retain && message.payload.size() > front_end_.context().options.retained_bytes_max)
         reason = ReasonCode::PacketTooLarge;
-    if (mqtt::is_failure(reason)) {
-        input_.clear();
-        if (answered) emit(Published{outgoing.token, reason});
-    } else if (answered) {
-        tokens_[twice ? 1 : 0].push_back(outgoing.token);
-    }
+    if (mqtt::is_failure(reason)) input_.clear();
+    return reason;
 }
 
 }  // namespace quorate::broker::connector

@@ -8,9 +8,12 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "broker/connector/runtime/inbound_redrive.h"
+#include "broker/connector/runtime/letter_keeper.h"
 #include "broker/connector/runtime/session_pipe.h"
 #include "broker/frontend/front_end.h"
 
@@ -22,6 +25,8 @@ struct AttachPlan {
     std::string cluster;
     cluster::QueueLimits queue;
     SessionPlan session;
+    std::string dead_letter;  // the topic
+    DeadLetterLimits dead_letter_queue;
     bool remove = false;  // ends the session instead of resuming it
 };
 
@@ -52,6 +57,7 @@ class LoopClient final : public InternalClient {
     void on_attached(ShardId shard, const cluster::AttachResult& result) override;
     void on_message(const DirectMessage& direct) override;
     void on_fenced(uint64_t token, FenceResult result) override;
+    void on_stored(uint64_t token, cluster::AnswerCode code) override;
     bool work(Client& client) override;
 
   private:
@@ -60,9 +66,16 @@ class LoopClient final : public InternalClient {
         mqtt::QoS qos = mqtt::QoS::AtMostOnce;
     };
 
+    struct Unanswered {
+        uint64_t token = 0;
+        std::unique_ptr<Outgoing> dead_letter;  // null: it is another publish
+    };
+
     void wake();
     void end(std::string cause);
     void emit(SessionEvent event);
+    void on_published(Unanswered publish, std::optional<mqtt::ReasonCode> reason);
+    void answer(const Published& published);
     void on_packet(const mqtt::Frame& frame);
     void on_ack(const mqtt::Ack& ack);
     void on_suback(const mqtt::Frame& frame);
@@ -73,7 +86,9 @@ class LoopClient final : public InternalClient {
     [[nodiscard]] bool next_packet(Client& client);
     [[nodiscard]] PacketId next_request_id();
     void encode_resubscribe(const Resubscription& request);
-    void encode_publish(const Outgoing& outgoing);
+    void publish(Outgoing outgoing);
+    // Into input_, which stays empty after a failure.
+    [[nodiscard]] mqtt::ReasonCode encode_publish(const Outgoing& outgoing);
 
     FrontEnd& front_end_;
     const AttachPlan plan_;
@@ -85,7 +100,9 @@ class LoopClient final : public InternalClient {
     uint8_t later_requests_ = 0;  // wraps
     SessionCommands commands_;
     std::deque<SessionCommands::Input> inputs_;
-    std::array<std::deque<uint64_t>, 2> tokens_;  // of unanswered publishes of QoS 1 and 2
+    std::array<std::deque<Unanswered>, 2> unanswered_;  // publishes of QoS 1 and 2
+    LetterKeeper letters_{front_end_, plan_.dead_letter_queue};
+    InboundRedrive redrive_{plan_.dead_letter};
     std::vector<SessionEvent> events_;
     std::vector<Unacknowledged> unacknowledged_;  // by packet ID
     std::size_t unacknowledged_bytes_ = 0;

@@ -48,6 +48,15 @@ void log_definition_warnings(const Log& log, const StoredConnector& stored) {
     }
 }
 
+std::vector<std::string> dead_letter_topics_of(const StoredConnectors& all) {
+    std::vector<std::string> topics;
+    for (const auto& [name, stored] : all) {
+        if (stored.definition) topics.push_back(stored.definition->settings.dead_letter);
+    }
+    std::ranges::sort(topics);
+    return topics;
+}
+
 }  // namespace
 
 Manager::Manager(Parts parts)
@@ -81,7 +90,9 @@ bool Manager::follow(const std::shared_ptr<const cluster::MetaTexts>& records) {
         parts_.log.error({"connector_unreadable", "this node cannot run a connector"},
                          {{"connector", name}, {"error", stored.error}});
     }
-    return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_;
+    const auto topics = std::exchange(dead_letter_topics_, dead_letter_topics_of(*followed_));
+    return std::exchange(origin_filters_, origin_filters_of(*followed_)) != origin_filters_ ||
+           topics != dead_letter_topics_;
 }
 
 void Manager::run_them() {
@@ -157,6 +168,7 @@ Manager::Members Manager::members() const {
     const Result<cluster::ClusterSummary> summary = parts_.cluster.summary();
     if (!summary.ok()) return out;
     out.cluster = cluster::link_cluster_id(summary->cluster_id);
+    out.by_affinity = allows(summary->feature_level, cluster::Feature::DeadLetters);
     // By what `meta` records and not by what this node can reach, so that all nodes agree.
     for (const cluster::NodeSummary& node : summary->nodes) {
         const bool up = node.running != Incarnation() || node.unreachable;
@@ -187,9 +199,13 @@ void Manager::reconcile(const Members& members) {
 void Manager::place(const Key& key, const StoredConnector& stored, const Members& members) {
     // Any one node ends all sessions of a removed connector, so it knows when that is done.
     const bool removing = stored.record.state == Record::State::Removing;
-    const std::string id = client_id_of(key.first, removing ? 0 : key.second);
     std::span<const std::string> allowed;
-    if (!removing && stored.definition) allowed = stored.definition->settings.nodes;
+    std::string affinity;
+    if (!removing && stored.definition) {
+        allowed = stored.definition->settings.nodes;
+        if (members.by_affinity) affinity = stored.definition->driver->affinity();
+    }
+    const std::string id = placement_key(key.first, removing ? 0 : key.second, affinity);
     const bool may_run = (removing || stored.definition) &&
                          std::ranges::count(members.serving, parts_.node) > 0 &&
                          !preferred_node(id, {&parts_.node, 1}, allowed).empty();
@@ -216,6 +232,13 @@ void Manager::place(const Key& key, const StoredConnector& stored, const Members
         PartitionRunner::Job{key.first, key.second, stored, members.cluster,
                              parts_.loops[(hash64(key.first) + key.second) % parts_.loops.size()],
                              &secrets_, &parts_.cluster, slot.reporter});
+}
+
+void Manager::skip(const std::string& name, uint32_t partition, const SkipRequest& request) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = slots_.find({name, partition});
+    if (found != slots_.end() && found->second.runner != nullptr)
+        found->second.runner->skip(request);
 }
 
 void Manager::retire(Slot& slot) {
@@ -266,7 +289,8 @@ std::vector<QueueStatus> Manager::read_queues() const {
         out.push_back({key.first, key.second, session.queued, session.queued_bytes,
                        session.queue_limits.messages_max, session.queue_limits.bytes_max,
                        session.dropped, static_cast<uint64_t>(look.oldest.count()),
-                       session.connection.has_value()});
+                       session.connection.has_value(), session.dead_letters.messages,
+                       session.dead_letters.bytes, session.dead_letters.dropped});
     }
     return out;
 }

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/connector/runtime/head_skipper.h"
 #include "broker/connector/runtime/status.h"
 #include "broker/connector/runtime/store_writer.h"
 #include "proto/mqtt/filter_tree.h"
@@ -42,12 +43,16 @@ class Manager {
     Manager(const Manager&) = delete;
     Manager& operator=(const Manager&) = delete;
 
-    // Takes the cluster's records. True: origin_filters() has changed. Call run_them() once the
-    // loops have those.
+    // Takes the cluster's records. True: origin_filters() or dead_letter_topics() has changed.
+    // Call run_them() once the loops have those.
     [[nodiscard]] bool follow(const std::shared_ptr<const cluster::MetaTexts>& records);
     void run_them();
     [[nodiscard]] const std::shared_ptr<const mqtt::FilterTree<bool>>& origin_filters() const {
         return origin_filters_;
+    }
+    // Sorted.
+    [[nodiscard]] const std::vector<std::string>& dead_letter_topics() const {
+        return dead_letter_topics_;
     }
     // Whether some connector may. It changes only with origin_filters().
     [[nodiscard]] bool decodes_sparkplug() const;
@@ -61,8 +66,14 @@ class Manager {
     // Thread: any, for all that follow.
     [[nodiscard]] Store& store() { return store_; }
     [[nodiscard]] const Secrets& secrets() const { return secrets_; }
-    // The names of the nodes among which partitions are placed.
-    [[nodiscard]] std::vector<std::string> serving_nodes() const { return members().serving; }
+    struct Members {
+        std::string cluster;
+        std::vector<std::string> serving;  // the nodes among which partitions are placed
+        bool by_affinity = false;          // all nodes place by Driver::affinity()
+    };
+    [[nodiscard]] Members members() const;
+    // Does nothing unless this node runs the partition, and does not wait.
+    void skip(const std::string& name, uint32_t partition, const SkipRequest& request) const;
     // Waits for the workers.
     [[nodiscard]] LocalStatus status() const;
     // Does not wait; the queues are as of the last second.
@@ -75,13 +86,8 @@ class Manager {
         std::unique_ptr<PartitionRunner> runner;
         std::chrono::steady_clock::time_point stop_deadline{};
     };
-    struct Members {
-        std::string cluster;
-        std::vector<std::string> serving;
-    };
 
     void run();
-    [[nodiscard]] Members members() const;
     // These require the lock.
     void reconcile(const Members& members);
     void place(const Key& key, const StoredConnector& stored, const Members& members);
@@ -97,6 +103,7 @@ class Manager {
     std::shared_ptr<const cluster::MetaTexts> records_;
     std::shared_ptr<const StoredConnectors> followed_;  // of records_
     std::shared_ptr<const mqtt::FilterTree<bool>> origin_filters_;
+    std::vector<std::string> dead_letter_topics_;
 
     mutable std::mutex mutex_;
     std::condition_variable changed_;

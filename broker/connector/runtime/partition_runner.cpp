@@ -24,6 +24,13 @@ void PartitionRunner::stop() {
     if (pipe_ != nullptr) pipe_->interrupt().request();
 }
 
+void PartitionRunner::skip(const SkipRequest& request) {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(skipping_, request.through) == request.through) return;
+    skip_ = request;
+    if (pipe_ != nullptr) pipe_->interrupt().request();
+}
+
 bool PartitionRunner::subscribed() const {
     const std::lock_guard lock(mutex_);
     return pipe_ != nullptr && pipe_->subscribed() && !pipe_->interrupt().requested();
@@ -58,6 +65,10 @@ AttachPlan PartitionRunner::attach_plan() const {
     plan.queue.partition = static_cast<uint16_t>(job_.partition);
     plan.queue.partitions = static_cast<uint16_t>(settings.partitions);
     plan.queue.queue_qos0 = settings.persist_qos0;
+    plan.dead_letter = settings.dead_letter;
+    plan.dead_letter_queue = {
+        std::max(1U, settings.dead_letter_queue.messages / settings.partitions),
+        settings.dead_letter_queue.bytes / settings.partitions};
     return plan;
 }
 
@@ -69,14 +80,22 @@ void PartitionRunner::run() {
     Backoff backoff({400ms, 2000ms}, system_seed());
     while (preferred_.load() && record_is_current()) {
         auto pipe = std::make_shared<SessionPipe>([loop = job_.loop] { loop->post([] {}); });
+        std::optional<SkipRequest> skip;
         {
             const std::lock_guard lock(mutex_);
             if (stop_.requested()) break;
             pipe_ = pipe;
+            skip = std::exchange(skip_, std::nullopt);
         }
         const auto began = clock.now();
-        if (attach_and_run(pipe) && clock.now() - began > 5s) backoff.reset();
+        const bool attached = attach_and_run(pipe, skip);
+        if (attached && clock.now() - began > 5s) backoff.reset();
         if (removed_.load() || stop_.requested() || !preferred_.load()) break;
+        {
+            const std::lock_guard lock(mutex_);
+            if (skip && !attached && !skip_) skipping_ = 0;
+            if (skip_ || (skip && attached)) continue;
+        }
         (void)stop_.wait(-1, 0, backoff.next());
         const std::string cause = pipe->end_cause();
         if (preferred_.load() && !cause.empty()) job_.reporter->session_ended(cause);
@@ -84,19 +103,24 @@ void PartitionRunner::run() {
     finished_.store(true);
 }
 
-bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe) {
+bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
+                                     const std::optional<SkipRequest>& skip) {
     job_.reporter->set_state(RunState::Starting);
     if (!pipe->usable()) {
         pipe->on_ended("the process has no free file descriptors");
         return false;
     }
-    job_.loop->post([loop = job_.loop, plan = attach_plan(), pipe]() mutable {
+    AttachPlan plan = attach_plan();
+    if (skip) plan.session.window = skip->window;
+    job_.loop->post([loop = job_.loop, plan = std::move(plan), pipe]() mutable {
         loop->open_internal(std::make_unique<LoopClient>(*loop, std::move(plan), pipe));
     });
     const bool attached = pipe->await_attached();
     const std::optional<Definition>& definition = job_.connector.definition;
     if (attached && record().state == Record::State::Removing) {
         removed_.store(true);
+    } else if (attached && skip && definition) {
+        run_skip(*pipe, definition->settings, skip->through);
     } else if (attached && paused()) {
         idle(*pipe);
     } else if (attached && definition) {
@@ -110,21 +134,51 @@ bool PartitionRunner::attach_and_run(const std::shared_ptr<SessionPipe>& pipe) {
     return attached;
 }
 
+std::vector<SessionEvent> PartitionRunner::take_events(SessionPipe& pipe, bool& marked) const {
+    std::vector<SessionEvent> events;
+    pipe.take(events);
+    for (const SessionEvent& event : events) {
+        const auto* delivered = std::get_if<Delivered>(&event);
+        if (delivered == nullptr || delivered->message.number != 0) continue;
+        job_.reporter->count(Counter::Dropped, 1);
+        if (delivered->message.content.retain && !std::exchange(marked, true)) pipe.mark(true);
+    }
+    return events;
+}
+
 void PartitionRunner::idle(SessionPipe& pipe) {
     job_.reporter->set_state(RunState::Paused);
-    std::vector<SessionEvent> events;
     bool marked = pipe.info().marked;
     while (!pipe.interrupt().requested()) {
-        pipe.take(events);
-        for (const SessionEvent& event : std::exchange(events, {})) {
-            const auto* delivered = std::get_if<Delivered>(&event);
-            if (delivered == nullptr || delivered->message.number != 0) continue;
-            job_.reporter->count(Counter::Dropped, 1);
-            if (delivered->message.content.retain && !std::exchange(marked, true)) pipe.mark(true);
-        }
+        (void)take_events(pipe, marked);
         pipe.flush();
         (void)pipe.interrupt().wait(pipe.fd(), POLLIN, std::chrono::hours(1));
     }
+}
+
+void PartitionRunner::run_skip(SessionPipe& pipe, const Settings& settings, uint64_t through) {
+    using namespace std::chrono_literals;
+    // The messages may have left the queue meanwhile, and then none is delivered.
+    constexpr auto kDeliveryWait = 3s;
+    const SystemClock clock;
+    const std::string error = job_.reporter->status().last_error;
+    HeadSkipper skipper(
+        {through, settings.dead_letter,
+         "skipped by an operator" + (error.empty() ? "" : "; last error: " + error)},
+        pipe, *job_.reporter);
+    bool marked = pipe.info().marked;
+    auto deadline = clock.now() + kDeliveryWait;
+    while (!pipe.interrupt().requested() && !skipper.done() && clock.now() < deadline) {
+        (void)pipe.interrupt().wait(pipe.fd(), POLLIN, 100ms);
+        const bool was_busy = skipper.busy();
+        for (const SessionEvent& event : take_events(pipe, marked))
+            skipper.on_event(event);
+        pipe.flush();
+        if (was_busy || skipper.busy()) deadline = clock.now() + kDeliveryWait;
+    }
+    if (skipper.skipped() > 0) job_.reporter->skipped(skipper.skipped(), through);
+    const std::lock_guard lock(mutex_);
+    if ((!skipper.done() || skipper.skipped() == 0) && !skip_) skipping_ = 0;
 }
 
 }  // namespace quorate::broker::connector

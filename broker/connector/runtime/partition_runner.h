@@ -7,9 +7,12 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
+#include <vector>
 
+#include "broker/connector/runtime/head_skipper.h"
 #include "broker/connector/runtime/loop_client.h"
 #include "broker/connector/runtime/status_reporter.h"
 #include "broker/connector/runtime/store.h"
@@ -39,6 +42,8 @@ class PartitionRunner {
     // still be starting. Then it finishes.
     void set_preferred(bool preferred) { preferred_.store(preferred); }
     void stop();
+    // Ends the attachment, and skips in the next one. It does not wait, and may be repeated.
+    void skip(const SkipRequest& request);
     [[nodiscard]] bool stopping() const { return stop_.requested(); }
     [[nodiscard]] bool finished() const { return finished_.load(); }
     // It has ended the session of a connector that is being removed.
@@ -49,8 +54,12 @@ class PartitionRunner {
   private:
     void run();
     // Whether the session was attached.
-    bool attach_and_run(const std::shared_ptr<SessionPipe>& pipe);
+    bool attach_and_run(const std::shared_ptr<SessionPipe>& pipe,
+                        const std::optional<SkipRequest>& skip);
     void idle(SessionPipe& pipe);
+    void run_skip(SessionPipe& pipe, const Settings& settings, uint64_t through);
+    // For an attachment without a driver, where QoS 0 is lost. `marked`: see Session::mark().
+    [[nodiscard]] std::vector<SessionEvent> take_events(SessionPipe& pipe, bool& marked) const;
     [[nodiscard]] AttachPlan attach_plan() const;
     [[nodiscard]] bool paused() const;
     // The manager may be late, and an attachment by an old record could recreate a removed queue.
@@ -63,7 +72,9 @@ class PartitionRunner {
     std::atomic<bool> removed_{false};
     mutable std::mutex mutex_;
     std::shared_ptr<SessionPipe> pipe_;
-    std::thread thread_;  // last: it uses the rest
+    std::optional<SkipRequest> skip_;  // for the next attachment
+    uint64_t skipping_ = 0;            // the request that is under way or was the last to succeed
+    std::thread thread_;               // last: it uses the rest
 };
 
 }  // namespace quorate::broker::connector

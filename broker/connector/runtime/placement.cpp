@@ -13,6 +13,10 @@ std::string client_id_of(std::string_view name, uint32_t partition) {
     return fmt::format("{}{}/{}", kInternalClientPrefix, name, partition);
 }
 
+std::string placement_key(std::string_view name, uint32_t partition, std::string_view affinity) {
+    return affinity.empty() ? client_id_of(name, partition) : std::string(affinity);
+}
+
 std::string_view preferred_node(std::string_view client_id, std::span<const std::string> serving,
                                 std::span<const std::string> allowed) {
     std::pair<uint64_t, std::string_view> best;

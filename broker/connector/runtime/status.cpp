@@ -18,7 +18,7 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
     {"quorate_connector_sent_total", "Messages that the far side has confirmed."},
     {"quorate_connector_received_total", "Messages from the far side that the broker accepted."},
     {"quorate_connector_filtered_total", "Messages skipped by `where` or by loop prevention."},
-    {"quorate_connector_dead_letters_total", "Rejected messages sent to the dead-letter topic."},
+    {"quorate_connector_dead_letters_total", "Rejected or skipped messages."},
     {"quorate_connector_dropped_total", "Messages that the connector could not pass on."},
     {"quorate_connector_retries_total", "Failed attempts to connect or to write."},
     {"quorate_connector_remote_sessions_lost_total",
@@ -27,7 +27,7 @@ constexpr std::array<Family, kCounters> kCounterFamilies{{
      "Sparkplug integers that gave no number, because their type and sign were unknown."},
 }};
 
-constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 6> kQueueFamilies{{
+constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 9> kQueueFamilies{{
     {{"quorate_connector_queued_messages", "Messages that wait for the far side (lag)."},
      &QueueStatus::messages},
     {{"quorate_connector_queued_bytes", "Bytes that wait for the far side."}, &QueueStatus::bytes},
@@ -39,6 +39,13 @@ constexpr std::array<std::pair<Family, uint64_t QueueStatus::*>, 6> kQueueFamili
      &QueueStatus::dropped},
     {{"quorate_connector_oldest_queued_seconds", "Age of the oldest queued message."},
      &QueueStatus::oldest_s},
+    {{"quorate_connector_dead_letter_queue_messages", "Dead letters that are kept."},
+     &QueueStatus::dead_letters},
+    {{"quorate_connector_dead_letter_queue_bytes", "Bytes of the dead letters that are kept."},
+     &QueueStatus::dead_letter_bytes},
+    {{"quorate_connector_dead_letter_queue_dropped_total",
+      "Dead letters dropped because their queue was full."},
+     &QueueStatus::dead_letters_dropped},
 }};
 
 template <typename Row>

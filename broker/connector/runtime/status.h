@@ -45,6 +45,9 @@ struct QueueStatus {
     uint64_t dropped = 0;   // by the queue's limits, since it was created
     uint64_t oldest_s = 0;  // age of the oldest message
     bool attached = false;
+    uint64_t dead_letters = 0;
+    uint64_t dead_letter_bytes = 0;
+    uint64_t dead_letters_dropped = 0;  // by limits and budgets, since the queue was created
 };
 
 struct LocalStatus {

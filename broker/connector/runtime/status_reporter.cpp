@@ -68,6 +68,15 @@ void StatusReporter::session_ended(std::string_view cause) {
                {"error", status_.last_error}});
 }
 
+void StatusReporter::skipped(uint64_t messages, uint64_t through) {
+    const std::lock_guard lock(mutex_);
+    log_.info({"connector_skipped", "connector moved queued messages to its dead letters"},
+              {{"connector", status_.name},
+               {"partition", status_.partition},
+               {"messages", messages},
+               {"through", through}});
+}
+
 void StatusReporter::set_state(RunState state) {
     const std::lock_guard lock(mutex_);
     status_.state = state;

@@ -24,6 +24,7 @@ class StatusReporter final : public Reporter {
     void set_state(RunState state);
     // The broker, not the far side, has ended an attachment or refused one.
     void session_ended(std::string_view cause);
+    void skipped(uint64_t messages, uint64_t through);
     [[nodiscard]] RunStatus status() const;
 
   private:

@@ -149,15 +149,19 @@ Result<PutResult> Store::put(const DefinitionSource& source, bool dry_run) {
 Result<PutResult> Store::put_all(const std::vector<Definition>& definitions,
                                  const std::string& source, bool dry_run) {
     for (const Definition& wanted : definitions) {
-        if (!wanted.driver->plan().decodes_sparkplug) continue;
+        const bool newer = !wanted.level11_key.empty();
+        if (!newer && !wanted.driver->plan().decodes_sparkplug) continue;
         const auto summary = cluster_.summary();
         if (!summary.ok()) return summary.error();
-        if (allows(summary->feature_level, cluster::Feature::BirthCertificates)) break;
+        const auto needed =
+            newer ? cluster::Feature::DeadLetters : cluster::Feature::BirthCertificates;
+        if (allows(summary->feature_level, needed)) continue;
         // A command is refused, but the definitions of a file wait for the upgrade.
         return Error{source.empty() ? ErrorCode::LimitExceeded : ErrorCode::Unavailable,
-                     fmt::format("connector {}: decode needs feature level 8; upgrade every node "
+                     fmt::format("connector {}: {} needs feature level {}; upgrade every node "
                                  "of the cluster first",
-                                 wanted.settings.name)};
+                                 wanted.settings.name, newer ? wanted.level11_key : "decode",
+                                 static_cast<uint32_t>(needed))};
     }
     PutResult result;
     for (const bool rehearsal : {true, false}) {

@@ -1,0 +1,82 @@
+#include "broker/connector/definition/newer_keys.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+#include "proto/base/number.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+struct NewerKey {
+    std::string_view path;  // * stands for any key or item
+    // Null: whatever it holds. Else what is new about it, in words and as a test.
+    const char* when = nullptr;
+    bool (*holds)(const Element& value) = nullptr;
+};
+
+bool is_nested(const Element& value) {
+    return value.type != Element::Type::Scalar;
+}
+
+bool lacks_time_unit(const Element& http) {
+    return std::ranges::count(http.children, "time", &Element::key) > 0 &&
+           std::ranges::count(http.children, "time_unit", &Element::key) == 0;
+}
+
+bool is_templated_time(const Element& value) {
+    return value.text != "received" && value.text != "sent";
+}
+
+bool is_reserved_unit(const Element& value) {
+    constexpr unsigned kFirst = 248;
+    constexpr unsigned kLast = 254;
+    const unsigned unit = parse_number<unsigned>(value.text).value_or(0);
+    return unit >= kFirst && unit <= kLast;
+}
+
+constexpr auto kLevel11Keys = std::to_array<NewerKey>({
+    {"dead_letter_queue"},
+    {"http", "with time but no time_unit", lacks_time_unit},
+    {"http.body"},
+    {"http.fields.*", "with a map, a list or null", is_nested},
+    {"http.format", "object", [](const Element& value) { return value.text == "object"; }},
+    {"http.url_file"},
+    {"kafka.timestamp", "with a placeholder", is_templated_time},
+    {"modbus.connect_delay"},
+    {"modbus.points.*.bit"},
+    {"modbus.points.*.bits"},
+    {"modbus.points.*.bytes"},
+    {"modbus.points.*.registers"},
+    {"modbus.points.*.unit"},
+    {"modbus.points.*.write.function"},
+    {"modbus.shared"},
+    {"modbus.unit", "248 to 254", is_reserved_unit},
+    {"mqtt.content_encoding"},
+    {"mqtt.content_type"},
+    {"postgres.partition_wait"},
+    {"postgres.upsert_key"},
+});
+
+bool has_newer_key(const Element& parent, std::string_view path, const NewerKey& key) {
+    const std::size_t dot = path.find('.');
+    const std::string_view first = path.substr(0, dot);
+    return std::ranges::any_of(parent.children, [&](const Element& child) {
+        if (first != "*" && first != child.key) return false;
+        if (dot != std::string_view::npos) return has_newer_key(child, path.substr(dot + 1), key);
+        return key.holds == nullptr || key.holds(child);
+    });
+}
+
+}  // namespace
+
+std::string level11_key(const Element& connector) {
+    for (const NewerKey& key : kLevel11Keys) {
+        if (!has_newer_key(connector, key.path, key)) continue;
+        return key.when == nullptr ? std::string(key.path) : std::string(key.path) + " " + key.when;
+    }
+    return {};
+}
+
+}  // namespace quorate::broker::connector

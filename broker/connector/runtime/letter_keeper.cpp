@@ -1,0 +1,80 @@
+#include "broker/connector/runtime/letter_keeper.h"
+
+#include <utility>
+
+#include "proto/base/environment.h"
+#include "proto/mqtt/dead_letter.h"
+#include "proto/mqtt/topic.h"
+
+namespace quorate::broker::connector {
+namespace {
+
+cluster::DeadLetterKind letter_kind(const Original& original) {
+    using enum cluster::DeadLetterKind;
+    if (original.partial) return Partial;
+    if (original.number != 0) return Queued;
+    return original.outbound ? Live : Inbound;
+}
+
+}  // namespace
+
+// On a dead-letter topic only a connector can have set the properties. Elsewhere anybody can, so
+// such a message gets one more dead letter, whose mark ends a circle through another broker.
+bool LetterKeeper::may_publish(const Outgoing& letter) const {
+    const mqtt::Message& original = letter.original.message;
+    if (letter.message.topic.empty() ||
+        front_end_.reads_as_dead_letter(original.topic, original.forward))
+        return false;
+    for (const mqtt::Property& each : mqtt::PropertyView(original.forward)) {
+        if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterAgain)
+            return false;
+    }
+    return true;
+}
+
+std::optional<Published> LetterKeeper::keep(Outgoing letter,
+                                            std::optional<mqtt::ReasonCode> published) {
+    const mqtt::ReasonCode reason = published.value_or(mqtt::ReasonCode::NotAuthorized);
+    const bool repeated = mqtt::is_failure(reason) && !is_permanent(reason);
+    if ((repeated && !letter.original.skipped) ||
+        !front_end_.context().port->has(cluster::Feature::DeadLetters) ||
+        !mqtt::valid_topic_name(letter.original.message.topic))
+        return Published{letter.token, reason};
+    // Of outbound ones a full disk refuses only QoS 0, which must not stop the queue that fills it.
+    const bool live = letter.original.outbound;
+    waiting_.push_back({std::move(letter), live ? reason : mqtt::ReasonCode::QuotaExceeded});
+    return std::nullopt;
+}
+
+void LetterKeeper::send(Client& client) {
+    for (; !waiting_.empty() && client.session.attached; waiting_.pop_front()) {
+        const Outgoing& letter = waiting_.front().letter;
+        mqtt::MessageView message = letter.original.message.view();
+        message.payload = letter.message.payload;
+        std::string flat;
+        mqtt::encode_message(flat, message);
+        const cluster::KeepDeadLetter command{client.session.id,
+                                              client.session.epoch,
+                                              letter_kind(letter.original),
+                                              MessageNumber(letter.original.number),
+                                              limits_.messages,
+                                              limits_.bytes,
+                                              static_cast<uint64_t>(SystemClock().wall().count()),
+                                              letter.original.cause,
+                                              flat};
+        const std::optional<uint64_t> operation = front_end_.sessions().store(client, command);
+        if (!operation) return;
+        sent_[*operation] = {letter.token, waiting_.front().if_refused};
+    }
+}
+
+std::optional<Published> LetterKeeper::on_stored(uint64_t operation, cluster::AnswerCode code) {
+    using enum cluster::AnswerCode;
+    const auto sent = sent_.extract(operation);
+    if (!sent) return std::nullopt;
+    if (code == Applied || code == Duplicate) return Published{sent.mapped().token};
+    if (code == LimitExceeded) return sent.mapped();
+    return std::nullopt;
+}
+
+}  // namespace quorate::broker::connector
