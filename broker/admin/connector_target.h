@@ -28,9 +28,10 @@ struct ConnectorEntry {
     bool withdrawn = false;
     std::string source;  // the node whose configuration file defines it
     std::string text;
-    // The next three are empty if this node cannot read the text, and `error` says why.
+    // The next four are empty if this node cannot read the text, and `error` says why.
     std::string kind;
     std::string target;
+    std::string affinity;  // for its placement
     std::vector<std::string> allowed_nodes;
     std::string error;
 };
@@ -56,6 +57,9 @@ class ConnectorTarget {
         const std::string& name) const = 0;
     // The name of the stored connector whose queue this session is; empty: none.
     [[nodiscard]] virtual std::string owner_of(std::string_view client_id) const = 0;
+    // The client ID of a partition's session.
+    [[nodiscard]] virtual std::string queue_of(const std::string& name,
+                                               uint32_t partition) const = 0;
     // The names of the nodes that should run its partitions; empty: no serving node may.
     [[nodiscard]] virtual std::vector<std::string> placement(const ConnectorEntry& entry) const = 0;
     // Stores nothing. `file` is for errors.

@@ -75,6 +75,10 @@ void add_queue_of(const v1::ConnectorStatusPart& status, v1::ConnectorPartition&
     sum.set_lag_bytes(sum.lag_bytes() + queue->bytes());
     sum.set_age_seconds(std::max(sum.age_seconds(), queue->oldest_seconds()));
     sum.set_queue_dropped(sum.queue_dropped() + queue->dropped());
+    partition.set_dead_letters_kept(queue->dead_letters());
+    sum.set_dead_letters_kept(sum.dead_letters_kept() + queue->dead_letters());
+    sum.set_dead_letters_kept_bytes(sum.dead_letters_kept_bytes() + queue->dead_letter_bytes());
+    sum.set_dead_letters_dropped(sum.dead_letters_dropped() + queue->dead_letters_dropped());
 }
 
 void describe_record(const ConnectorEntry& entry, v1::Connector& out) {

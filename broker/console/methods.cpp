@@ -83,6 +83,11 @@ constexpr auto kServedMethods = std::to_array<std::string_view>({
     "Connectors/ConnectorPause",
     "Connectors/ConnectorResume",
     "Connectors/ConnectorRemove",
+    "Connectors/ConnectorSkip",
+    "Connectors/DeadLetterList",
+    "Connectors/DeadLetterShow",
+    "Connectors/DeadLetterRedrive",
+    "Connectors/DeadLetterPurge",
 
     "Overview/ClusterOverview",
     "Overview/ClusterHistory",

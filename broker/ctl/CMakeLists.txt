@@ -5,7 +5,7 @@ quorate_library(quorate_ctl
             progress.cpp replies.cpp shards.cpp text.cpp waiting.cpp
             commands/acl.cpp commands/api.cpp commands/audit.cpp commands/backup.cpp
             commands/cert.cpp commands/check.cpp commands/client.cpp commands/cluster.cpp
-            commands/config.cpp commands/connector.cpp
+            commands/config.cpp commands/connector.cpp commands/dead_letters.cpp
             commands/context.cpp commands/debug.cpp commands/listener.cpp
             commands/metrics.cpp commands/node.cpp
             commands/overview.cpp commands/publish.cpp commands/queue.cpp

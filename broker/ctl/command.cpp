@@ -40,10 +40,10 @@ void CommandTable::add_group(const char* name, const char* about) {
 
 Command& CommandTable::add(std::string_view path, Handler handler, const char* about,
                            const char* examples, std::vector<Flag> flags) {
-    const std::vector<std::string> words = split(path, ' ');
-    return commands.emplace_back(Command{words.size() > 1 ? words.front() : "",
-                                         split(words.back(), '|'), about, examples,
-                                         std::move(handler), std::move(flags)});
+    const std::size_t blank = path.rfind(' ');
+    return commands.emplace_back(Command{
+        std::string(path.substr(0, blank == path.npos ? 0 : blank)),
+        split(path.substr(blank + 1), '|'), about, examples, std::move(handler), std::move(flags)});
 }
 
 }  // namespace quorate::ctl

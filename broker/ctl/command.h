@@ -39,7 +39,7 @@ struct Flag {
 };
 
 struct Command {
-    std::string parent;              // "node"; empty at the top
+    std::string parent;              // "node" or "connector dead-letters"; empty at the top
     std::vector<std::string> names;  // "remove", then its aliases; none: quoratectl itself
     const char* about;               // its first sentence is the summary
     // One per line: the arguments, or a whole shell command if it mentions quoratectl. A command

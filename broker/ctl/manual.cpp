@@ -147,22 +147,24 @@ std::string fish_script(const std::vector<Command>& commands) {
     const auto seen = [](const std::vector<std::string>& words) {
         return fmt::format("__fish_seen_subcommand_from {}", fmt::join(words, " "));
     };
+    const auto within = [&seen](const std::string& path) {
+        std::vector<std::string> tests;
+        for (const std::string& word : split(path, ' '))
+            tests.push_back(seen({word}));
+        return fmt::to_string(fmt::join(tests, "; and "));
+    };
     for (const Command& command : commands) {
         std::string when = "__fish_use_subcommand";
         const std::string& parent = command.parent;
         if (!parent.empty()) {
-            when = seen({parent}) + "; and not " + seen(words_below(commands, parent));
+            when = within(parent) + "; and not " + seen(words_below(commands, parent));
         }
         if (!command.names.empty()) {
             out += fmt::format("complete -c quoratectl -n {} -a {} -d {}\n", shell_quoted(when),
                                command.names.front(), shell_quoted(summary_of(command)));
         }
-        std::string here;
-        if (!command.names.empty()) {
-            here = parent.empty() ? seen({command.path()})
-                                  : seen({parent}) + "; and " + seen({command.names.front()});
-            here = " -n " + shell_quoted(here);
-        }
+        const std::string here =
+            command.names.empty() ? "" : " -n " + shell_quoted(within(command.path()));
         for (const Flag& option : command.flags) {
             const std::string values = shell_quoted(fmt::to_string(fmt::join(option.values, " ")));
             if (option.positional()) {

@@ -27,7 +27,11 @@ v1::ListRequest list_request(const Request& request) {
 Answer<ExitCode> show_message(const Request& request, const google::protobuf::Message& reply,
                               const google::protobuf::Message& entry, const std::string& payload,
                               uint64_t bytes) {
-    Rows rows = fields_of(entry, request.output);
+    return show_message(request, reply, fields_of(entry, request.output), payload, bytes);
+}
+
+Answer<ExitCode> show_message(const Request& request, const google::protobuf::Message& reply,
+                              Rows rows, const std::string& payload, uint64_t bytes) {
     const char* binary =
         request.output.for_people() ? "(binary; use --raw)" : "(no text: see --raw)";
     rows.rows.push_back({"payload", mqtt::valid_utf8(payload) ? payload : binary});

@@ -22,6 +22,10 @@ namespace quorate::ctl {
                                             const google::protobuf::Message& reply,
                                             const google::protobuf::Message& entry,
                                             const std::string& payload, uint64_t bytes);
+// The same with the rows that describe it.
+[[nodiscard]] Answer<ExitCode> show_message(const Request& request,
+                                            const google::protobuf::Message& reply, Rows rows,
+                                            const std::string& payload, uint64_t bytes);
 // Of a session, a queue or a retained message.
 [[nodiscard]] Answer<ExitCode> remove_from_shard(const char* method, AdminClient& client,
                                                  const Request& request);

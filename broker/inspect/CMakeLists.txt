@@ -1,7 +1,7 @@
 quorate_library(quorate_inspect
     SOURCES certificates.cpp client_reader.cpp connector_reader.cpp connector_tester.cpp
             client_finder.cpp client_history_reader.cpp delivery_reader.cpp session_fields.cpp
-            flow_fields.cpp inspector.cpp inspector_upkeep.cpp
+            dead_letter_reader.cpp flow_fields.cpp inspector.cpp inspector_upkeep.cpp
             loop_visit.cpp node_report.cpp own_facts.cpp rules_trial.cpp shard_reader.cpp
             topic_searcher.cpp tree_reader.cpp
             node_monitor.cpp offline_queues.cpp

@@ -1,5 +1,7 @@
 #include "broker/inspect/connector_reader.h"
 
+#include <algorithm>
+
 #include <quorate/v1/inspect.pb.h>
 
 #include "broker/connector/runtime/manager.h"
@@ -37,6 +39,9 @@ void fill_queue(const connector::QueueStatus& queue, v1::ConnectorStatusPart::Qu
     out.set_bytes_max(queue.bytes_max);
     out.set_dropped(queue.dropped);
     out.set_oldest_seconds(queue.oldest_s);
+    out.set_dead_letters(queue.dead_letters);
+    out.set_dead_letter_bytes(queue.dead_letter_bytes);
+    out.set_dead_letters_dropped(queue.dead_letters_dropped);
 }
 
 }  // namespace
@@ -55,6 +60,12 @@ std::string connector_status(const connector::Manager& manager, NodeId self,
         if (name.empty() || queue.name == name) fill_queue(queue, *part.add_queues());
     }
     return part.SerializeAsString();
+}
+
+void request_skip(const connector::Manager& manager, const v1::ConnectorSkipQuestion& question) {
+    const auto window =
+        static_cast<uint16_t>(std::clamp<uint32_t>(question.window(), 1, UINT16_MAX));
+    manager.skip(question.name(), question.partition(), {question.through(), window});
 }
 
 }  // namespace quorate::broker

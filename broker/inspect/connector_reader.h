@@ -1,4 +1,4 @@
-// This node's part of the status of connectors.
+// This node's part of the status of connectors, and of skipping their messages.
 //
 // Thread: the inspector's; it waits for the workers. Errors: none.
 #pragma once
@@ -6,6 +6,10 @@
 #include <string>
 
 #include "proto/base/ids.h"
+
+namespace quorate::v1 {
+class ConnectorSkipQuestion;
+}
 
 namespace quorate::broker {
 
@@ -16,5 +20,6 @@ class Manager;
 // A v1::ConnectorStatusPart. An empty name stands for all.
 [[nodiscard]] std::string connector_status(const connector::Manager& manager, NodeId self,
                                            const std::string& name);
+void request_skip(const connector::Manager& manager, const v1::ConnectorSkipQuestion& question);
 
 }  // namespace quorate::broker

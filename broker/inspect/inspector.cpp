@@ -161,6 +161,9 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kConnectorStatus:
             return connector_status(parts_.connectors, node_of(parts_.cluster.incarnation()),
                                     question.connector_status().name());
+        case v1::NodeQuestion::kConnectorSkip:
+            request_skip(parts_.connectors, question.connector_skip());
+            return std::string();
         case v1::NodeQuestion::kTopicLevel:
             return topic_level(parts_.cluster, question.topic_level());
         case v1::NodeQuestion::kRetainedValues:
@@ -170,7 +173,6 @@ Result<std::string> Inspector::answer(const v1::NodeQuestion& question) {
         case v1::NodeQuestion::kTopicTail:
             return tail_part(parts_.status.traces, question.topic_tail());
         case v1::NodeQuestion::kConnectorTest:  // see dispatch()
-        case v1::NodeQuestion::kConnectorSkip:
         case v1::NodeQuestion::ABOUT_NOT_SET:
             break;
     }

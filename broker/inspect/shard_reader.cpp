@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "broker/inspect/client_reader.h"
+#include "broker/inspect/dead_letter_reader.h"
 #include "broker/inspect/flow_fields.h"
 #include "broker/inspect/loop_visit.h"
 #include "broker/inspect/own_facts.h"
@@ -360,6 +361,7 @@ Result<std::string> answer_of(const ShardLook& look, const v1::ShardQuestion& qu
             if (!mqtt::valid_topic_name(question.remove_retained().name())) return no_topic();
             return remove(look, &ShardLook::remove_retained, question.remove_retained());
         case v1::ShardQuestion::kDeadLetters:
+            return answer_of_dead_letters(look, question.dead_letters());
         case v1::ShardQuestion::ABOUT_NOT_SET:
             break;
     }

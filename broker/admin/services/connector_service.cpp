@@ -1,7 +1,6 @@
 #include "broker/admin/services/connector_service.h"
 
 #include <algorithm>
-#include <thread>
 
 #include <quorate/v1/connectors.grpc.pb.h>
 #include <quorate/v1/inspect.pb.h>
@@ -11,34 +10,14 @@
 
 #include "broker/admin/admin_answers.h"
 #include "broker/admin/connector_views.h"
+#include "broker/admin/services/change_wait.h"
+#include "broker/admin/services/dead_letter_calls.h"
 #include "broker/admin/services/gathering.h"
 
 namespace quorate::broker {
 namespace {
 
 constexpr std::size_t kConnectorErrorBytesMax = 2000;  // gRPC refuses larger metadata
-
-// Paces the polls of a call that waits for a change to take effect.
-class ChangeWait {
-  public:
-    explicit ChangeWait(const grpc::ServerContext& context) : context_(context) {}
-
-    // False: the caller has gone, or there is just enough time left to answer.
-    [[nodiscard]] bool pause() {
-        using namespace std::chrono_literals;
-        const bool late = std::chrono::steady_clock::now() - began_ > 60s ||
-                          std::chrono::system_clock::now() + pause_ + 250ms > context_.deadline();
-        if (late || context_.IsCancelled()) return false;
-        std::this_thread::sleep_for(pause_);
-        pause_ = std::min(pause_ + 5ms, 200ms);
-        return true;
-    }
-
-  private:
-    const grpc::ServerContext& context_;
-    const std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
-    std::chrono::milliseconds pause_{5};
-};
 
 grpc::Status connector_refusal(Error error) {
     error.message.resize(std::min(error.message.size(), kConnectorErrorBytesMax));
@@ -170,6 +149,57 @@ class ConnectorService final : public v1::Connectors::Service {
         return gate_.perform(
             *context, AdminRole::Admin, act_name("connector remove", request->dry_run()),
             request->name(), [&] { return remove(*context, *request, *reply, change); }, change);
+    }
+
+    grpc::Status ConnectorSkip(grpc::ServerContext* context,
+                               const v1::ConnectorSkipRequest* request,
+                               v1::ConnectorSkipReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Operate, act_name("connector skip", request->dry_run()),
+            request->name(),
+            [&] {
+                return skip_head({target_, *context}, *request, *reply, change);
+            },
+            change);
+    }
+    grpc::Status DeadLetterList(grpc::ServerContext* context,
+                                const v1::DeadLetterListRequest* request,
+                                v1::DeadLetterListReply* reply) override {
+        if (grpc::Status refused = gate_.may_look(*context); !refused.ok()) return refused;
+        return list_dead_letters({target_, *context}, *request, *reply);
+    }
+    grpc::Status DeadLetterShow(grpc::ServerContext* context,
+                                const v1::DeadLetterShowRequest* request,
+                                v1::DeadLetterShowReply* reply) override {
+        return gate_.perform(*context, AdminRole::Admin, "connector dead-letters show",
+                             request->name(), [&] {
+                                 return show_dead_letter({target_, *context}, *request, *reply);
+                             });
+    }
+    grpc::Status DeadLetterRedrive(grpc::ServerContext* context,
+                                   const v1::DeadLetterChangeRequest* request,
+                                   v1::DeadLetterChangeReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Operate,
+            act_name("connector dead-letters redrive", request->dry_run()), request->name(),
+            [&] {
+                return redrive_dead_letters({target_, *context}, *request, *reply, change);
+            },
+            change);
+    }
+    grpc::Status DeadLetterPurge(grpc::ServerContext* context,
+                                 const v1::DeadLetterChangeRequest* request,
+                                 v1::DeadLetterChangeReply* reply) override {
+        AdminChange change;
+        return gate_.perform(
+            *context, AdminRole::Admin,
+            act_name("connector dead-letters purge", request->dry_run()), request->name(),
+            [&] {
+                return purge_dead_letters({target_, *context}, *request, *reply, change);
+            },
+            change);
     }
 
   private:
@@ -325,7 +355,13 @@ class ConnectorService final : public v1::Connectors::Service {
         v1::ConnectorShowReply view;
         describe_connector(*entry, gather(entry->name).status, true, view);
         reply.set_dry_run(request.dry_run());
-        add_change(reply, entry->name, "removed", 0).set_discarded(view.connector().lag());
+        v1::ConnectorChangeReply::Entry& removed = add_change(reply, entry->name, "removed", 0);
+        removed.set_discarded(view.connector().lag());
+        removed.set_dead_letters_discarded(view.connector().dead_letters_kept());
+        if (removed.dead_letters_discarded() > 0) {
+            reply.add_warnings(fmt::format("the removal also deletes the dead letters of {} ({})",
+                                           entry->name, removed.dead_letters_discarded()));
+        }
         if (!view.connector().lag_known()) {
             reply.add_warnings(fmt::format(
                 "a queue of connector {} has not reported, so more messages may be discarded",

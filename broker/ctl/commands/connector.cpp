@@ -58,7 +58,9 @@ Rows connector_fields(const v1::Connector& connector, const Output& form) {
     std::erase_if(rows.rows, [](const auto& row) { return row.front() == "lag known"; });
     for (std::vector<std::string>& row : rows.rows) {
         const std::string& label = row.front();
-        if (!connector.lag_known() && (label.starts_with("lag") || label == "age")) row[1] = "?";
+        const bool of_queue =
+            label.starts_with("lag") || label == "age" || label.starts_with("dead letters ");
+        if (!connector.lag_known() && of_queue) row[1] = "?";
         if (label == "allowed nodes" && connector.allowed_nodes().empty()) row[1] = "all";
         if (label != "source") continue;
         row[1] = connector.source().empty() ? "connector put"
@@ -190,8 +192,9 @@ void add_connector_commands(CommandTable& table) {
                       "Resume a paused connector.", "history", name, table.dry_run);
     table.add_lasting("connector remove",
                       Handler(std::bind_front(change_connector, "Connectors.ConnectorRemove")),
-                      "Remove a connector and delete its queue.",
+                      "Remove a connector and delete its queue and its dead letters.",
                       "history --dry-run\nhistory --yes", name, table.yes, table.dry_run);
+    add_dead_letter_commands(table);
 }
 
 }  // namespace quorate::ctl

@@ -61,9 +61,8 @@ function gauge(label, used, limit, format) {
       class: Number(used) >= max ? "critical" : Number(used) > max / 2 ? "warning" : "info" }));
 }
 
-/** As text if it is UTF-8, otherwise in hexadecimal. @param {v1.PeekReply} reply */
-function payloadView({ message, payload }) {
-  const size = Number(message?.bytes);
+/** As text if it is UTF-8, else in hexadecimal. @param {string} payload @param {number} size */
+export function payloadView(payload, size) {
   if (size === 0) return h("p", { class: "muted" }, "The payload is empty.");
   const data = fromBase64(payload.slice(0, 4 * Math.ceil(TEXT_BYTES_MAX / 3)));
   const part = (/** @type {number} */ most) =>
@@ -79,21 +78,31 @@ function payloadView({ message, payload }) {
   }
 }
 
-/** The node audits each look at a payload. @param {string} id @param {v1.QueueEntry} entry */
-async function showPayload(id, { number, topic }) {
+/**
+ * @param {import("../lib/dom.js").Content} title
+ * @param {string} command
+ * @param {Promise<import("../lib/dom.js").Content>} content
+ */
+export async function showMessage(title, command, content) {
   const body = region();
   const dialog = h("dialog", { "aria-labelledby": "payload-title" }, h("div", { class: "stack" },
-    h("h2", { id: "payload-title" }, `Message ${number} on `, literal(topic)), body,
-    h("div", { class: "field" }, h("span", {}, "Equivalent command"),
-      commandLine(quoratectl("queue peek", [id], { number }))),
+    h("h2", { id: "payload-title" }, title), body,
+    h("div", { class: "field" }, h("span", {}, "Equivalent command"), commandLine(command)),
     h("div", { class: "row end" },
       h("button", { type: "button", autofocus: true, onclick: () => { dialog.close(); } },
         "Close"))));
   dialog.onclose = () => dialog.remove();
   document.body.append(dialog);
   dialog.showModal();
-  update(body, await call("Shards/QueuePeek", { client_id: id, number })
-    .then(payloadView, (error) => notice("critical", messageOf(error))));
+  update(body, await content.catch((error) => notice("critical", messageOf(error))));
+}
+
+/** The node audits each look at a payload. @param {string} id @param {v1.QueueEntry} entry */
+function showPayload(id, { number, topic }) {
+  return showMessage([`Message ${number} on `, literal(topic)],
+    quoratectl("queue peek", [id], { number }),
+    call("Shards/QueuePeek", { client_id: id, number })
+      .then(({ message, payload }) => payloadView(payload, Number(message?.bytes))));
 }
 
 /** @param {v1.Client} client @param {v1.QueueEntry[]} entries */

@@ -8,6 +8,7 @@ import { href } from "../lib/page.js";
 import { badge, card, facts, missingNotice, notice, region, stat, table } from "../lib/widgets.js";
 import { muted } from "./client_parts.js";
 import { editButton, pauseButton, removeButton, testButton } from "./connector_actions.js";
+import { LETTERS_SHOWN, lettersCard, skipButton } from "./connector_letters.js";
 import { age, connectorState, isFailing, kindName, lag, lastError, queueFigure }
   from "./connector_parts.js";
 import { ifFound, liveRegion } from "./live_region.js";
@@ -102,13 +103,27 @@ function isInFile({ source, state }) {
   return source !== "" && state !== "withdrawn";
 }
 
-/** @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply */
-function detailsView(connector, reply) {
+/** @param {string} name @param {string} after a dead letter @param {AbortSignal} signal */
+async function load(name, after, signal) {
+  const reply = await ifFound(call("Connectors/ConnectorShow", { name }, signal));
+  const connector = reply?.connector;
+  if (connector && !connector.lag_known && Number(connector.dead_letters_kept) === 0) {
+    return { reply, page: new Error("a queue has not reported."), after };
+  }
+  const page = !connector || Number(connector.dead_letters_kept) === 0 ? null
+    : await call("Connectors/DeadLetterList", { name, after, limit: LETTERS_SHOWN }, signal)
+      .catch((/** @type {Error} */ error) => error);
+  return { reply, page, after };
+}
+
+/** @param {v1.Connector} connector @param {v1.ConnectorShowReply} reply @param {Node} letters */
+function detailsView(connector, reply, letters) {
   return [
     h("div", { class: "stack" }, missingNotice(reply.missing), notices(connector)),
     summary(connector),
     figures(connector, reply.missing.length > 0),
     partitions(connector.name, reply.partitions),
+    letters,
     card({ title: "Definition", actions: muted(`Revision ${connector.revision}`) },
       block(reply.definition),
       isInFile(connector) &&
@@ -124,17 +139,24 @@ export function render(page) {
   const leave = () => {
     if (!page.signal.aborted) location.hash = href("connectors");
   };
+  let after = "";
+  const turn = (/** @type {string} */ to) => {
+    after = to;
+    live.refresh();
+  };
   /** @type {ReturnType<typeof liveRegion>} */
   const live = liveRegion(page, { region: details, everyMs: REFRESH_MS,
-    load: (signal) => ifFound(call("Connectors/ConnectorShow", { name }, signal)),
-    view: (reply) => {
+    load: (signal) => load(name, after, signal),
+    view: ({ reply, ...listed }) => {
       const connector = reply?.connector;
       update(buttons, connector && connector.state !== "removing" && [
         testButton(name, (result) => update(tested, testResults(result))),
         connector.state !== "withdrawn" && pauseButton(connector, live.refresh),
+        Number(connector.lag) > 0 && skipButton(name, reply.partitions, live.refresh),
         !isInFile(connector) && editButton({ name, definition: reply.definition }, live.refresh),
         removeButton(name, leave)]);
-      return connector ? detailsView(connector, reply)
+      return connector ? detailsView(connector, reply,
+        lettersCard(connector, listed, { refresh: live.refresh, turn }))
         : notice("info", "There is no connector with this name.");
     } });
   page.show({ title: name ? literal(name) : "Connector", actions: buttons,
