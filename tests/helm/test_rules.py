@@ -54,7 +54,8 @@ HEALTHY = {
     of_connector("queued_bytes"): level(7e8), of_connector("queue_limit_bytes"): level(1e9),
     of_connector("queued_messages"): level(7e5), of_connector("queue_limit_messages"): level(1e6),
     **{of_connector(f"{name}_total"): level(4)
-       for name in ("queue_dropped", "dropped", "dead_letters", "remote_sessions_lost")},
+       for name in ("queue_dropped", "dropped", "dead_letters", "remote_sessions_lost",
+                    "dead_letter_queue_dropped")},
     # Five minutes of pacing are ordinary.
     "quorate_publish_paced_total": "0+600x5 3000x100", "quorate_evictions_total": level(2),
     BUDGET_USED: level(7e7), 'quorate_queue_budget_limit_bytes{budget="index"}': level(1e8),
@@ -180,6 +181,8 @@ FAULTS = (
     ("QuorateConnectorQueueDrops", {of_connector("queue_dropped_total"): "4x10 9x100"}, 12),
     ("QuorateConnectorDrops", {of_connector("dropped_total"): "4x10 9x100"}, 12),
     ("QuorateConnectorDeadLetters", {of_connector("dead_letters_total"): "4x10 5x100"}, 12),
+    ("QuorateConnectorDeadLetterDrops",
+     {of_connector("dead_letter_queue_dropped_total"): "4x10 5x100"}, 12),
     ("QuorateConnectorSessionLost", {of_connector("remote_sessions_lost_total"): "4x10 5x100"}, 12),
 )
 

@@ -27,6 +27,7 @@ add_subdirectory(crashes)
 add_subdirectory(modbus)
 add_subdirectory(whole)
 add_subdirectory(sinks)
+add_subdirectory(dead_letters)
 add_subdirectory(sleepers)
 quorate_executable(quorate-sim SOURCES sim_main.cpp
                    DEPS quorate_whole_sim quorate_shard_sim quorate_raft_sim quorate_replicated_sim

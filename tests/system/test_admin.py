@@ -22,6 +22,7 @@ NEEDED = {"NODE": "node-1", "NAME": "somebody", "TOPIC": "a/b", "CLIENT": "c",
           "FILE": "-", "METHOD": "NodeList"}
 MORE = {"metrics top": ("--once",), "node remove": ("--yes",), "node forget": ("--yes",),
         "acl test": ("a/b",), "top": ("--once",), "connector remove": ("--yes",),
+        "connector dead-letters purge": ("--yes",),
         "session delete": ("--yes",), "queue purge": ("--yes",), "retained delete": ("--yes",)}
 # The least role of a verb that does more than look.
 ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", "client unban",
@@ -29,13 +30,15 @@ ROLES = {"operate": ("node drain", "node undrain", "client kick", "client ban", 
                      "limits show", "tls reload", "raft transfer-leader", "raft snapshot",
                      "node logs", "node loglevel", "node config", "config export", "debug dump",
                      "listener enable", "listener disable", "trace start", "trace stop",
-                     "connector pause", "connector resume"),
+                     "connector pause", "connector resume", "connector skip",
+                     "connector dead-letters redrive"),
          "admin": ("node remove", "node forget", "user put", "user remove", "acl put", "acl remove",
                    "backup create", "session delete", "queue purge", "retained get",
                    "retained delete", "queue peek", "config set", "config unset", "config apply",
                    "limits set", "audit tail", "token issue", "token revoke", "token list",
                    "connector put", "connector test", "connector remove", "topic tree",
-                   "topic publish", "user set-groups", "user set-password")}
+                   "topic publish", "user set-groups", "user set-password",
+                   "connector dead-letters show", "connector dead-letters purge")}
 NO_SERVER = ("completion", "reference", "context", "backup verify", "audit verify", "version",
              "backup restore", "publish", "subscribe", "bench", "check latency", "api list",
              "role list", "config validate", "cert", "help", "backup salvage")
@@ -62,6 +65,10 @@ def verbs(but=NO_SERVER):
         if not command.startswith(but):
             yield [NEEDED.get(word, word) for word in command.replace("...", "").split()
                    if not word.startswith("[")]
+
+
+def name_of(verb):
+    return " ".join(verb[:3 if "dead-letters" in verb else 2])
 
 
 class Administrators(unittest.TestCase):
@@ -114,7 +121,7 @@ class Administrators(unittest.TestCase):
         broker = self.start({}, "".join(token_line(role, role, tokens[role])
                                         for role in ("read", "operate")))
         for verb in verbs():
-            name = " ".join(verb[:2])
+            name = name_of(verb)
             below = ("operate" if name in ROLES["admin"] else
                      "read" if name in ROLES["operate"] else "nobody")
             with self.subTest(verb=name):
@@ -181,7 +188,7 @@ class ExitCodes(unittest.TestCase):
         for verb in verbs():
             with self.subTest(verb=" ".join(verb)):
                 count += 1
-                more = MORE.get(" ".join(verb[:2]), ())
+                more = MORE.get(name_of(verb), ())
                 code = ctl(nobody, "--timeout", "1", *verb, *more, given="a:b\n")[0]
                 expected = (2, 3) if verb[0] == "check" else (UNAVAILABLE,)
                 self.assertIn(code, expected)

@@ -7,7 +7,7 @@ from lib import fixture_case
 from lib.broker import BINARY
 from lib.case import quorate_only
 from lib.feature_level import level_of_build, level_of_cluster
-from lib.fixture_connector import ConnectorChecks
+from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL, FORM_DEADLINE, Nodes
@@ -71,6 +71,10 @@ class ThreeNodesOfLevel9(EdgeChecks, ConnectorChecks, ThreeNodes):
 
 class ThreeNodesOfLevel10(EdgeChecks, ConnectorChecks, ThreeNodes):
     release = "level10"
+
+
+class ThreeNodesOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, ThreeNodes):
+    release = "level11"
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import unittest
 from lib import fixture_case
 from lib.broker import Broker
 from lib.case import quorate_only
-from lib.fixture_connector import ConnectorChecks
+from lib.fixture_connector import ConnectorChecks, DeadLetterChecks
 from lib.fixture_edge import EdgeChecks
 from lib.fixture_state import OPTIONS, ask
 from lib.nodes import CTL
@@ -106,6 +106,14 @@ class OneNodeOfLevel10(EdgeChecks, ConnectorChecks, OneNode):
 
 class BackupOfLevel10(EdgeChecks, ConnectorChecks, Backup):
     release = "level10"
+
+
+class OneNodeOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, OneNode):
+    release = "level11"
+
+
+class BackupOfLevel11(EdgeChecks, ConnectorChecks, DeadLetterChecks, Backup):
+    release = "level11"
 
 
 if __name__ == "__main__":

@@ -108,6 +108,7 @@ class Alone(unittest.TestCase):
     def test_a_shell_completes_words_options_and_values(self):
         self.assertEqual(self.completed("no"), ["node"])
         self.assertEqual(self.completed("node", "dr"), ["drain"])
+        self.assertEqual(self.completed("connector", "dead-letters", "re"), ["redrive"])
         self.assertEqual(self.completed("--server", "a:1", "node", "drain", "n1", "--no"),
                          ["--note", "--no-headers"])
         self.assertEqual(self.completed("-o", "j"), ["json", "jsonpath="])

@@ -1,4 +1,5 @@
 """The paused connectors of the stored fixtures from feature level 7 on, one for each part.
+From level 11 on, each part has a second one with dead letters.
 
 The fixtures of earlier releases hold these values, so add to them and do not change them.
 """
@@ -22,8 +23,8 @@ def queued(part: str) -> list[tuple[str, str, int]]:
     return [(f"{part}/connector/{n % 6}", f"connector {n}", n % 3) for n in range(MESSAGES)]
 
 
-def put(ctl: str, node: Broker, part: str, url: str) -> None:
-    definition = {"from": [f"{part}/connector/#"], "partitions": 2, "qos0": "persist",
+def put(ctl: str, node: Broker, part: str, url: str, topics: str = "") -> None:
+    definition = {"from": [topics or f"{part}/connector/#"], "partitions": 2, "qos0": "persist",
                   "queue": {"bytes": "1MiB", "full": "reject"},
                   "http": {"url": url, "fields": {name: f"${{{name}}}" for name in FIELDS}}}
     with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
@@ -58,6 +59,22 @@ def write(ctl: str, node: Broker, part: str) -> None:
         await_paused(ctl, node, part, MESSAGES)
 
 
+def write_dead_letters(ctl: str, node: Broker, part: str) -> None:
+    """Skips two of three messages. Requires the user `part`."""
+    name = f"{part}-letters"
+    webhook = Webhook().start()
+    try:
+        put(ctl, node, name, webhook.url, f"{part}/letters")
+        ask(ctl, node, "connector", "pause", name)
+    finally:
+        webhook.stop()
+    with login(node, part, "sensor", durable=False) as sensor:
+        for n in range(3):
+            sensor.publish(f"{part}/letters", f"letter {n}", 1)
+    await_paused(ctl, node, name, 3)
+    ask(ctl, node, "connector", "skip", name, "--count", "2")
+
+
 def drain(node: Broker, part: str) -> list[dict[str, str]]:
     """Resumes the connector towards a new webhook, and returns the records that arrive."""
     await_paused(CTL, node, part, MESSAGES)
@@ -88,3 +105,26 @@ class ConnectorChecks:
     def test_a_paused_connector_has_its_messages_and_their_origins(self) -> None:
         for part in PARTS:
             check(self, part, drain(self.nodes[0], part))
+
+
+class DeadLetterChecks:
+    """Mix it into a FixtureCase of level 11 or later."""
+
+    nodes: list[Broker]
+
+    def test_dead_letters_have_their_causes_and_are_redriven(self: Any) -> None:
+        node = self.nodes[0]
+        for part in PARTS:
+            name = f"{part}-letters"
+            await_paused(CTL, node, name, 1)
+            letters = ask(CTL, node, "connector", "dead-letters", "list", name)["dead_letters"]
+            self.assertEqual([(each["cause"][:22], each["user"]) for each in letters],
+                             [("skipped by an operator", part)] * 2)
+            webhook = Webhook().start()
+            self.addCleanup(webhook.stop)
+            put(CTL, node, name, webhook.url, f"{part}/letters")
+            ask(CTL, node, "connector", "dead-letters", "redrive", name)
+            ask(CTL, node, "connector", "resume", name)
+            self.assertEqual([each["payload"] for each in webhook.await_records(3)],
+                             ["letter 2", "letter 0", "letter 1"])
+            ask(CTL, node, "connector", "remove", name, "--yes")

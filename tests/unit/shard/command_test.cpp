@@ -70,7 +70,10 @@ std::vector<CommandBody> examples() {
             CapQueue{SessionId(1), "", 7, QueueBudget::Index},
             RegisterTopic{SessionId(1), Epoch(2), 3, "t"},
             SetWill{SessionId(1), Epoch(2), "message"},
-            SetClock{{Term(1), ClusterTime(2), 3, 4}}};
+            SetClock{{Term(1), ClusterTime(2), 3, 4}},
+            KeepDeadLetter{SessionId(1), Epoch(2), DeadLetterKind::Inbound, MessageNumber(3), 4, 5,
+                           6, "cause", "message"},
+            TakeDeadLetters{SessionId(1), DeadLetterFate::Redrive, 9, {2, 3}}};
 }
 
 TEST_CASE("A replay's last page names no next one") {

@@ -1,0 +1,37 @@
+// What feature level 11 adds to the commands and records of shards for dead letters.
+#include "tests/unit/formats/recorded_shard.h"
+
+namespace quorate::cluster::formats {
+namespace {
+
+TEST_CASE("The commands and records of dead letters keep their bytes", "[formats]") {
+    RecordedShard shard;
+    const SessionId session(1);
+    const std::string message = flatten(sample_message("t", "m", mqtt::QoS::AtLeastOnce));
+    shard.attach("Attach", "$connector/c/0", std::nullopt);
+    shard.add("Subscribe", Subscribe{session, Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}});
+    shard.add("Enqueue", Enqueue{message, {}, {}});
+    using enum DeadLetterKind;
+    for (const DeadLetterKind kind : {Live, Queued, Live, Inbound, Partial, Inbound}) {
+        shard.add("KeepDeadLetter." + std::to_string(shard.lines.size()),
+                  KeepDeadLetter{session, Epoch(1), kind, MessageNumber(kind == Queued ? 1 : 0), 5,
+                                 1000, 1'700'000'000'000, "cause", message});
+    }
+    shard.add("TakeDeadLetters", TakeDeadLetters{session, DeadLetterFate::Redrive, 9, {5, 6}});
+    check_golden("level11/dead_letter_commands.txt", shard.lines);
+    check_golden("level11/dead_letter_records.txt", dump_records(shard.store));
+
+    storage::MemoryStateStore store;
+    fill_store(store, read_golden("level11/dead_letter_records.txt"));
+    ShardState loaded({ShardId(0), {1, 0}}, RecordedShard::options());
+    REQUIRE(loaded.load(store).ok());
+    CHECK(loaded.digest() == shard.state.digest());
+    const SessionView view = loaded.session(session).value();
+    CHECK(view.queued == 2);
+    CHECK(view.dead_letters.messages == 4);
+    CHECK(view.dead_letters.dropped == 1);
+    CHECK(loaded.dead_letter_of(session, MessageNumber(1)) == 2);
+}
+
+}  // namespace
+}  // namespace quorate::cluster::formats
