@@ -566,10 +566,18 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Connector {{ $labels.connector }} sent {{ $value | humanize }} messages to its dead-letter
-        topic
-      description: The far side rejected them, or they did not fit a template. Only subscribers of that
-        topic keep them.
+      summary: Connector {{ $labels.connector }} made {{ $value | humanize }} dead letters
+      description: The far side rejected them, they did not fit a template, or an operator skipped them.
+        They can be redriven.
+  - alert: QuorateConnectorDeadLetterDrops
+    expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_dead_letter_queue_dropped_total[10m]))
+      > 0
+    labels:
+      severity: critical
+    annotations:
+      summary: Connector {{ $labels.connector }} dropped {{ $value | humanize }} dead letters
+      description: Its dead-letter queue is full, or a node's queue budget is exceeded. They cannot be
+        redriven any more.
   - alert: QuorateConnectorSessionLost
     expr: sum by (namespace, job, cluster, connector) (increase(quorate_connector_remote_sessions_lost_total[1h]))
       > 0

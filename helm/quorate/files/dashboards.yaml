@@ -551,10 +551,15 @@
             '{{connector}} queue full': 'sum by (connector) (rate(quorate_connector_queue_dropped_total{SELF}[$__rate_interval]))'
             '{{connector}} not passed on': 'sum by (connector) (rate(quorate_connector_dropped_total{SELF}[$__rate_interval]))'
         - title: Dead letters
-          about: "Rejected messages sent to the dead-letter topic."
+          about: "Rejected or skipped messages."
           unit: "ops"
           legend: '{{connector}}'
           query: 'sum by (connector) (rate(quorate_connector_dead_letters_total{SELF}[$__rate_interval]))'
+        - title: Dead letters kept
+          about: "Dead letters that wait to be redriven or purged."
+          unit: "short"
+          legend: '{{connector}}'
+          query: 'sum by (connector) (quorate_connector_dead_letter_queue_messages{SELF})'
         - title: Remote sessions lost
           about: "Times in the last hour that a remote broker had lost a bridge's session."
           unit: "short"
