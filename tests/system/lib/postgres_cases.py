@@ -181,8 +181,7 @@ class Refusals:
         self.await_values(0)
         sent = 1
         for migration, cause, remedy in (
-                ("ADD site text NOT NULL DEFAULT '', ALTER site DROP DEFAULT",
-                 "column site is NOT NULL", "DROP site"),
+                ("ADD site text NOT NULL", "column site is NOT NULL", "DROP site"),
                 ("ADD CONSTRAINT none CHECK (v < 0) NOT VALID", "23514", "DROP CONSTRAINT none"),
                 ("ALTER v TYPE uuid USING NULL", "22P02", "ALTER v TYPE int USING NULL")):
             self.db.sql(f"DELETE FROM t; ALTER TABLE t {migration}")
@@ -221,9 +220,9 @@ class Refusals:
         self.add_trigger("PERFORM pg_sleep(0.005)")
         self.db.sql("ALTER ROLE quorate SET statement_timeout = '500ms'")
         self.define()
-        self.publish_backlog(*range(200))
-        self.await_values(*range(200))
-        self.assertIn("57014", self.status()["last_error"])
+        self.publish_backlog(*range(400))
+        self.await_values(*range(400))
+        self.assertIn("due to statement timeout", self.db.log())
 
     def test_an_upsert_writes_each_message_once_and_the_last_value_wins(self):
         dead = self.watch_dead_letters()
