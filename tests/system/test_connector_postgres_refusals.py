@@ -41,3 +41,15 @@ class OneNode(Refusals, PostgresCase):
         self.assertIn("warning: table one: it has no partition", text)
         self.db.sql("CREATE TABLE ever PARTITION OF one DEFAULT")
         self.await_values(1, 2)
+
+    def test_a_row_for_an_emptied_branch_of_the_past_blocks_nothing(self):
+        dead = self.watch_dead_letters()
+        self.create_partitioned()
+        self.add_partition(-1, 1)
+        self.db.sql("CREATE TABLE past PARTITION OF t "
+                    "FOR VALUES FROM ('2020-01-01') TO ('2021-01-01') PARTITION BY RANGE (t)")
+        self.define(TIMED)
+        old = '{"v": -1, "t": "2020-06-01"}'
+        self.publish(old, timed(1, 0))
+        self.assert_dead_letters(dead, {old: "no partition"})
+        self.await_values(1)

@@ -40,13 +40,16 @@ SELECT rel, name, timed, zoned FROM keys WHERE rel = coalesce((
   WHERE n.nspname = $2 AND c.relname = $3), to_regclass($1))
 )sql";
 
-// The five minutes are for a clock that runs fast.
+// The five minutes are for a clock that runs fast. A branch whose own time has ended can get no
+// partition for the present.
 constexpr std::string_view kGapSql = R"sql(,
 mine AS MATERIALIZED (SELECT since, until FROM parts WHERE parent = $1::oid),
 edges AS (SELECT edge FROM mine, unnest(ARRAY[since, until]) edge WHERE isfinite(edge)
   UNION SELECT now())
 SELECT t <= now() + interval '5 minutes'
-    AND NOT EXISTS (SELECT FROM mine WHERE until > t AND since <= greatest(t, now())),
+    AND NOT EXISTS (SELECT FROM mine WHERE until > t AND since <= greatest(t, now()))
+    AND NOT EXISTS (SELECT FROM parts WHERE until <= now()
+      AND rel IN (SELECT relid::oid FROM pg_catalog.pg_partition_ancestors($1::oid::regclass))),
   t BETWEEN (SELECT min(edge) FROM edges) - interval '3 months'
     AND (SELECT max(edge) FROM edges) + interval '3 months'
 FROM (SELECT CASE WHEN $3::boolean THEN $2::text::timestamptz
