@@ -53,3 +53,13 @@ class OneNode(Refusals, PostgresCase):
         self.publish(old, timed(1, 0))
         self.assert_dead_letters(dead, {old: "no partition"})
         self.await_values(1)
+
+    def test_a_default_may_use_a_sequence_with_the_privileges_of_its_function(self):
+        self.db.sql("CREATE SEQUENCE ids; CREATE FUNCTION next_id(regclass) RETURNS bigint "
+                    "SECURITY DEFINER LANGUAGE sql AS 'SELECT nextval($1)'")
+        self.create("v int, id bigint DEFAULT next_id('ids')")
+        self.define()
+        code, text = self.run_check()
+        self.assertEqual(code, 0, text)
+        self.publish(7)
+        self.assertEqual(self.await_rows(1), [{"v": 7, "id": 1}])

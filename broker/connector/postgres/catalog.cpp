@@ -11,7 +11,8 @@
 namespace quorate::broker::connector::postgres {
 namespace {
 
-// A domain has the output function of its base type.
+// A domain has the output function of its base type. A default surely needs the role's privilege on
+// a sequence only if it always calls nextval itself; another function may have its owner's.
 constexpr const char* kColumnsSql = R"sql(
 SELECT a.attname, t.typoutput::text, e.typoutput::text, format_type(a.atttypid, a.atttypmod),
   has_column_privilege(c.oid, a.attnum, 'INSERT'), has_column_privilege(c.oid, a.attnum, 'SELECT'),
@@ -23,7 +24,8 @@ SELECT a.attname, t.typoutput::text, e.typoutput::text, format_type(a.atttypid, 
      JOIN pg_catalog.pg_class s ON p.refclassid = s.tableoid AND p.refobjid = s.oid
    WHERE d.adrelid = c.oid AND d.adnum = a.attnum AND CASE WHEN s.relkind <> 'S' THEN false
      WHEN has_sequence_privilege(s.oid, 'USAGE, UPDATE') THEN false
-     ELSE pg_get_expr(d.adbin, d.adrelid) !~ 'CASE|COALESCE|currval' END)
+     ELSE pg_get_expr(d.adbin, d.adrelid) !~ 'CASE|COALESCE|currval'
+       AND pg_get_expr(d.adbin, d.adrelid) ~ '[[:<:]]nextval[(]' END)
 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
   JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
   LEFT JOIN pg_catalog.pg_type b ON b.oid = t.typbasetype
