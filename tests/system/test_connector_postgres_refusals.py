@@ -33,14 +33,25 @@ class OneNode(Refusals, PostgresCase):
         self.db.sql("GRANT SELECT ON t TO quorate;"
                     "CREATE TABLE one PARTITION OF t FOR VALUES IN (1) PARTITION BY RANGE (t);"
                     "CREATE TABLE two PARTITION OF t FOR VALUES IN (2)")
-        self.define(TIMED, upsert_key=["t", "v"], partition_wait="0s")
+        self.define(TIMED, upsert_key=["t", "v"])
         self.publish(timed(1, 0), timed(2, 0))
-        self.assert_waits(2, "a partition for the present")
+        self.assert_waits(2, "up to partition_wait")
         code, text = self.run_check()
         self.assertEqual(code, 0, text)
         self.assertIn("warning: table one: it has no partition", text)
         self.db.sql("CREATE TABLE ever PARTITION OF one DEFAULT")
         self.await_values(1, 2)
+
+    def test_a_branch_without_partitions_does_not_block_the_others_for_good(self):
+        dead = self.watch_dead_letters()
+        self.create("t timestamp, v int", options="PARTITION BY LIST (v)")
+        self.db.sql("CREATE TABLE one PARTITION OF t FOR VALUES IN (1) PARTITION BY RANGE (t);"
+                    "CREATE TABLE two PARTITION OF t FOR VALUES IN (2)")
+        self.define(TIMED, partition_wait="500ms")
+        refused = timed(1, 0)
+        self.publish(refused, timed(2, 0))
+        self.await_values(2)
+        self.assert_dead_letters(dead, {refused: "no partition"})
 
     def test_a_row_for_an_emptied_branch_of_the_past_blocks_nothing(self):
         dead = self.watch_dead_letters()

@@ -72,6 +72,12 @@ Result<Rows> query_partitions(Connection& connection, std::string_view sql, std:
     return connection.query(fmt::format("{}{}", kPartitionViews, sql), width, parameters);
 }
 
+// One branch that lacks the present must not stop the other branches for good.
+PartitionGap gap_at_present(Connection& connection, const TableName& table) {
+    return check_partitions(connection, table).ok() ? PartitionGap::Plausible
+                                                    : PartitionGap::Present;
+}
+
 }  // namespace
 
 Result<PartitionGap> find_gap(Connection& connection, const Tables& tables, const Failure& failure,
@@ -86,7 +92,7 @@ Result<PartitionGap> find_gap(Connection& connection, const Tables& tables, cons
     const auto column = std::ranges::find(tables.columns, key[1]);
     // No message has a say in a default such as now().
     if (column == tables.columns.end())
-        return timed ? PartitionGap::Present : PartitionGap::Plausible;
+        return timed ? gap_at_present(connection, tables.rows) : PartitionGap::Plausible;
     const std::optional<std::string> value =
         split_row(line)[static_cast<std::size_t>(column - tables.columns.begin())];
     if (!value) return PartitionGap::Absurd;
@@ -97,7 +103,7 @@ Result<PartitionGap> find_gap(Connection& connection, const Tables& tables, cons
     if (!gap.ok() && connection.failure().sqlstate.starts_with("22")) return PartitionGap::Absurd;
     if (!gap.ok()) return gap.error();
     if (gap->empty()) return PartitionGap::Plausible;
-    if (gap->front()[0] == "t") return PartitionGap::Present;
+    if (gap->front()[0] == "t") return gap_at_present(connection, tables.rows);
     return gap->front()[1] == "t" ? PartitionGap::Plausible : PartitionGap::Absurd;
 }
 
