@@ -78,7 +78,8 @@ TEST_CASE("each bad message is found in few writes, and the others keep their or
     JudgedPump run(GENERATE(false, true));
     run.fail_these(any_ambiguous(GENERATE(0U, 1U, 2U, 3U, 4U)),
                    [&](uint64_t each) { return bad.contains(each); });
-    run.scene.deliver_through(256);
+    for (const uint64_t number : numbers_from(1, 256))
+        run.scene.deliver(number, std::string(bad.contains(number) ? 1000 : 1, 'x'));
     run.run_for(1min);
     Numbers good = numbers_from(1, 256);
     std::erase_if(good, [&](uint64_t each) { return bad.contains(each); });
