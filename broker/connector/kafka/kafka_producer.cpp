@@ -47,6 +47,7 @@ std::optional<KafkaProducer::Metadata> fetch_kafka_metadata(rd_kafka_t* handle,
         return std::nullopt;
     KafkaProducer::Metadata out;
     out.brokers = answer->broker_cnt;
+    if (answer->broker_cnt > 0) out.any_broker = answer->brokers->id;
     if (topic != nullptr && answer->topic_cnt > 0) {
         const rd_kafka_resp_err_t code = answer->topics->err;
         out.partitions = answer->topics->partition_cnt;
@@ -239,7 +240,8 @@ std::optional<KafkaProducer::Metadata> KafkaProducer::await_metadata(
 }
 
 #if RD_KAFKA_VERSION >= 0x020300ff
-std::optional<bool> KafkaProducer::may_write(const std::string& topic, const Interrupt& interrupt) {
+std::optional<bool> KafkaProducer::may_write(const std::string& topic, int32_t broker,
+                                             const Interrupt& interrupt) {
     constexpr int kPolls = 20;
     constexpr int kPollMs = 100;
     const char* name = topic.c_str();
@@ -247,6 +249,8 @@ std::optional<bool> KafkaProducer::may_write(const std::string& topic, const Int
     rd_kafka_AdminOptions_t* const options =
         rd_kafka_AdminOptions_new(shared_->handle, RD_KAFKA_ADMIN_OP_DESCRIBETOPICS);
     rd_kafka_error_destroy(rd_kafka_AdminOptions_set_include_authorized_operations(options, 1));
+    // Otherwise it waits for a controller, which not every server names.
+    rd_kafka_AdminOptions_set_broker(options, broker, nullptr, 0);
     rd_kafka_queue_t* const answers = rd_kafka_queue_new(shared_->handle);
     rd_kafka_DescribeTopics(shared_->handle, topics, options, answers);
     rd_kafka_event_t* event = nullptr;
@@ -260,7 +264,7 @@ std::optional<bool> KafkaProducer::may_write(const std::string& topic, const Int
     return allowed;
 }
 #else
-std::optional<bool> KafkaProducer::may_write(const std::string& /*topic*/,
+std::optional<bool> KafkaProducer::may_write(const std::string& /*topic*/, int32_t /*broker*/,
                                              const Interrupt& /*interrupt*/) {
     return std::nullopt;
 }

@@ -49,6 +49,7 @@ class KafkaProducer {
     };
     struct Metadata {
         int brokers = 0;
+        int32_t any_broker = 0;  // its ID
         int partitions = 0;
         int leaderless = 0;  // partitions
         std::string topic_error;
@@ -71,7 +72,7 @@ class KafkaProducer {
     [[nodiscard]] Status request_metadata(const std::string& topic);
     [[nodiscard]] std::optional<Metadata> await_metadata(std::chrono::milliseconds limit);
     // What the ACLs say. None: the library is older than 2.3, or the cluster does not tell in time.
-    [[nodiscard]] std::optional<bool> may_write(const std::string& topic,
+    [[nodiscard]] std::optional<bool> may_write(const std::string& topic, int32_t broker,
                                                 const Interrupt& interrupt);
 
     // Copies the record. A report, if it fails at once.

@@ -155,7 +155,7 @@ Result<std::string> test_kafka(KafkaSettings settings, const Secrets& secrets,
             topic + ": partitions without a leader: " + std::to_string(metadata->leaderless));
     } else {
         found += "; partitions of " + topic + ": " + std::to_string(metadata->partitions);
-        may_write = producer.may_write(settings.fixed_topic, interrupt);
+        may_write = producer.may_write(settings.fixed_topic, metadata->any_broker, interrupt);
     }
     if (may_write && !*may_write) return kafka_unavailable(topic + ": the ACLs do not allow Write");
     if (!may_write) unchecked.emplace_back("the right to write");
