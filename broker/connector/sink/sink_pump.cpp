@@ -329,10 +329,19 @@ bool SinkPump::survives(Message& message, WriteResult::Kind kind,
     dead_letters_.send(
         std::move(part), std::move(cause),
         reduced ? PendingLetters::Scope::Records : PendingLetters::Scope::RecordsInWhole);
-    std::vector<std::string> documents = std::exchange(message.documents, {});
-    for (std::size_t record = 0; record < documents.size(); ++record) {
-        if (!records.contains(record)) message.documents.push_back(std::move(documents[record]));
+    std::vector<std::size_t> rest;
+    for (std::size_t record = 0; record < message.records(); ++record) {
+        if (!records.contains(record)) rest.push_back(record);
     }
+    // Or a later dead letter of the rest would hold these records a second time.
+    if (reduced) {
+        live_bytes_ -= live_cost(message);
+        message.content.payload = with_only_records(message, rest).content.payload;
+        live_bytes_ += live_cost(message);
+    }
+    std::vector<std::string> documents = std::exchange(message.documents, {});
+    for (const std::size_t record : rest)
+        message.documents.push_back(std::move(documents[record]));
     return true;
 }
 

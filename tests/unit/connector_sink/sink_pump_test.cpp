@@ -108,6 +108,27 @@ TEST_CASE("a rejected metric becomes a dead letter, and its neighbours are writt
     CHECK(scene.discarded.empty());
 }
 
+TEST_CASE("each metric of a message is in only one of its dead letters") {
+    PumpScene scene({}, {}, Decode::SparkplugMetrics);
+    scene.connect();
+    const uint64_t number = GENERATE(0U, 1U);
+    scene.deliver(number,
+                  "\x08\x09\x12\x07\x0a\x01p\x20\x03\x50\x07\x12\x05\x0a\x01q\x58\x08"
+                  "\x12\x05\x0a\x01r\x58\x09\x18\x01");
+    for (const std::string name : {"p", "q", "r"}) {
+        REQUIRE(scene.write({Outcome::Rejected, "", {{0, "odd", 0}}}) == Numbers{number});
+        const Outgoing& letter = scene.letters.back();
+        std::string names = letter.message.payload;
+        std::erase_if(names, [](char each) { return each < 'p' || each > 'r'; });
+        CHECK(names == name);
+        CHECK_FALSE(letter.original.partial);
+        scene.answer_letter();
+    }
+    CHECK(scene.discarded.size() == number);
+    scene.deliver(0, "\x12\x05\x0a\x01p\x58\x07");
+    CHECK(scene.write() == Numbers{0});
+}
+
 TEST_CASE("a refused dead letter is sent again, unless the refusal is permanent") {
     PumpScene scene;
     scene.connect();
