@@ -192,9 +192,10 @@ void ShardState::Impl::on(const Detached& body) {
     DetachHow how = body.how;
     if (how == DetachHow::Asleep && session->gateway() == nullptr) how = DetachHow::Normal;
     if (how == DetachHow::Asleep) session->gateway()->sleep_s = body.sleep_s;
-    if (body.gateway) store_farewell(*session, *body.gateway);
-    // Now, because a transient session ends before the waiting Attach is completed.
-    if (session->waiting) release_association(*session);
+    store_farewell(*session, body.gateway.value_or(GatewayFarewell()));
+    // Now, because the session ends before the waiting Attach is completed.
+    const bool transient = session->gateway() != nullptr && session->gateway()->transient;
+    if (session->waiting && transient) release_association(*session);
     detach(*session, how, body.new_expiry_s, body.highest_written);
     answer(AnswerCode::Applied, DetachedResult{actions_->ended.size() > ended});
 }

@@ -68,19 +68,19 @@ void ShardState::Impl::store_farewell(Session& session, const GatewayFarewell& f
     GatewayState* const gateway = session.gateway();
     if (gateway == nullptr) return;
     if (!farewell.notes.empty()) gateway->notes = farewell.notes;
+    gateway->association.reset();
     if (farewell.keeps_association) gateway->association = session.attachment->connection;
     sessions_.mark(session, SessionTable::kRecord);
 }
 
+// It stays stored until this connection ends, so that a repeat of the Attach tells its loop again.
 void ShardState::Impl::release_association(Session& session) {
-    GatewayState* const gateway = session.gateway();
+    const GatewayState* const gateway = session.gateway();
     if (gateway == nullptr || !gateway->association) return;
     actions_->let_go.push_back({.connection = gateway->association.value_or({}),
                                 .session = session.id,
                                 .epoch = session.epoch,
                                 .association = true});
-    gateway->association.reset();
-    sessions_.mark(session, SessionTable::kRecord);
 }
 
 void ShardState::Impl::describe_gateway(const Session& session, AttachResult& result) {

@@ -235,6 +235,7 @@ void ShardState::Impl::duplicate_attach(const Attach& body) {
         result.replaced_will = session->attachment->replaced_will;
         describe(*session, result);
         if (body.gateway) describe_gateway(*session, result);
+        release_association(*session);
     } else if (body.gateway && body.gateway->wake && !may_wake(session)) {
         result.code = kNotSleeping;
     }

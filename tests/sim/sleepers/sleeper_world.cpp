@@ -134,7 +134,7 @@ void SleeperWorld::commit() {
         }
     }
     for (const cluster::LetGo& request : actions.let_go) {
-        if (request.association) free_association(request);
+        if (request.association) releases_.push_back(request);
     }
     watch_wills();
 }
@@ -142,13 +142,15 @@ void SleeperWorld::commit() {
 void SleeperWorld::free_association(const cluster::LetGo& request) {
     for (Device& device : devices_) {
         if (device.association != request.connection) continue;
-        if (!device.waiting) complain(device, "loses its association while it sleeps");
+        if (!device.returned) complain(device, "loses its association while it sleeps");
         device.association.reset();
         ++counts_.associations_freed;
     }
 }
 
 void SleeperWorld::deliver_answer() {
+    for (const cluster::LetGo& request : std::exchange(releases_, {}))
+        free_association(request);
     const Answer answer = std::move(answers_.front());
     answers_.pop_front();
     for (Gateway& gateway : gateways_) {
@@ -179,6 +181,7 @@ void SleeperWorld::do_leaders_work() {
 void SleeperWorld::resend() {
     ++counts_.elections;
     answers_.clear();
+    releases_.clear();
     for (const Gateway& gateway : gateways_) {
         for (const auto& [token, command] : gateway.unanswered)
             shard_.propose(command);
@@ -296,6 +299,7 @@ void SleeperWorld::attach(Device& device, bool wake) {
     if (device.phase == Phase::Woken) device.phase = Phase::Asleep;
     device.gateway = random_.below(kGateways);
     device.connecting = !wake;
+    device.returned = true;
     const std::string will = flat_of(device.id, "first", QoS::AtLeastOnce);
     cluster::Attach body;
     body.client_id = device.id;
@@ -361,6 +365,7 @@ void SleeperWorld::fall_asleep(Device& device, bool for_good) {
     ask(device, body, [&device, for_good, notes](const Answer& /*answer*/) {
         device.notes = {notes};
         device.association = device.connection;
+        device.returned = false;
         device.leaving = false;
         device.phase = for_good ? Phase::Silent : Phase::Asleep;
         if (for_good) ++device.wills_min;

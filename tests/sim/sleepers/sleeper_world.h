@@ -20,6 +20,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "tests/sim/sleepers/replica_set.h"
 
@@ -62,6 +63,7 @@ class SleeperWorld {
         std::set<std::string> notes{""};  // the same
         ConnectionRef connection;
         std::optional<ConnectionRef> association;  // that a gateway keeps for it
+        bool returned = false;                     // it has sent an Attach since
         uint64_t wills_published = 0;
         uint64_t wills_min = 0;
         uint64_t wills_max = 0;
@@ -112,8 +114,9 @@ class SleeperWorld {
     ClusterTime now_{1000};
     std::array<Gateway, kGateways + 1> gateways_;
     std::array<Device, 4> devices_;
-    std::map<uint64_t, Done> pending_;     // by token
-    std::deque<cluster::Answer> answers_;  // on their way from the leader
+    std::map<uint64_t, Done> pending_;      // by token
+    std::deque<cluster::Answer> answers_;   // on their way from the leader
+    std::vector<cluster::LetGo> releases_;  // the same
     std::set<Incarnation> ended_;
     std::set<std::pair<SessionId, Epoch>> let_go_;
     OutboxNumber wills_seen_;

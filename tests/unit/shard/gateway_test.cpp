@@ -399,7 +399,7 @@ TEST_CASE("A promoted message reaches the sleepers that it names, and no others"
     CHECK(scene.queued() == Texts{"m:0"});
 }
 
-TEST_CASE("The keeper of an association is told once, however the client returns", "[R-11]") {
+TEST_CASE("The keeper of an association is told, however the client returns", "[R-11]") {
     for (const std::string how : {"wake", "connect", "clean", "takeover"}) {
         CAPTURE(how);
         GatewayScene scene(true);
@@ -430,6 +430,10 @@ TEST_CASE("The keeper of an association is told once, however the client returns
             scene.attach(next);
         }
         CHECK(told() == 1);
+        if (how == "wake" || how == "connect") {
+            scene.repeat(next);
+            CHECK(told() == 1);
+        }
         CHECK(scene.session.gateway->notes == (how == "wake" || how == "connect" ? "notes" : ""));
         scene.fall_asleep();
         REQUIRE(scene.wake());
