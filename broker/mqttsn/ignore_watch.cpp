@@ -13,6 +13,10 @@ constexpr uint32_t kProbeFromRepeat = 3;
 // For a request like one that was given up, so that a backlog of them does not take hours.
 constexpr uint32_t kProofsForALikeOne = 3;
 constexpr uint32_t kHintsWithoutLimit = 4;
+// Stands for the size of REGISTER and PUBREL, which are not ignored for their size.
+constexpr uint16_t kAnySize = 1;
+// In the place of that size: no REGACK is expected, but on less evidence than giving up takes.
+constexpr uint16_t kNoRegack = 2;
 
 void count_up(uint16_t& count) {
     if (count < UINT16_MAX) ++count;
@@ -34,8 +38,7 @@ UnansweredByKind IgnoreWatch::result(bool visit) const {
 
 void IgnoreWatch::begin(Asked kind, uint32_t subject, std::size_t size) {
     kind_ = static_cast<uint8_t>(kind);
-    // Only a PUBLISH is ignored for its size.
-    size_ = kind == Asked::Publish ? static_cast<uint16_t>(size) : uint16_t{1};
+    size_ = kind == Asked::Publish ? static_cast<uint16_t>(size) : kAnySize;
     if (current().subject != subject) {
         current() = {.subject = subject, .given_up = current().given_up};
         hints_ = 0;
@@ -49,6 +52,7 @@ bool IgnoreWatch::like_one_given_up() const {
 }
 
 bool IgnoreWatch::doubtful() const {
+    if (kind_ == static_cast<uint8_t>(Asked::Register) && current().given_up != 0) return true;
     return current().ignored >= kDoubtfulFrom || current().visits >= kDoubtfulFrom ||
            like_one_given_up();
 }
@@ -79,7 +83,8 @@ bool IgnoreWatch::exhausted() const {
 }
 
 void IgnoreWatch::on_answered() {
-    current() = {.given_up = like_one_given_up() ? uint16_t{0} : current().given_up};
+    const bool smaller = kind_ == static_cast<uint8_t>(Asked::Publish) && !like_one_given_up();
+    current() = {.given_up = smaller ? current().given_up : uint16_t{0}};
     open_ = hinted_ = proved_ = false;
 }
 
@@ -89,7 +94,8 @@ void IgnoreWatch::give_up() {
 }
 
 void IgnoreWatch::expect_no_regack() {
-    unanswered_.at(static_cast<std::size_t>(Asked::Register)).given_up = 1;
+    uint16_t& given_up = unanswered_.at(static_cast<std::size_t>(Asked::Register)).given_up;
+    if (given_up == 0) given_up = kNoRegack;
 }
 
 void IgnoreWatch::expect_regack() {

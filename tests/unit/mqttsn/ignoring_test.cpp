@@ -204,6 +204,24 @@ TEST_CASE_METHOD(SmallDevice, "a client that ignores REGISTER is sent the IDs th
     CHECK(shard.losses == 0);
 }
 
+TEST_CASE_METHOD(SmallDevice, "a few lost REGISTERs do not hasten the loss of another topic") {
+    answers_register = false;
+    connect();
+    subscribe("a/b");
+    ask({.type = Disconnect}, Disconnect);
+    enqueue("a/b", "x");
+    connect();
+    run();
+    enqueue("offered", "y");
+    for (uint32_t period = 1; period < settings.ignored_max; ++period) {
+        listen();
+        pass(settings.retry);
+    }
+    answers_register = true;
+    run();
+    CHECK(got == Payloads{"x", "y"});
+}
+
 TEST_CASE_METHOD(SmallDevice, "an ignored PUBREL is given up, and no message is dropped") {
     connect();
     enqueue("ab", "first", QoS::ExactlyOnce);
