@@ -265,6 +265,8 @@ void Inbound::on_answer(mqtt::PacketType type, uint16_t packet_id, mqtt::ReasonC
     const bool superseded = find_open(request.kind, request.message_id) != &*at;
     open_.erase(at);
     if (superseded) return;
+    // The repeat of a refused message does not show that the client uses one ID for all.
+    if (awaited == Awaits::Pubrec && !reuses_qos2_id_) last_qos2_id_.reset();
     if (code == ReturnCode::Congestion && (awaited == Awaits::Puback || awaited == Awaits::Pubrec))
         return context_.refuse(refused::kCongestion, mqtt::describe(reason));
     if (awaited == Awaits::Pubcomp) return complete(request, Type::Pubcomp, ReturnCode::Accepted);

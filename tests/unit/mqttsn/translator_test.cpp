@@ -129,6 +129,18 @@ TEST_CASE_METHOD(Scene, "QoS 2 that looks like a completed message is published 
     CHECK(sent.empty());
 }
 
+TEST_CASE_METHOD(Scene, "a late copy of QoS 2 is absorbed after congestion made it repeat") {
+    connect();
+    shard.verdict = mqtt::ReasonCode::QuotaExceeded;
+    say(predefined(kQos2, 1, "x"));
+    shard.verdict = mqtt::ReasonCode::Success;
+    ask(predefined(kQos2 | kDup, 1, "x"), Pubrec);
+    ask({.type = Pubrel, .message_id = 1}, Pubcomp);
+    say(predefined(kQos2, 1, "x"));
+    CHECK(sent.empty());
+    CHECK(shard.published.size() == 1);
+}
+
 TEST_CASE_METHOD(Scene, "every acknowledged QoS 1 message is published, whatever its ID") {
     connect();
     ask(predefined(kQos1, 1, "x"), Puback);
