@@ -7,7 +7,8 @@
 namespace quorate::broker::connector {
 namespace {
 
-constexpr uint64_t kResponseToken = UINT64_MAX;  // the pump counts its own from 1
+// The pump counts its tokens from 1, and the runtime takes the answers to UINT64_MAX for its own.
+constexpr uint64_t kResponseToken = uint64_t{1} << 59U;
 constexpr std::size_t kAsideLiveBytesMax = std::size_t{8} << 20U;
 
 }  // namespace
