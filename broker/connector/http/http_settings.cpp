@@ -48,7 +48,9 @@ void read_http_format(Section& connector, Section& http, HttpSinkSettings& out) 
     if (!out.one_message_a_request()) return;
     if (out.sink.decode == Decode::SparkplugMetrics)
         connector.fail("decode", "decode: sparkplug_metrics needs the format json or influx");
-    if (connector.has("batch") && out.sink.batch.messages != 1)
+    // Earlier releases take no batch of 1 with raw either, and must be able to read what is stored.
+    const bool plain_raw = out.format == HttpFormat::Raw && !body;
+    if (connector.has("batch") && (plain_raw || out.sink.batch.messages != 1))
         connector.fail("batch", "body and the formats raw and object send no batches");
     out.sink.batch.messages = 1;
 }
@@ -208,8 +210,11 @@ InfluxPoint read_influx_point(Section& http) {
     }
     if (http.has("time")) {
         point.timestamp = http.templated("time");
-        point.unit =
-            static_cast<TimeUnit>(http.choice("time_unit", {"auto", "s", "ms", "us", "ns"}, 0));
+        if (http.has("time_unit")) {
+            constexpr std::array kUnits{TimeUnit::Seconds, TimeUnit::Milliseconds,
+                                        TimeUnit::Microseconds, TimeUnit::Nanoseconds};
+            point.unit = kUnits.at(http.choice("time_unit", {"s", "ms", "us", "ns"}));
+        }
         if (point.timestamp.constant()) http.fail("time", "time needs a placeholder");
     }
     return point;

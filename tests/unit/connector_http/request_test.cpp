@@ -290,6 +290,13 @@ TEST_CASE("a status is ambiguous only if a message can have caused it") {
           std::vector(2, Retry));
 }
 
+TEST_CASE("the formats for one message take no batch") {
+    const std::string url = "url: 'http://127.0.0.1/', ";
+    CHECK(http_settings(url + "format: object", "batch: {messages: 1}").ok());
+    CHECK_FALSE(http_settings(url + "format: object", "batch: {messages: 2}").ok());
+    CHECK_FALSE(http_settings(url + "format: raw", "batch: {messages: 1}").ok());
+}
+
 TEST_CASE("the target has neither the path nor the query of the URL") {
     CHECK(http_settings("url: 'http://127.0.0.1:1/'")->target() == "http://127.0.0.1:1/");
     CHECK(http_settings("url: 'http://127.0.0.1/secret'")->target() == "http://127.0.0.1/...");
