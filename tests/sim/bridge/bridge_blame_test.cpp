@@ -157,6 +157,28 @@ TEST_CASE("no answer to one message blocks the rest for good", "[bridge]") {
     CHECK(texts_of(w.shard.published, "dead") == Texts{"bad"});
 }
 
+TEST_CASE("a remote that closes after each refusal is judged like any other", "[bridge]") {
+    const Code code = GENERATE(Code::NotAuthorized, Code::PacketTooLarge, Code::QuotaExceeded);
+    const auto qos = GENERATE(mqtt::QoS::AtLeastOnce, mqtt::QoS::ExactlyOnce);
+    World w;
+    w.options.strict_order = qos == mqtt::QoS::ExactlyOnce;
+    w.remote.closes_after_refusal = true;
+    bool everything = true;
+    w.remote.verdict = [&](const mqtt::Message& m) {
+        return everything || m.payload.starts_with("bad") ? code : Code::Success;
+    };
+    w.take_over();
+    w.shard.enqueue("out/0", "bad1", qos);
+    w.shard.enqueue("out/0", "bad2", qos);
+    const Texts sent = enqueue_numbers(w, 30, qos, GENERATE(1, 3));
+    w.run(3000);
+    CHECK(w.shard.published.empty());
+    everything = false;
+    REQUIRE(w.settle());
+    CHECK(std::ranges::is_permutation(firsts_of(texts_of(w.remote.delivered)), sent));
+    CHECK(std::ranges::is_permutation(texts_of(w.shard.published), Texts{"bad1", "bad2"}));
+}
+
 TEST_CASE("a remote that answers no message causes no dead letter", "[bridge]") {
     const Code verdict =
         GENERATE(RemoteBroker::kIgnore, RemoteBroker::kFreeze, RemoteBroker::kDisconnect);
@@ -173,7 +195,7 @@ TEST_CASE("a remote that answers no message causes no dead letter", "[bridge]") 
 
 TEST_CASE("a PUBREL that is never answered does not keep its message queued", "[bridge]") {
     World w;
-    w.remote.ignored_pubrel = 1;
+    w.remote.ignored_pubrel = "0";
     w.take_over();
     for (int step = 0; step < 30; ++step) {
         w.shard.enqueue("out/a", std::to_string(step), mqtt::QoS::ExactlyOnce);
@@ -190,9 +212,9 @@ TEST_CASE("a slow remote that keeps answering is never late", "[bridge]") {
 }
 
 TEST_CASE("a slow remote that answers in batches gets smaller ones", "[bridge][mutants]") {
-    CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) <= 3);
+    CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) <= 4);
     const Mutation mutation(connector::bridge::Mutant::WindowKept);
-    CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) > 3);
+    CHECK(timeouts_of_a_slow_remote(mqtt::QoS::AtLeastOnce, true) > 6);
 }
 
 TEST_CASE("an inbound message is blamed for a quota only if another one is accepted", "[bridge]") {

@@ -1,6 +1,7 @@
 // Retained messages on both sides of a bridge after outages, fail-overs and lost data.
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <map>
 #include <string>
 
@@ -106,6 +107,7 @@ bool we_change_behind_a_backlog(World& w) {
 }
 
 bool they_change_behind_a_backlog(World& w) {
+    w.remote.window = 4;
     link(w, true);
     w.shard.retain("out/door", "closed", kQueued);
     w.run();
@@ -187,11 +189,14 @@ TEST_CASE("each story of retained messages catches its mutant", "[bridge][mutant
 }
 
 TEST_CASE("seeded outages leave the last retained values on both sides", "[bridge]") {
-    for (uint64_t seed = 1; seed <= 60; ++seed) {
+    const char* const wanted = std::getenv("QUORATE_BRIDGE_SEEDS");
+    const uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 60;
+    for (uint64_t seed = 1; seed <= seeds; ++seed) {
         INFO("seed " << seed);
         Random random(seed);
         World w(random.chance(1, 2) ? mqtt::ProtocolVersion::V5 : mqtt::ProtocolVersion::V311);
         const bool two_way = random.chance(1, 2);
+        w.remote.window = 1 + random.below(20);
         link(w, two_way);
         State expected;
         for (int outage = 0; outage < 4; ++outage) {
@@ -248,8 +253,10 @@ TEST_CASE("a retained message that makes the remote disconnect is repeated ever 
     };
     link(w, GENERATE(false, true));
     w.shard.retain("out/door", "bad", kLive);
+    w.run(18'000);
+    const uint64_t before = w.tally.of(connector::Counter::Retries);
     w.run(6000);
-    CHECK(w.tally.of(connector::Counter::Retries) < 12);
+    CHECK(w.tally.of(connector::Counter::Retries) <= before + 4);
 }
 
 TEST_CASE("the state topic is forwarded by a rule that matches it", "[bridge]") {

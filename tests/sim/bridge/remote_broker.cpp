@@ -65,8 +65,8 @@ void RemoteBroker::on_connect(Wire& wire, const mqtt::Frame& frame) {
     version_ = connect.version;
     mqtt::append_connack(wire.to_bridge, version_, {has_session_, mqtt::ReasonCode::Success, {}});
     has_session_ = true;
-    for (Owed& each : owed_)
-        send(each);
+    for (std::size_t i = 0; i < std::min(window, owed_.size()); ++i)
+        send(owed_[i]);
 }
 
 void RemoteBroker::on_subscribe(const mqtt::Frame& frame) {
@@ -103,6 +103,7 @@ void RemoteBroker::on_publish(const mqtt::Frame& frame) {
         if (!twice || !delivers_at_pubrel) delivered.push_back(message);
     }
     if (id != 0) answer(twice ? mqtt::PacketType::Pubrec : mqtt::PacketType::Puback, id, reason);
+    if (closes_after_refusal && mqtt::is_failure(reason)) hang_up();
 }
 
 void RemoteBroker::on_ack(const mqtt::Frame& frame) {
@@ -110,7 +111,7 @@ void RemoteBroker::on_ack(const mqtt::Frame& frame) {
     require_valid(mqtt::decode_ack(version_, frame, {}, ack));
     const uint16_t id = ack.packet_id.value();
     if (ack.type == mqtt::PacketType::Pubrel) {
-        if (id == ignored_pubrel) return;
+        if (held_.contains(id) && held_[id].payload == ignored_pubrel) return;
         if (held_.contains(id) && delivers_at_pubrel) delivered.push_back(held_[id]);
         held_.erase(id);
         return answer(mqtt::PacketType::Pubcomp, id);
@@ -122,6 +123,7 @@ void RemoteBroker::on_ack(const mqtt::Frame& frame) {
         send(*found);
     } else {
         owed_.erase(found);
+        if (owed_.size() >= window) send(owed_[window - 1]);
     }
 }
 
@@ -154,7 +156,7 @@ void RemoteBroker::owe(const mqtt::Message& message) {
     Owed live{message};
     const bool queued = message.qos != mqtt::QoS::AtMostOnce;
     Owed& owed = queued ? owed_.emplace_back(Owed{message, ++last_id_}) : live;
-    if (wire_ != nullptr && !wire_->closed) send(owed);
+    if (wire_ != nullptr && !wire_->closed && (!queued || owed_.size() <= window)) send(owed);
 }
 
 void RemoteBroker::send(Owed& owed) {

@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -46,7 +47,9 @@ class RemoteBroker {
     std::vector<mqtt::Message> delivered;
     std::function<mqtt::ReasonCode(const mqtt::Message&)> verdict;
     std::map<std::string, mqtt::Message> retained;
-    uint16_t ignored_pubrel = 0;
+    std::size_t window = SIZE_MAX;              // of unacknowledged messages to the bridge
+    std::optional<std::string> ignored_pubrel;  // the payload of its message
+    bool closes_after_refusal = false;
     bool delivers_at_pubrel = false;  // as mosquitto does
 
   private:

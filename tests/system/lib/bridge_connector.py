@@ -91,8 +91,7 @@ class Recovery:
         return self.mosquitto(f"persistence true\npersistence_location {self.folder}/\n")
 
     def test_messages_wait_for_an_acl_and_only_a_forbidden_topic_is_rejected(self):
-        other = self.mosquitto(f"acl_file {self.file('acl', 'topic read #')}\n"
-                               "max_queued_messages 0\n")
+        other = self.mosquitto(f"acl_file {self.file('acl', 'topic read #')}\n")
         there, letters = self.client_of(other, "acl/#"), self.reader("$dead-letter/acl")
         self.start("acl", bridge(url_of(other), "acl/#"))
         sent = self.publish_numbers("acl/good", 500)
@@ -113,9 +112,10 @@ class Recovery:
         self.assertCountEqual(distinct_payloads(letters, len(denied)), denied)
 
     def test_a_message_above_the_size_limit_of_mosquitto_is_the_only_dead_letter(self):
-        other = self.mosquitto("message_size_limit 1000\nmax_queued_messages 0\n")
-        for qos, count in ((1, 500), (2, 50)):
-            name = f"size{qos}"
+        # Without a limit on its queues, mosquitto closes the connection after each refusal.
+        for name, qos, queued in (("size1", 1, 1000), ("size2", 2, 1000), ("closes", 1, 0)):
+            count = 500 if qos == 1 else 50
+            other = self.mosquitto(f"message_size_limit 1000\nmax_queued_messages {queued}\n")
             there, letters = self.client_of(other, name), self.reader(f"$dead-letter/{name}")
             self.start(name, bridge(url_of(other), [{"topic": name, "qos": qos}]))
             self.reader().publish(name, bytes(2000), qos=qos)

@@ -162,7 +162,6 @@ void Outbound::on_closed(Blame blame) {
     for (Place next = entries_.begin(); next != entries_.end();) {
         const Place place = next++;
         place->holds_topic = place->early_copy = place->stray_pubcomp = false;
-        place->denied = {};
         if (place->state == State::Sent) {
             if (first == entries_.end()) first = place;
             last = place->message.number;
@@ -180,10 +179,18 @@ void Outbound::on_closed(Blame blame) {
     unanswered_ = 0;
     busy_topics_.clear();
     pause_ = {};
-    denials_ = {};
     refusal_ = {};
     refusal_reported_ = false;
     outage_ = true;
+    // mosquitto with max_queued_messages 0 follows each refusal by closing.
+    const auto refused = by_id_.find(last_answered_id_);
+    const std::optional<mqtt::ReasonCode> reason = std::exchange(last_refusal_, {});
+    if (reason && blame == Blame::Unknown && refused != by_id_.end() &&
+        refused->second->state == State::Queued) {
+        if (is_denial(*reason)) blame = Blame::Denied;
+        first = refused->second;
+        last = first->message.number;
+    }
     if (!suspect_.on_closed(blame, last == 0 ? 0 : first->message.number, last)) return;
     reject(first, blame == Blame::Overdue || blame == Blame::Ignored
                       ? "the remote broker does not answer this message, while it accepts others"
@@ -279,7 +286,8 @@ Outbound::Place Outbound::choose_next(Time now) {
     if (suspect_.witness_due(number)) {
         chosen = witness(suspect_.may_overtake());
         if (chosen.place != next_) suspect_.set_witness(chosen.place->message.number);
-    } else if (unanswered_ == 0 && refusal_.take_attempt(number)) {
+    }
+    if (chosen.place == next_ && unanswered_ == 0 && refusal_.take_attempt(number)) {
         chosen = witness(refusal_.may_overtake(now));
         if (chosen.place != next_)
             refusal_.set_witness(chosen.place->message.number, chosen.overtakes);
@@ -382,8 +390,10 @@ bool Outbound::on_ack(Time now, const mqtt::Ack& ack) {
     if (accepted && twice != (ack.type == mqtt::PacketType::Pubrec)) return false;
     --unanswered_;
     if (std::exchange(place->holds_topic, false)) busy_topics_.erase(place->message.content.topic);
-    suspect_.on_answered(place->message.number, accepted);
+    last_answered_id_ = place->message.packet_id;
+    last_refusal_ = accepted ? std::nullopt : std::optional(ack.reason);
     if (accepted) {
+        suspect_.on_answered(place->message.number, true);
         on_accepted(now, place);
     } else {
         on_refused(now, place, ack.reason);

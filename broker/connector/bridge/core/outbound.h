@@ -5,6 +5,7 @@
 #include <bitset>
 #include <cstdint>
 #include <list>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
@@ -54,6 +55,8 @@ class Outbound {
     // An earlier holder has had a PUBREC, so the remote had a session.
     [[nodiscard]] bool inherited() const { return inherited_; }
     [[nodiscard]] uint64_t confirmed() const { return confirmed_; }
+    // The last answer of this connection, if it was a refusal.
+    [[nodiscard]] std::optional<mqtt::ReasonCode> last_refusal() const { return last_refusal_; }
     // Of QoS 0.
     [[nodiscard]] std::size_t live_bytes() const { return live_bytes_; }
     [[nodiscard]] bool has_live_room(const Message& message) const;
@@ -162,6 +165,8 @@ class Outbound {
     uint64_t confirmed_ = 0;
     uint64_t position_ = 0;
     uint64_t accepted_serial_ = 0;  // of the last message that the remote has accepted
+    std::optional<mqtt::ReasonCode> last_refusal_;
+    uint16_t last_answered_id_ = 0;
     Time careful_until_{0};
     bool refusal_reported_ = false;
     bool denied_ = false;      // each topic has one message in flight until one is accepted

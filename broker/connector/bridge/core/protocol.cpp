@@ -89,7 +89,9 @@ void Protocol::fail(std::string cause, Blame blame) {
 
 void Protocol::on_closed(Time now, std::string_view cause) {
     if (state_ == State::Connecting) ++silent_closes_;
-    if (state_ != State::Closing) fail(std::string(cause), Blame::Unknown);
+    const auto refusal = outbound_.last_refusal();
+    fail(std::string(cause) + (refusal ? " after it answered " + mqtt::describe(*refusal) : ""),
+         Blame::Unknown);
     (void)inbound_.work(now);  // QoS 0 that arrived with the end would not come again
     const Connection ended = std::exchange(connection_, {});
     state_ = State::Down;

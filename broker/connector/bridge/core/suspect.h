@@ -16,6 +16,7 @@ enum class Blame : uint8_t {
     None,     // we closed it, or the remote gave another reason
     Unknown,  // the remote closed it
     Message,  // the remote said that it cannot take a message
+    Denied,   // the remote closed it after a denial
     Overdue,  // the remote did not answer in time
     Ignored,  // the same, although it accepted later messages
 };
@@ -35,6 +36,7 @@ class Suspect {
         const bool unanswered = blame == Blame::Overdue || blame == Blame::Ignored;
         if (!was_witness && unanswered && std::exchange(ignored_, blame == Blame::Ignored))
             return true;
+        if (blame == Blame::Denied) strikes_ = std::max(strikes_, kWitnessAt - 1);
         if (++strikes_ >= kIsolateAt) alone_to_ = std::max(alone_to_, last);
         if (was_witness || first != last || !alone(first)) return false;
         return witnessed || blame == Blame::Message;
