@@ -53,6 +53,21 @@ class Running(unittest.TestCase):
         self.broker.start()
         self.assert_as_expected(ours)
 
+    def test_one_listener_refuses_empty_client_ids_until_a_reload(self):
+        strict, lax = free_port(), free_port()
+        text = (f"per_listener_settings true\nlistener {lax} 127.0.0.1\nallow_anonymous true\n"
+                f"listener {strict} 127.0.0.1\nallow_anonymous true\n")
+        self.path.write_text(text + "allow_zero_length_clientid false\n")
+        self.broker.start()
+
+        def code(port):
+            with Client(transport.open_tcp("127.0.0.1", port), 5) as client:
+                return client.connect("").code
+        self.assertEqual((code(strict), code(lax)), (0x85, 0))
+        self.path.write_text(text)
+        self.broker.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: code(strict) == 0, "an ID is assigned")
+
     def test_a_container_file_with_websockets_and_a_reload(self):
         plain, web = free_port(), free_port()
         text = (f"persistence true\npersistence_location {self.home}/data/\n"

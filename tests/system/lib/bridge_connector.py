@@ -97,7 +97,7 @@ class Recovery:
         sent = self.publish_numbers("acl/good", 500)
         self.await_count("retries", "acl", 5)
         self.await_state("acl", "retrying")
-        self.assertIn("0x87", self.show("acl"))
+        self.await_error("acl", "0x87")
         self.file("acl", "topic read #\ntopic write acl/good\n")
         other.process.send_signal(signal.SIGHUP)
         self.assertCountEqual(distinct_payloads(there, len(sent)), sent)
