@@ -96,6 +96,8 @@ std::optional<AuthOutcome> refusal_of_node(LoopContext& loop, const Client& clie
     return std::nullopt;
 }
 
+constexpr const char* kEmptyClientId = "the client ID is empty; see auth.allow_empty_client_id";
+
 bool needs_client_id(const FrontEndOptions& options, uint16_t listener) {
     return listener < options.client_id_needed_at.size() && options.client_id_needed_at[listener];
 }
@@ -144,9 +146,8 @@ AuthOutcome Authenticator::authenticate(Client& client, const AuthenticateReques
     }
     if (request.client_id.empty() && needs_client_id(loop_.options, attempt.listener)) {
         loop_.metrics.add<Metric::Auth>(AuthResult::Refused);
-        const char* text = "the client ID is empty; see auth.allow_empty_client_id";
-        log_refusal(attempt, text);
-        return refused(mqtt::ReasonCode::ClientIdentifierNotValid, text);
+        log_refusal(attempt, kEmptyClientId);
+        return refused(mqtt::ReasonCode::ClientIdentifierNotValid, kEmptyClientId);
     }
     if (!request.method.empty()) return begin_exchange(client, request);
     if (on_ban_list(attempt, attempt.username))

@@ -118,6 +118,8 @@ std::vector<ItemKey> listener_keys() {
         {"auth.password_file", "text", url + "auth: {password_file: ", "}"},
         {"auth.acl", "text", url + "auth: {acl: ", "}"},
         {"auth.certificate_name", "`none`", url + "auth: {certificate_name: ", "}"},
+        {"auth.allow_empty_client_id", "true or false",
+         url + "auth: {allow_empty_client_id: ", "}"},
         {"tls", "list", url + "tls: ", ""},
         {"auth", "list", url + "auth: ", ""},
         {"allow_from", "list", url + "allow_from: ", ""},
