@@ -173,5 +173,34 @@ class Answers(GatewayCase):
                          ["01 10 00 00 00 01 02 03 84", "01 10 00 01 00 01 02 ff 01"])
 
 
+class DeadLetters(GatewayCase):
+    def test_a_redrive_writes_what_was_refused_or_skipped_but_nothing_old_or_invalid(self) -> None:
+        gateway = self.gateway({1: {0: 0}})
+        gateway.functions = {3}
+        gateway.script = lambda request, answer: answer or frame(request, TARGET_FAILED)
+        watcher = self.poll(gateway, [
+            {"name": "a", "holding": 0, "write": WRITE},
+            {"name": "brief", "unit": 2, "holding": 0, "write": {"max_age": "200ms"}},
+            {"name": "b", "unit": 2, "holding": 0, "write": WRITE}])
+        self.assertEqual(watcher.command("a", 1)["result"], "failed")
+        self.assertEqual(watcher.command("a", 2, retain=True)["result"], "rejected")
+        watcher.client.publish(f"{watcher.prefix}/a/set", b"3" + b" " * 2000 + b"x", qos=1)
+        self.assertEqual(watcher.next("a/result")["result"], "rejected")
+        self.assertEqual(watcher.command("brief", 4)["result"], "expired")
+        watcher.send("b", 5)
+        self.assertEqual(self.ctl("skip", "d")[0], 0)
+
+        gateway.functions = {3, 6}
+        gateway.units[2] = {0: 0}
+        watcher.next_with("b", value=0)
+        self.assertEqual(gateway.writes(), ["01 06 00 00 00 01"])
+        code, out, err = self.ctl("dead-letters", "redrive", "d")
+        self.assertEqual(code, 0, out + err)
+        self.assertEqual([watcher.next(f"{point}/result")["result"]
+                          for point in ("a", "a", "a", "brief", "b")],
+                         ["written", "rejected", "rejected", "expired", "written"])
+        self.assertEqual(sorted(gateway.writes()[1:]), ["01 06 00 00 00 01", "02 06 00 00 00 05"])
+
+
 if __name__ == "__main__":
     unittest.main()

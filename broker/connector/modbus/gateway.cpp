@@ -54,7 +54,9 @@ Gateway::Step Gateway::next(Now now) {
     if (!is_due) return {Step::Kind::Wait, std::min(wait, due - now.steady)};
     commands_had_turn_ = false;
     if (!connected) return {Step::Kind::Connect};
-    return {Step::Kind::Exchange, {}, poller_.next(now)};
+    Request read = poller_.next(now);
+    doubtful_ = read.doubtful;
+    return {Step::Kind::Exchange, {}, std::move(read)};
 }
 
 void Gateway::on_connected(Now now, const Status& status) {
@@ -72,24 +74,33 @@ void Gateway::on_connected(Now now, const Status& status) {
 }
 
 void Gateway::on_reply(Now now, const Reply& reply) {
-    const bool sent = reply.kind != Reply::Kind::NotSent;
-    const bool routine_end = reply.disconnected() && link_ == Link::Used;
-    const bool last_chance =
-        reply.closed && !routine_end && fruitless_ + 1 >= kFruitlessConnectionsMax;
     if (const std::optional<uint8_t> unit = std::exchange(writing_, std::nullopt)) {
         writer_.on_reply(now, reply);
-        unsent_writes_ = sent ? 0 : std::min(unsent_writes_ + 1, 2);
+        unsent_writes_ = reply.kind == Reply::Kind::NotSent ? std::min(unsent_writes_ + 1, 2) : 0;
         // Further commands wait, rather than have an unknown outcome too.
         if (reply.missed()) schedule_.verify(now.steady, *unit);
-    } else if (sent && last_chance) {
-        (void)schedule_.on_reply(now.steady, reply);  // fail() publishes the readings
-    } else if (sent && !routine_end) {
-        poller_.on_reply(now, reply);
+    } else {
+        on_read(now, reply);
     }
     if (reply.kind == Reply::Kind::Postponed) return;
     if (reply.disconnected()) return on_disconnected(now, reply);
     link_ = Link::Used;
     report(now, reply);
+}
+
+// A read that the poller is not told of is repeated at once. A doubtful one would be postponed
+// instead, and could then fail in the same way for ever.
+void Gateway::on_read(Now now, const Reply& reply) {
+    if (reply.kind == Reply::Kind::NotSent) return;
+    if (reply.kind == Reply::Kind::Lost && !doubtful_) {
+        if (reply.closed && link_ == Link::Used) return;
+        if (!reply.closed && link_ == Link::Open && std::exchange(excuses_first_, false)) return;
+    }
+    if (reply.closed && link_ == Link::Open && fruitless_ + 1 >= kFruitlessConnectionsMax) {
+        (void)schedule_.on_reply(now.steady, reply);  // fail() publishes the readings
+        return;
+    }
+    poller_.on_reply(now, reply);
 }
 
 void Gateway::on_disconnected(Now now, const Reply& reply) {
@@ -106,6 +117,7 @@ void Gateway::on_disconnected(Now now, const Reply& reply) {
 void Gateway::report(Now now, const Reply& reply) {
     if (reply.answered()) {
         fruitless_ = 0;
+        excuses_first_ = true;
         backoff_.reset();
         set_status(now, {});
     }

@@ -46,6 +46,7 @@ class Gateway {
     enum class Link : uint8_t { Closed, Open, Used };
 
     void fence();
+    void on_read(Now now, const Reply& reply);
     void on_disconnected(Now now, const Reply& reply);
     void report(Now now, const Reply& reply);
     void fail(Now now, std::string_view cause);
@@ -64,6 +65,9 @@ class Gateway {
     int unsent_writes_ = 0;       // in a row
     std::optional<bool> online_;  // as last published
     bool running_ = false;        // as last reported
+    // A device may ignore the first request of a connection. Once after each answer, it may.
+    bool excuses_first_ = false;
+    bool doubtful_ = false;  // the last read
     uint64_t last_fence_ = 0;
     bool fencing_ = false;
     std::optional<uint8_t> writing_;  // the unit

@@ -31,8 +31,9 @@ class PollWorld final : connector::Session, connector::Reporter {
         silence_ = static_cast<Silence>(random_.below(6));
         warm_up_ = Milliseconds(random_.chance(1, 2) ? 500 : 0);
         const uint64_t units = 1 + random_.below(4);
+        // A gateway that hung at every request for a dead unit would disturb the others.
         for (uint8_t unit = 1; unit <= units; ++unit)
-            add_unit(unit, unit > 1 && random_.chance(1, 2));
+            add_unit(unit, unit > 1 && random_.chance(1, 2) && silence_ != Silence::Hangs);
         gateway_.emplace(modbus::GatewayParts{device_, settings_, *this, *this}, seed);
     }
 

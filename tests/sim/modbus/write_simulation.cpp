@@ -274,7 +274,8 @@ class WriteWorld {
             const std::string& payload = each.message.payload;
             if (each.message.topic.ends_with("/result"))
                 sent_of(payload).results.push_back(payload);
-            if (each.dead_letter) ++sent_of(payload).letters;
+            // Only the current epoch can keep a dead letter.
+            if (each.dead_letter && &holder == &current()) ++sent_of(payload).letters;
             holder.events.emplace_back(connector::Published{each.token});
         }
     }

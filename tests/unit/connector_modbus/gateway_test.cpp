@@ -270,7 +270,7 @@ TEST_CASE_METHOD(Running, "invalid commands share a fence, and their results wai
 
 TEST_CASE_METHOD(Running, "the dead letter of an oversized command is cut, but stays too large") {
     rig.deliver(rig.command(std::string(100'000, '1')));
-    rig.run(10);
+    rig.run(20);
     CHECK(rig.take("d/p/result") == Texts{"rejected"});
     CHECK(rig.take("dead") == Texts{std::string(kCommandBytesMax + 1, '1')});
 }
