@@ -73,6 +73,18 @@ class OwnNode(LetterCase):
         self.assertEqual(status["dead_letters_kept"] + status["dead_letters_dropped"], 12)
         self.assertEqual(self.letters()[-1]["id"], "0-12")
 
+    def test_on_a_full_disk_skip_and_redrive_let_the_queue_drain(self):
+        self.hook.stop()
+        self.define(self.lenient())
+        self.client("keeper", clean=False, props={"session_expiry": 600}).subscribe("dead", qos=1)
+        self.publish("in/a", b"first", b"second")
+        self.assertEqual(self.nodes[0].ctl("config", "set", "storage.disk_high_water=1")[0], 0)
+        wait_until(lambda: self.publisher.publish("dead", b"", qos=1).code == 0x97, "it is full")
+        self.ask("skip", self.name, "--timeout", "30s")
+        self.hook.start()
+        self.ask("dead-letters", "redrive", self.name)
+        self.assertEqual(self.arrived(2), ["second", "first"])
+
     def test_a_bridge_skips_qos_2_and_publishes_redriven_input_here(self):
         rules = self.file("content.yaml", "rules: [{topic: down/#, max_size: 4}]\n")
         here, remote = self.node({"mqtt.content_rules": rules}), self.node({}).start()

@@ -153,6 +153,11 @@ void LoopClient::on_attached(ShardId shard, const cluster::AttachResult& result)
         } else if (std::ranges::find(wanted, held.filter, &Subscription::filter) == wanted.end())
             unsubscribe.filters.emplace_back(held.filter);
     }
+    has_subscriptions_ = std::ranges::all_of(wanted, [&result](const Subscription& each) {
+        const auto held = std::ranges::find(result.subscriptions, each.filter,
+                                            &cluster::HeldSubscription::filter);
+        return held != result.subscriptions.end() && held->qos == each.qos;
+    });
     if (!wanted.empty()) mqtt::append_subscribe(opening_.emplace_back(), kVersion, subscribe);
     if (!unsubscribe.filters.empty())
         mqtt::append_unsubscribe(opening_.emplace_back(), kVersion, unsubscribe);
@@ -272,6 +277,8 @@ void LoopClient::on_suback(const mqtt::Frame& frame) {
     // If it is refused, as on a full disk, the subscription stays as it was and still works.
     if ((subscribes ? suback.packet_id : unsuback.packet_id).value() > kOpeningRequests) return;
     for (const ReasonCode reason : subscribes ? suback.reasons : unsuback.reasons) {
+        // A full disk must not keep the connector from draining the queue that fills it.
+        if (subscribes && has_subscriptions_ && reason == ReasonCode::QuotaExceeded) continue;
         if (mqtt::is_failure(reason))
             return end(fmt::format("cannot change subscriptions: {}", mqtt::to_string(reason)));
     }

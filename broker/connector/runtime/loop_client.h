@@ -97,7 +97,8 @@ class LoopClient final : public InternalClient {
     std::string input_;                // one packet, until the channel has taken it
     std::deque<std::string> opening_;  // SUBSCRIBE and UNSUBSCRIBE
     std::size_t subscription_answers_ = 0;
-    uint8_t later_requests_ = 0;  // wraps
+    bool has_subscriptions_ = false;  // those of the plan, from an earlier attachment
+    uint8_t later_requests_ = 0;      // wraps
     SessionCommands commands_;
     std::deque<SessionCommands::Input> inputs_;
     std::array<std::deque<Unanswered>, 2> unanswered_;  // publishes of QoS 1 and 2
