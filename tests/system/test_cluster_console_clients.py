@@ -421,7 +421,7 @@ class Pages(ConsoleCase):
         self.confirm("Skip")
         browser.await_text("skipped by an operator", ".dead-letters")
         browser.click("Show", "0-1")
-        self.await_dialog("Dead letter 0-1")
+        browser.await_text("Dead letter 0-1", "dialog")
         browser.await_text(MARKUP, "dialog .block")
         self.assertIn(MARKUP, self.run_command(self.shown_command()))
         browser.click("Close")

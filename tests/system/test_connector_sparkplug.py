@@ -46,6 +46,15 @@ class Decoding(BacklogRule, SparkplugCase):
         self.assertEqual(unknown["metrics"], [{"alias": 9, "value": 5}])
         self.assertEqual(unborn["metrics"], [{"alias": 3, "value": 2.5}])
 
+    def test_a_redriven_message_still_has_the_names_of_its_birth(self):
+        self.webhook(http={"url": self.webhook().url + "/${json:/absent}"})
+        self.run_pump().publish(self.nbirth, sp.birth())
+        wait_until(lambda: self.metric("dead_letters_total", "sp") == 3, "all are rejected")
+        server = self.webhook()
+        self.assertEqual(self.ctl("dead-letters", "redrive", "sp")[0], 0)
+        data = server.await_records(3)[1]["payload"]
+        self.assertEqual([each["name"] for each in data["metrics"]], ["t", "on", "mode", "p"])
+
     def test_an_undecodable_payload_is_a_dead_letter(self):
         server = self.webhook(decode="sparkplug_metrics", **{"from": ["spBv1.0/#"]})
         edge, dead = self.edge(), self.client()
