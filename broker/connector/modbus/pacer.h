@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <bitset>
 #include <cstdint>
+#include <vector>
 
 #include "broker/connector/modbus/request.h"
 
@@ -14,9 +15,20 @@ namespace quorate::broker::connector::modbus {
 
 class Pacer {
   public:
-    // After a miss, the units that answer get the connection for as long as the miss took.
-    [[nodiscard]] bool postpones(Milliseconds now, const Request& request) const {
-        return request.doubtful && now < rest_until_;
+    // After a miss, the units that answer get the connection for as long as the miss took. The
+    // postponed ones follow in the order of their first attempts, if they keep asking.
+    [[nodiscard]] bool postpones(Milliseconds now, const Request& request) {
+        if (!request.doubtful) return false;
+        auto own = std::ranges::find(waiting_, request.unit, &Waiting::unit);
+        if (own == waiting_.end()) own = waiting_.insert(own, {request.unit, now});
+        own->asked_at = now;
+        if (now < rest_until_) return true;
+        std::erase_if(waiting_, [&](const Waiting& each) {
+            return now - std::max(each.asked_at, rest_until_) > kPlaceKept;
+        });
+        if (waiting_.front().unit != request.unit) return true;
+        waiting_.erase(waiting_.begin());
+        return false;
     }
     void on_reply(Milliseconds sent, Milliseconds now, uint8_t unit, const Reply& reply) {
         answering_[unit] = !reply.missed();
@@ -47,10 +59,17 @@ class Pacer {
     }
 
   private:
+    struct Waiting {
+        uint8_t unit = 0;
+        Milliseconds asked_at{0};
+    };
+
+    static constexpr Milliseconds kPlaceKept{200};
     static constexpr Milliseconds kPatienceMin{1500};
     static constexpr Milliseconds kPatienceMax{12'000};
 
     std::bitset<kUnits> answering_;
+    std::vector<Waiting> waiting_;  // each unit once
     Milliseconds rest_until_{0};
     Milliseconds opened_{0};
     Milliseconds patience_ = kPatienceMin;
