@@ -1,6 +1,7 @@
 #include "broker/net/stages/tls_peer.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "proto/base/assert.h"
 #include "proto/base/hex.h"
 
 namespace quorate::broker {
@@ -66,6 +68,47 @@ void add_alternative_names(const X509* certificate, TlsPeer& peer) {
     GENERAL_NAMES_free(names);
 }
 
+using StoreLookup = std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)>;
+
+StoreLookup lookup_in(const TlsContext& context) {
+    StoreLookup lookup(X509_STORE_CTX_new(), &X509_STORE_CTX_free);
+    const bool made = lookup != nullptr &&
+                      X509_STORE_CTX_init(lookup.get(), SSL_CTX_get_cert_store(context.get()),
+                                          nullptr, nullptr) == 1;
+    ASSERT(made, "out of memory");
+    return lookup;
+}
+
+// It, or a renewal with the same subject and key, is in `ca` or `ca_dir`.
+bool is_listed(const X509& certificate, const TlsContext& current) {
+    auto* const named =
+        X509_STORE_CTX_get1_certs(lookup_in(current).get(), X509_get_subject_name(&certificate));
+    bool found = false;
+    for (int i = 0; i < sk_X509_num(named) && !found; ++i) {
+        found = EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(named, i)),
+                            X509_get0_pubkey(&certificate)) == 1;
+    }
+    sk_X509_pop_free(named, X509_free);
+    ERR_clear_error();
+    return found;
+}
+
+// Adds the issuers that `used` holds. It checks no signatures, as a reload asks this of every
+// client.
+void add_known_issuers(std::vector<X509*>& chain, const TlsContext& used) {
+    constexpr std::size_t kLengthMax = 10;
+    const StoreLookup lookup = lookup_in(used);
+    X509* issuer = nullptr;
+    while (chain.size() < kLengthMax &&
+           X509_STORE_CTX_get1_issuer(&issuer, lookup.get(), chain.back()) == 1) {
+        const bool known = std::ranges::find(chain, issuer) != chain.end();
+        if (!known) chain.push_back(issuer);
+        X509_free(issuer);  // the store keeps it
+        if (known) break;
+    }
+    ERR_clear_error();
+}
+
 }  // namespace
 
 TlsPeer describe_certificate(const X509& certificate, bool verified) {
@@ -102,8 +145,13 @@ bool peer_withdrawn(const SSL* ssl, const TlsPeer& peer, const TlsContext& used,
     if (&current == &used) return false;
     const std::string& identity = peer.psk_identity;
     if (!identity.empty()) return current.shared_key(identity) != used.shared_key(identity);
-    std::vector<X509*> chain{RawKeys::certificate_of(ssl)};
-    const auto* const verified = SSL_get0_verified_chain(ssl);  // a resumed session has none
+    X509* const own = RawKeys::certificate_of(ssl);
+    if (own == nullptr) return false;
+    const bool raw_key = SSL_get0_peer_certificate(ssl) == nullptr;
+    if (raw_key && !is_listed(*own, current)) return true;
+    std::vector<X509*> chain{own};
+    const auto* const verified = SSL_get0_verified_chain(ssl);
+    if (verified == nullptr) add_known_issuers(chain, used);  // a resumed session, or a raw key
     for (int above = 1; above < sk_X509_num(verified); ++above)
         chain.push_back(sk_X509_value(verified, above));
     return chain_revoked(chain, current);

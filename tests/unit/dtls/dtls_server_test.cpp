@@ -126,11 +126,11 @@ TEST_CASE("DTLS: after a second cookie, no record has the number of an earlier o
     DtlsRig rig(psk_context());
     DtlsClient client(1);
     Datagrams hello = rig.verified_hello(client);
-    hello.at(0)[10] = 2;  // as after a lost copy
+    hello.at(0)[10] = 10;  // as after lost copies
     hello = client.receive(rig.turn(++client.port, hello));
-    hello.at(0)[10] = 3;
+    hello.at(0)[10] = 11;
     const Datagrams flight = rig.turn(client.port, hello);
-    CHECK(DtlsRecord::parse(as_bytes(flight.at(0))).value().sequence() == 3);
+    CHECK(DtlsRecord::parse(as_bytes(flight.at(0))).value().sequence() == 11);
     CHECK(rig.converse(client, client.receive(flight)));
 }
 
@@ -231,7 +231,16 @@ TEST_CASE("DTLS: a raw public key stands for its certificate in ca_dir", "[dtls]
     REQUIRE(connects("device"));
     CHECK(rig.session->peer().verified);
     CHECK(rig.session->peer().common_name == "device-7");
-    options.crl_file = files.revoke("device");
+    rig.context = dtls_context(options);
+    rig.turn(1);
+    CHECK(rig.connections == 1);
+    SECTION("until that is revoked") {
+        options.crl_file = files.revoke("device");
+    }
+    SECTION("or removed") {
+        std::filesystem::rename(trusted.file("device.crt"), trusted.file("device.crt.old"));
+        std::filesystem::copy_file(files.file("unlisted.crt"), trusted.file("unlisted.crt"));
+    }
     rig.context = dtls_context(options);
     rig.turn(1);
     CHECK(rig.connections == 0);
