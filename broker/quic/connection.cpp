@@ -25,6 +25,9 @@ constexpr std::size_t kAckAfterBytes = 2'000;  // the second full packet
 constexpr std::size_t kBurstPackets = 32;
 // Some clients discard what their application has not read when CONNECTION_CLOSE comes.
 constexpr milliseconds kCloseAfterFin{250};
+// Nothing can be read after a client's CONNECTION_CLOSE, which may have overtaken its DISCONNECT:
+// quic-go queues other packets, but sends that one directly.
+constexpr milliseconds kCloseHeldFor{50};
 constexpr milliseconds kLingerMax{1'000};
 constexpr std::size_t kClosedMax = 4'096;  // of a loop
 constexpr milliseconds kPingIntervalMin{100};
@@ -169,19 +172,33 @@ void Connection::receive(const UdpPath& path, const Header& header, ByteView dat
     if (state_ == State::Closed) return repeat_close();
     if (aborted_) return;
     if (!admits(path.peer)) return shared_.host.drop(DatagramDrop::NotAllowed);
-    const Engine::Read read = engine_->read(path, datagram, shared_.host.now());
-    if (read == Engine::Read::Forged) {
+    const Time now = shared_.host.now();
+    const bool hold_close = header.kind == Header::Kind::Short && state_ == State::Open &&
+                            takes_input_ && client_->channel().state() < Channel::State::LettingGo;
+    const Engine::Read read = engine_->read(path, datagram, now, hold_close);
+    if (read == Engine::Read::CloseHeld) {
+        if (!held_close_) {
+            held_close_ = std::make_unique<HeldClose>(
+                HeldClose{path, {datagram.begin(), datagram.end()}, now + kCloseHeldFor});
+        }
+    } else if (read == Engine::Read::Forged) {
         shared_.host.log_refusal({"quic_packet_forged", "datagram dropped: it does not decrypt"},
                                  path.peer, {});
         shared_.host.drop(DatagramDrop::Forged);
     } else if (read != Engine::Read::Ignored) {
-        heard_at_ = shared_.host.now();
+        heard_at_ = now;
     } else if (header.kind == Header::Kind::Short && !handshaking()) {
         // The others may be early or late packets of the handshake.
         shared_.host.log_refusal(kNotQuic, path.peer, {});
         shared_.host.drop(DatagramDrop::Malformed);
     }
     after_read(datagram.size());
+}
+
+void Connection::read_held_close(Time now) {
+    const std::unique_ptr<HeldClose> held = std::move(held_close_);
+    engine_->read(held->path, held->datagram, now);
+    after_read(held->datagram.size());
 }
 
 void Connection::on_stream_opened(int64_t stream) {
@@ -483,8 +500,9 @@ Time Connection::deadline() const {
     if (state_ == State::Closed) return client_ != nullptr ? release : forget_at_;
     // While an acknowledgement is held back, ngtcp2's timer for it has long expired.
     const Time protocol = acknowledge_at_ != kNever ? acknowledge_at_ : engine_->expiry();
+    const Time held = held_close_ ? held_close_->until : kNever;
     return std::min(
-        {protocol, release, resume_at_, close_at_, stall_deadline(), silence_deadline()});
+        {protocol, release, held, resume_at_, close_at_, stall_deadline(), silence_deadline()});
 }
 
 void Connection::run_timers(Time now) {
@@ -513,6 +531,7 @@ void Connection::run_timers(Time now) {
 
 void Connection::work() {
     const Time now = shared_.host.now();
+    if (held_close_ && held_close_->until <= now) read_held_close(now);
     if (state_ != State::Closed) run_timers(now);
     if (client_ == nullptr) return;
     if (state_ == State::Open && std::exchange(settings_changed_, false)) choose_ping_interval();
@@ -600,6 +619,7 @@ void Connection::close(uint64_t code, std::string_view reason) {
     handshake_.reset();
     output_.clear();
     streams_.reset();
+    held_close_.reset();
     blocked_ = false;
     end_input(now);
     if (!takes_input_) release_at_ = now;

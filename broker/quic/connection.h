@@ -86,6 +86,11 @@ class Connection final : public ClientTransport, private Engine::Events {
 
   private:
     enum class State : uint8_t { Handshake, Open, Closing, Closed };
+    struct HeldClose {
+        UdpPath path;
+        std::vector<std::byte> datagram;
+        Time until;
+    };
 
     // Of Engine::Events:
     bool may_handshake() override;
@@ -104,6 +109,7 @@ class Connection final : public ClientTransport, private Engine::Events {
     [[nodiscard]] std::vector<std::byte>& arriving_input();
     void end_data_stream(int64_t stream);
     void merge_data_streams();
+    void read_held_close(Time now);
     void after_read(std::size_t datagram_size);
     void follow_peer();
     void schedule_acknowledgement(std::size_t datagram_size);
@@ -142,8 +148,9 @@ class Connection final : public ClientTransport, private Engine::Events {
     std::optional<UdpPath> validated_;
     std::vector<std::byte> input_;  // received, not consumed; no memory when empty
     std::vector<std::byte> close_packet_;
-    std::size_t uncredited_ = 0;      // received bytes that the peer has no new credit for
-    std::size_t arrived_ = 0;         // stream bytes of the datagram at hand
+    std::unique_ptr<HeldClose> held_close_;  // the client's
+    std::size_t uncredited_ = 0;             // received bytes that the peer has no new credit for
+    std::size_t arrived_ = 0;                // stream bytes of the datagram at hand
     std::size_t unacknowledged_ = 0;  // bytes of the datagrams whose acknowledgement is held back
     std::size_t losses_ = 0;
     uint32_t deferred_ = 0;

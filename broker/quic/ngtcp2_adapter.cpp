@@ -21,6 +21,7 @@ namespace {
 constexpr std::chrono::seconds kRetryTokenLifetime{15};
 constexpr uint64_t kHandshakeBytesMax = 100U << 10U;  // OpenSSL's limit on a certificate chain
 constexpr std::size_t kReceivedDatagramMax = 1'472;
+constexpr uint8_t kLongForm = 0x80;  // in a packet's first byte
 
 const uint8_t* raw(ByteView bytes) {
     return reinterpret_cast<const uint8_t*>(bytes.data());
@@ -196,7 +197,19 @@ std::string alert_text(uint64_t alert) {
 }
 
 // ngtcp2 discards forged packets silently, and gives this callback no user data.
-thread_local Engine::Read last_read = Engine::Read::Ignored;
+struct Reading {
+    Engine::Read result = Engine::Read::Ignored;
+    bool holds_close = false;
+    uint8_t newest_number = 0;  // the low byte of the highest 1-RTT packet number
+};
+thread_local Reading reading;
+
+bool begins_with_close(std::span<const uint8_t> frames) {
+    constexpr uint8_t kPadding = 0;
+    constexpr uint8_t kApplicationClose = 0x1d;
+    const auto first = std::ranges::find_if(frames, [](uint8_t each) { return each != kPadding; });
+    return first != frames.end() && *first == kApplicationClose;
+}
 
 int decrypt_and_note(uint8_t* into, const ngtcp2_crypto_aead* aead,
                      const ngtcp2_crypto_aead_ctx* context, const uint8_t* text, size_t text_size,
@@ -204,8 +217,18 @@ int decrypt_and_note(uint8_t* into, const ngtcp2_crypto_aead* aead,
                      size_t header_size) noexcept {
     const int code = ngtcp2_crypto_decrypt_cb(into, aead, context, text, text_size, nonce,
                                               nonce_size, header, header_size);
-    if (last_read != Engine::Read::Accepted)
-        last_read = code == 0 ? Engine::Read::Accepted : Engine::Read::Forged;
+    if (code == 0 && (header[0] & kLongForm) == 0) {
+        const uint8_t number = header[header_size - 1];
+        const auto ahead = static_cast<int8_t>(number - reading.newest_number);
+        if (ahead > 1 && reading.holds_close &&
+            begins_with_close({into, text_size - aead->max_overhead})) {
+            reading.result = Engine::Read::CloseHeld;
+            return NGTCP2_ERR_DECRYPT;
+        }
+        if (ahead > 0) reading.newest_number = number;
+    }
+    if (reading.result != Engine::Read::Accepted)
+        reading.result = code == 0 ? Engine::Read::Accepted : Engine::Read::Forged;
     return code;
 }
 
@@ -219,7 +242,6 @@ Header parse_header(ByteView datagram) {
     if (code != 0 && code != NGTCP2_ERR_VERSION_NEGOTIATION) return {};
     Header header{Header::Kind::Short, view_of(ids.dcid, ids.dcidlen),
                   view_of(ids.scid, ids.scidlen)};
-    constexpr uint8_t kLongForm = 0x80;
     if ((raw(datagram)[0] & kLongForm) == 0) return header;
     if (ids.version != NGTCP2_PROTO_VER_V1) {
         if (ids.version == 0 || datagram.size() < kDatagramSize) return {};
@@ -463,6 +485,7 @@ struct Engine::State {
     std::unique_ptr<Failure> failure;
     Time latest{0};
     int error = 0;
+    uint8_t newest_number = 0;  // see Reading
     bool hello_begun = false;
     bool secured = false;
     bool aborted = false;
@@ -523,22 +546,23 @@ const Engine::Failure* Engine::failure() const {
     return state_->failure.get();
 }
 
-Engine::Read Engine::read(const UdpPath& path, ByteView datagram, Time now) {
+Engine::Read Engine::read(const UdpPath& path, ByteView datagram, Time now, bool hold_close) {
     const NativePath native(path);
-    last_read = Read::Ignored;
+    reading = {Read::Ignored, hold_close, state_->newest_number};
     const int code = state_->guarded([&] {
         return ngtcp2_conn_read_pkt(state_->conn, &native.path, nullptr, raw(datagram),
                                     datagram.size(), state_->stamp(now));
     });
+    state_->newest_number = reading.newest_number;
     // ngtcp2 gives up until it has the first byte of the ClientHello, but is unharmed. Some clients
     // repeat that only when a later packet is acknowledged, and none takes a second Retry.
     if ((code == NGTCP2_ERR_RETRY || code == NGTCP2_ERR_DROP_CONN) && !state_->hello_begun &&
         !state_->aborted) {
-        return last_read == Read::Accepted ? Read::BeforeHello : last_read;
+        return reading.result == Read::Accepted ? Read::BeforeHello : reading.result;
     }
     if (code != 0 && code != NGTCP2_ERR_DISCARD_PKT && code != NGTCP2_ERR_DECRYPT)
         state_->fail(code);
-    return last_read;
+    return reading.result;
 }
 
 Engine::Written Engine::write(PacketBuffer& out, Time now) {

@@ -99,7 +99,8 @@ class Engine {
     enum class Read : uint8_t {
         Accepted,     // a packet was authentic
         BeforeHello,  // it was, but the start of the ClientHello is missing so far
-        Forged,       // none was
+        CloseHeld,    // it was, but is left unread; see read()
+        Forged,       // none was authentic
         Ignored,      // none got as far as decryption
     };
 
@@ -129,7 +130,9 @@ class Engine {
     // Null while it runs. Afterwards only write_close() may be called.
     [[nodiscard]] const Failure* failure() const;
 
-    Read read(const UdpPath& path, ByteView datagram, Time now);
+    // With `hold_close`, a packet that begins with the application's CONNECTION_CLOSE and has
+    // overtaken the one before it changes nothing, and may be read again later.
+    Read read(const UdpPath& path, ByteView datagram, Time now, bool hold_close = false);
     // One datagram, with every acknowledgement that is owed and as many unsent bytes of `from` as
     // fit. Those must stay in place until on_acknowledged(). `fin`: the stream ends behind the
     // last.

@@ -4,6 +4,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -120,6 +121,30 @@ class Endings(QuicCase):
                 wait_until(lambda: self.broker.metric("quorate_disconnects_total",
                                                       reason="normal") > before, "it has left")
                 self.assert_no_will(watcher)
+
+    def test_a_disconnect_that_the_close_has_overtaken_publishes_no_will(self):
+        """quic-go sends them in this order."""
+        device, watcher = self.watched_device()
+        before = self.broker.metric("quorate_disconnects_total", reason="normal")
+        with device.stream.acting() as connection:
+            connection.send_stream_data(0, wire.disconnect())
+            late = connection.datagrams_to_send(time.monotonic() + 0.1)  # beyond its pacing
+            connection.close()
+            self.broker.freeze()  # so that no time passes between them
+            for datagram, address in connection.datagrams_to_send(time.monotonic()) + late:
+                device.stream.sock.sendto(datagram, address)
+            self.broker.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: self.broker.metric("quorate_disconnects_total", reason="normal")
+                   > before, "it has left")
+        self.assert_no_will(watcher)
+
+    def test_a_close_whose_disconnect_is_lost_publishes_the_will(self):
+        device, watcher = self.watched_device({"keep_alive": 0})
+        with device.stream.acting() as connection:
+            connection.send_stream_data(0, wire.disconnect())
+            self.assertTrue(connection.datagrams_to_send(time.monotonic() + 0.1))
+            connection.close()
+        self.assertEqual(watcher.message().payload, b"gone")
 
     def test_the_broker_sends_disconnect_then_finishes_the_stream_then_closes(self):
         device = self.device()
