@@ -76,7 +76,7 @@ class Bounds(OwnBrokerCase):
         for client in clients[:2]:
             client.expect(wire.PINGRESP)
         clients[2].silence(0.1)
-        broker.lines_since(0, "option=listeners[0].quic.max_streams")
+        broker.lines_since(0, "listeners[0].quic.max_streams")
         for number, client in enumerate(clients[2:]):
             (clients[number].stream.abort if number % 2 else clients[number].close)()
             client.expect(wire.PINGRESP)
@@ -105,21 +105,27 @@ class Bounds(OwnBrokerCase):
             client.send(wire.publish(self.topic(), bytes(1000)) * 200)
         self.assertLessEqual(sum(self.held_back(device, clients)), WINDOW)
 
-    def test_a_paused_publisher_gets_no_credit_and_its_disconnect_still_counts(self):
-        broker = self.own_broker({"limits.publish_rate": "1/min",
-                                  "mqtt.max_packet_size": "64KiB"}).start()
+    def test_a_paused_publisher_gets_no_credit_on_any_stream(self):
+        self.own_broker({"limits.publish_rate": "1/min", "mqtt.max_packet_size": "64KiB"}).start()
         flooding = self.device()
         clients = [on_new_stream(flooding) for _ in range(2)]
         for client in clients:
             client.send(wire.publish(self.topic(), bytes(60_000)) * 100)
         self.assertLess(sum(self.held_back(flooding, clients)), 4_000_000)
 
+    def test_a_paced_publisher_that_disconnects_and_closes_loses_nothing_and_has_no_will(self):
+        broker = self.own_broker({"limits.publish_rate": "20/s"}).start()
         leaving, watcher = self.watched_device()
-        on_new_stream(leaving).send(wire.publish(self.topic(), b"m") * 100)
-        leaving.send(wire.disconnect())
-        before = broker.metric("quorate_connections")
+        watcher.subscribe(self.topic())
+        publisher = on_new_stream(leaving)
+        publisher.ping()
+        with leaving.stream.changed:  # one datagram
+            leaving.stream.quic.send_stream_data(publisher.stream.id,
+                                                 wire.publish(self.topic(), b"m") * 40)
+            leaving.send(wire.disconnect())
         leaving.stream.abort(0)
-        wait_until(lambda: broker.metric("quorate_connections") < before, "it has left")
+        self.assertEqual([m.payload for m in watcher.messages(40)], [b"m"] * 40)
+        wait_until(lambda: broker.metric("quorate_disconnects_total", reason="normal"), "it left")
         self.assert_no_will(watcher)
 
 

@@ -99,9 +99,10 @@ class StreamCases:
         publisher = on_new_stream(device)
         publisher.ping()
         before = self.quic_node().metric("quorate_disconnects_total", reason="normal")
-        with device.stream.acting() as connection:  # one datagram; FlowSDK puts DISCONNECT first
-            connection.send_stream_data(0, wire.disconnect())
-            connection.send_stream_data(publisher.stream.id, wire.publish(self.topic(), b"last"))
+        with device.stream.changed:  # one datagram; FlowSDK puts DISCONNECT first
+            device.stream.quic.send_stream_data(publisher.stream.id,
+                                                wire.publish(self.topic(), b"last"))
+            device.send(wire.disconnect())
         device.stream.abort(0)
         self.assertEqual(other.message().payload, b"last")
         wait_until(lambda: self.quic_node().metric("quorate_disconnects_total", reason="normal")
