@@ -27,7 +27,7 @@ class DeadLetters {
   public:
     struct Letter {
         BodyId body;
-        // Its number in the queue if it is Queued, else the queue's next number when it came.
+        // The number of its message in the queue. Without one, the queue's next when it came.
         MessageNumber place;
         uint32_t message_bytes = 0;
         uint32_t cause_bytes = 0;

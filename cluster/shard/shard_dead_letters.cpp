@@ -44,14 +44,14 @@ void ShardState::Impl::on(const KeepDeadLetter& body) {
     const auto view = decode(body.message);
     const SessionQueue& queue = session->durable->queue;
     const bool queued = body.kind == DeadLetterKind::Queued;
-    if (!view || (queued && body.number >= queue.next())) return answer(AnswerCode::Malformed);
+    if (!view || body.number >= queue.next()) return answer(AnswerCode::Malformed);
     const DeadLetters::Queue* kept = dead_letters_.find(session->id);
     if (queued && kept != nullptr && kept->letter_of(body.number) != 0)
         return answer(AnswerCode::Applied);
 
     DeadLetters::Letter letter;
     letter.body = bodies_.add(body.message, *batch_);
-    letter.place = queued ? body.number : queue.next();
+    letter.place = body.number != MessageNumber() ? body.number : queue.next();
     letter.message_bytes = static_cast<uint32_t>(body.message.size());
     letter.kind = body.kind;
     letter.qos = view->qos;

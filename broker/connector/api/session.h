@@ -69,7 +69,8 @@ struct Original {
     mqtt::Message message;  // without the payload
     uint64_t number = 0;    // see Message
     bool outbound = false;
-    bool partial = false;  // the rest of the message goes on, so a redrive would repeat it
+    bool records = false;  // it stands for some of them, and the rest of the message goes on
+    bool partial = false;  // its payload has that rest too, which a redrive would repeat
     bool skipped = false;  // by an operator, so it is kept even if the broker refuses to publish it
     std::string cause;
 };

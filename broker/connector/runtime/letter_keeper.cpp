@@ -12,18 +12,19 @@ namespace {
 cluster::DeadLetterKind letter_kind(const Original& original) {
     using enum cluster::DeadLetterKind;
     if (original.partial) return Partial;
-    if (original.number != 0) return Queued;
+    if (original.number != 0 && !original.records) return Queued;
     return original.outbound ? Live : Inbound;
 }
 
 }  // namespace
 
-// On a dead-letter topic only a connector can have set the properties. Elsewhere anybody can, so
-// such a message gets one more dead letter, whose mark ends a circle through another broker.
+// On a dead-letter topic the topic alone decides, since a client's copy has lost its properties
+// there. Elsewhere anybody can have set them, so such a message gets one more dead letter, whose
+// mark ends a circle through another broker.
 bool LetterKeeper::may_publish(const Outgoing& letter) const {
     const mqtt::Message& original = letter.original.message;
     if (letter.message.topic.empty() ||
-        front_end_.reads_as_dead_letter(original.topic, original.forward))
+        front_end_.reads_as_dead_letter(original.topic, letter.message.forward))
         return false;
     for (const mqtt::Property& each : mqtt::PropertyView(original.forward)) {
         if (each.id == mqtt::PropertyId::UserProperty && each.text == mqtt::kDeadLetterAgain)

@@ -19,8 +19,7 @@ void PendingLetters::publish(uint64_t token, const Letter& letter) {
     Outgoing outgoing =
         dead_letter_of(letter.message, topic_, session_.info().stream, letter.cause);
     outgoing.token = token;
-    // With its number, a later holder would not get the rest of the message.
-    if (letter.scope != Scope::Whole) outgoing.original.number = 0;
+    outgoing.original.records = letter.scope != Scope::Whole;
     outgoing.original.partial = letter.scope == Scope::RecordsInWhole;
     session_.publish(std::move(outgoing));
 }

@@ -67,7 +67,9 @@ Answer<ExitCode> take_letters(bool redrive, AdminClient& client, const Request& 
                    fmt::format("{} left: {}the time ran out. Repeat the command{}",
                                counted(reply.left(), "dead letter"),
                                redrive ? "the connector's queue has no room, or " : "",
-                               redrive ? " when its lag has fallen" : "")};
+                               redrive ? " when its lag has fallen; a letter larger than "
+                                         "queue.bytes needs a larger queue, or a purge"
+                                       : "")};
 }
 
 std::string skip_line(const v1::ConnectorSkipReply& reply) {

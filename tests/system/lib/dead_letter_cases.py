@@ -95,6 +95,7 @@ class QueueCases:
     def test_a_full_queue_drops_its_oldest_and_a_purge_takes_what_it_names(self):
         self.define(self.strict(), dead_letter_queue={"messages": 3})
         self.publish("in/a", b"1", b"2", b"3", b"4")
+        self.await_status(dead_letters_kept=3, dead_letters_dropped=1)
         self.publisher.publish("in/a", b"live", qos=0)
         self.await_status(dead_letters_kept=3, dead_letters_dropped=2)
         self.assertCountEqual(self.payloads_of_letters(), [b"3", b"4", b"live"])
@@ -155,6 +156,9 @@ class QueueCases:
         self.publish("in/a", b"ON", props=dead.message().props)
         self.await_status("a", dead_letters_kept=3, lag=0)
         self.await_status("b", dead_letters_kept=2, lag=0)
+        self.publish("dead/a", b"ON", props=first.props)
+        self.await_status("b", dead_letters_kept=3, lag=0)
+        self.assertEqual(dead.message().topic, "dead/a")
         self.publish("dead/end", b"end")
         self.assertEqual(dead.message().payload, b"end")
         self.assertEqual(self.letters("c"), [])

@@ -96,7 +96,7 @@ TEST_CASE("a rejected metric becomes a dead letter, and its neighbours are writt
     REQUIRE(scene.letters.size() == 1);
     CHECK(scene.letters[0].message.payload.find('q') != std::string::npos);
     CHECK(scene.letters[0].message.payload.find('p') == std::string::npos);
-    CHECK(scene.letters[0].original.number == 0);
+    CHECK(scene.letters[0].original.records);
     CHECK(scene.next_batch().empty());
     scene.answer_letter();
     const SinkPump::Step step = scene.pump.next(scene.now);

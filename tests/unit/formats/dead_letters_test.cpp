@@ -33,5 +33,30 @@ TEST_CASE("The commands and records of dead letters keep their bytes", "[formats
     CHECK(loaded.dead_letter_of(session, MessageNumber(1)) == 2);
 }
 
+TEST_CASE("A dead letter of some records has the place of its message", "[formats][R-12]") {
+    RecordedShard shard;
+    const SessionId session(1);
+    const auto flat = [](std::string_view payload) {
+        return flatten(sample_message("t", payload, mqtt::QoS::AtLeastOnce));
+    };
+    shard.attach("", "$connector/c/0", std::nullopt);
+    shard.add("", Subscribe{session, Epoch(1), {{"t", mqtt::QoS::AtLeastOnce}}});
+    for (const char* payload : {"first", "second"})
+        shard.add("", Enqueue{flat(payload), {}, {}});
+    shard.add("", KeepDeadLetter{session, Epoch(1), DeadLetterKind::Live, MessageNumber(1), 5, 1000,
+                                 1, "", flat("part of the first")});
+    shard.add("", KeepDeadLetter{session, Epoch(1), DeadLetterKind::Queued, MessageNumber(2), 5,
+                                 1000, 1, "", flat("second")});
+    shard.add("", Detached{session, Epoch(1), DetachHow::Lost, {}, {}});
+    shard.add("", TakeDeadLetters{session, DeadLetterFate::Redrive, 9});
+    std::vector<std::string> queued;
+    const auto note = [&queued](const QueueEntryView& entry) {
+        queued.emplace_back(entry.message.payload);
+        return true;
+    };
+    REQUIRE(shard.state.read_queue(session, {}, 9, 1000, ClusterTime(1000), note).ok());
+    CHECK(queued == std::vector<std::string>{"first", "part of the first", "second"});
+}
+
 }  // namespace
 }  // namespace quorate::cluster::formats
