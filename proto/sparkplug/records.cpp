@@ -1,6 +1,8 @@
 #include "proto/sparkplug/records.h"
 
+#include <set>
 #include <utility>
+#include <vector>
 
 #include <sparkplug_b.pb.h>
 
@@ -22,9 +24,11 @@ class PayloadCompleter {
         metrics.Swap(out.mutable_metrics());
         for (Metric& metric : metrics) {
             complete(metric, nullptr);
+            const std::size_t place = owners_.size();
             Metric& added = *out.add_metrics();
             added.Swap(&metric);
             if (members == Members::Listed) list_members(added, out);
+            owners_.resize(static_cast<std::size_t>(out.metrics_size()), place);
         }
         if (!full()) return {};
         return Error{ErrorCode::InvalidArgument,
@@ -32,6 +36,8 @@ class PayloadCompleter {
                                  kDecodedBytesMax >> 20U)};
     }
     [[nodiscard]] std::size_t untyped() const { return untyped_; }
+    // The place of the instance that a listed member is from. Any other metric has its own.
+    [[nodiscard]] std::size_t owner(std::size_t place) const { return owners_[place]; }
 
   private:
     [[nodiscard]] bool full() const { return added_bytes_ > kDecodedBytesMax; }
@@ -74,6 +80,7 @@ class PayloadCompleter {
     const BirthMetrics* birth_;
     std::size_t added_bytes_ = 0;
     std::size_t untyped_ = 0;
+    std::vector<std::size_t> owners_;
 };
 
 }  // namespace
@@ -90,12 +97,18 @@ Result<Record> to_record(std::string_view payload, const BirthMetrics* birth, Me
 Result<std::string> with_only_metrics(std::string_view payload, const BirthMetrics* birth,
                                       std::span<const std::size_t> places) {
     Payload message;
-    if (Status read = PayloadCompleter(birth).read(payload, Members::Listed, message); !read.ok())
+    PayloadCompleter completer(birth);
+    if (Status read = completer.read(payload, Members::Listed, message); !read.ok())
         return read.error();
     google::protobuf::RepeatedPtrField<Metric> all;
     all.Swap(message.mutable_metrics());
+    const std::set<std::size_t> chosen(places.begin(), places.end());
     for (const std::size_t place : places) {
-        if (std::cmp_less(place, all.size())) *message.add_metrics() = all[static_cast<int>(place)];
+        if (!std::cmp_less(place, all.size())) continue;
+        const std::size_t owner = completer.owner(place);
+        // An instance brings its members along.
+        if (owner == place || !chosen.contains(owner))
+            *message.add_metrics() = all[static_cast<int>(place)];
     }
     return message.SerializeAsString();
 }

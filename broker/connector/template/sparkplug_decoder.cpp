@@ -1,5 +1,6 @@
 #include "broker/connector/template/sparkplug_decoder.h"
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <utility>
@@ -90,6 +91,20 @@ std::optional<sparkplug::BirthMetrics> birth_metrics_of(const Message& message) 
     return std::move(parsed).value();
 }
 
+// Whether `part` also decodes to a record of `message` that is not among `records`, as the instance
+// of a template does to each of its members.
+bool holds_other_records(const Message& part, const Message& message,
+                         std::span<const std::size_t> records) {
+    const auto decoded = decode_sparkplug(part, Decode::SparkplugMetrics);
+    if (!decoded.ok()) return true;
+    std::multiset<std::string_view> further(decoded->begin(), decoded->end());
+    for (const std::size_t record : records)
+        further.extract(std::string_view(message.payload(record)));
+    return std::ranges::any_of(message.documents, [&further](std::string_view document) {
+        return further.contains(document);
+    });
+}
+
 }  // namespace
 
 Result<std::vector<std::string>> decode_sparkplug(const Message& message, Decode how,
@@ -134,7 +149,9 @@ Message with_only_records(const Message& message, std::span<const std::size_t> r
     auto payload =
         sparkplug::with_only_metrics(message.content.payload, birth ? &*birth : nullptr, places);
     // If anything is amiss, the whole message loses nothing.
-    if (payload.ok() && wanted.empty()) out.content.payload = std::move(payload).value();
+    if (!payload.ok() || !wanted.empty()) return out;
+    out.content.payload = std::move(payload).value();
+    if (holds_other_records(out, message, records)) out.content.payload = message.content.payload;
     return out;
 }
 

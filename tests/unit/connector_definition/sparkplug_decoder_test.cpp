@@ -87,5 +87,20 @@ TEST_CASE("the dead letter of some metrics decodes to just these, without a birt
           MetricDocuments{message.documents.at(1), message.documents.at(3)});
 }
 
+TEST_CASE("the dead letter of a template's instance repeats none of its members") {
+    Message message =
+        sparkplug_message(sp::metric(sp::named("good")) +
+                          sp::metric(sp::named("m") + sp::members(sp::metric(sp::named("x")) +
+                                                                  sp::metric(sp::named("y")))));
+    message.documents = metrics_of(message);
+    REQUIRE(message.documents.size() == 4);
+    const Message letter = with_only_records(message, std::array<std::size_t, 3>{1, 2, 3});
+    CHECK(metrics_of(sparkplug_message(letter.content.payload)) ==
+          MetricDocuments(message.documents.begin() + 1, message.documents.end()));
+    // No payload has the instance without its members, so the message stays whole.
+    CHECK(with_only_records(message, std::array<std::size_t, 2>{1, 2}).content.payload ==
+          message.content.payload);
+}
+
 }  // namespace
 }  // namespace quorate::broker::connector
