@@ -48,6 +48,7 @@ TEST_CASE("a queue that has stopped shrinking is compacted once, and then the lo
 TEST_CASE("what a first pass leaves behind is reclaimed on an idle node, a few times") {
     Scene scene;
     CHECK_FALSE(scene.stores(200).compact_state);
+    CHECK_FALSE(scene.next().compact_state);
     CHECK_FALSE(scene.stores(0).compact_state);
     REQUIRE(scene.next().compact_state);
     scene.policy.state_compacted(scene.reading.now, true);
