@@ -101,10 +101,10 @@ class Rig::Peer final : public Link, public ChannelHost {
     }
     void subscribe(SubscribeRequest&& request) override {
         answers.emplace_back([this, id = request.packet_id, entry = request.entries.front()] {
-            const bool refused = mqtt::is_failure(shard_.verdict);
-            if (!refused) shard_.filters.insert(entry.filter);
-            const std::vector codes{refused ? shard_.verdict
-                                            : static_cast<mqtt::ReasonCode>(entry.qos)};
+            const bool failed = mqtt::is_failure(shard_.verdict);
+            if (!failed) shard_.filters.insert(entry.filter);
+            const std::vector codes{failed ? shard_.verdict
+                                           : static_cast<mqtt::ReasonCode>(entry.qos)};
             channel.on_subscribed(id, codes);
         });
     }
