@@ -37,10 +37,13 @@ enum class Feature : uint32_t {
     SharedPayloads = 10,  // a large payload crosses a link once for many sessions
     DeadLetters = 11,     // their commands and records in shards; the newer keys of connectors
     GatewayNotes = 11,    // MQTT-SN: what a client knows and ignores, and who keeps its association
+    SpreadGroups = 12,    // parts of shared groups: their commands, records and routes
+    RouteSelectors = 12,  // a route names the partitions that it leads to; 64 partitions
+    RetainedSurvey = 12,  // one question to each node about retained matches, on links
 };
 
 inline constexpr uint32_t kFirstFeatureLevel = 1;
-inline constexpr uint32_t kFeatureLevel = 11;  // of this build
+inline constexpr uint32_t kFeatureLevel = 12;  // of this build
 
 [[nodiscard]] constexpr bool allows(uint32_t level, Feature feature) {
     return level >= static_cast<uint32_t>(feature);
