@@ -59,6 +59,13 @@ enum class RuleMutant : uint8_t {
     ConnectorOverwritten,  // a connector is changed although its record is not the one that was
                            // read
     PartitionIgnored,      // a session takes the topics of other partitions too
+    SelectorOfFirst,       // a route selects for the first subscriber of its filter only
+    ModulusIgnored,        // selectors are united without a common modulus
+    WiderSelectorEarly,    // SUBACK does not wait for a route that only selects more
+    SelectorNotLoaded,     // the selector of a route that a shard wants is lost in a snapshot
+    SelectorKeptAtAttach,  // a session that gets another partition keeps its routes
+    SelectorsNotAdded,     // routes from before the feature level get no selector
+    SelectorBeforeLevel,   // a route gets a selector that older nodes cannot read
     PromotedForAll,        // a promoted QoS 0 message reaches sessions that had it live
     PromotedOnlyAttached,  // QoS 0 is not promoted for a session that is offline
     ReleaseAllIgnored,     // a Release of packet ID 0 frees nothing

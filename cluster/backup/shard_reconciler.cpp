@@ -100,8 +100,8 @@ Status ShardReconciler::repair(ShardId shard, ShardState& state, storage::StateS
         const Route& route = each.route;
         const GroupId at =
             each.at == WantedRoute::At::Shard ? group_of(each.shard) : kWildcardsGroup;
-        routes_[at].emplace_back(route.filter,
-                                 RouteEntry{route.destination, route.best_qos, route.serial});
+        routes_[at].emplace_back(route.filter, RouteEntry{route.destination, route.best_qos,
+                                                          route.serial, route.selector});
     });
     state.end_entry(batch);
     return store.write(batch);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/base/assert.h"
+#include "proto/base/hash.h"
 
 namespace quorate::cluster {
 
@@ -24,7 +25,8 @@ void DirectoryTable::apply(const DirectoryOp& op) {
             entry.loops &= ~(uint64_t{1} << op.loop.value());
             break;
         case DirectoryOp::Kind::SetRoutes:
-            entry.single = op.shards.size() == 1 && op.groups.empty() && op.nodes.empty();
+            entry.single = op.shards.size() == 1 && op.groups.empty() && op.nodes.empty() &&
+                           op.shards.front().selector.takes_all();
             if (entry.single) {
                 entry.shard = op.shards.front().shard;
                 entry.best_qos = op.shards.front().best_qos;
@@ -43,18 +45,24 @@ void DirectoryTable::apply(const DirectoryOp& op) {
 void DirectoryTable::add(const ShardRoute& route, Destinations& out) {
     const auto same = std::ranges::find(out.shards, route.shard, &ShardRoute::shard);
     if (same == out.shards.end()) {
-        out.shards.push_back(route);
+        out.shards.push_back({route.shard, route.best_qos});
     } else {
         same->best_qos = std::max(same->best_qos, route.best_qos);
     }
 }
 
-void DirectoryTable::add(const Entry& entry, Destinations& out) {
+void DirectoryTable::add(const Entry& entry, std::string_view topic, std::optional<uint64_t>& hash,
+                         Destinations& out) {
     out.loops |= entry.loops;
     if (entry.single) add(ShardRoute{entry.shard, entry.best_qos}, out);
     if (entry.replicated == nullptr) return;
-    for (const ShardRoute& route : entry.replicated->shards)
+    for (const ShardRoute& route : entry.replicated->shards) {
+        if (!route.selector.takes_all()) {
+            if (!hash) hash = hash64(topic);
+            if (!route.selector.takes(*hash)) continue;
+        }
         add(route, out);
+    }
     for (const GroupRoute& route : entry.replicated->groups) {
         if (std::ranges::find(out.groups, route) == out.groups.end()) out.groups.push_back(route);
     }
@@ -64,8 +72,9 @@ void DirectoryTable::add(const Entry& entry, Destinations& out) {
 }
 
 bool DirectoryTable::match(std::string_view topic, Destinations& out, uint32_t steps_max) const {
+    std::optional<uint64_t> hash;
     return tree_.match(
-        topic, [&out](const Entry& entry) { add(entry, out); }, steps_max);
+        topic, [&](const Entry& entry) { add(entry, topic, hash, out); }, steps_max);
 }
 
 }  // namespace quorate::cluster

@@ -12,10 +12,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "cluster/topics/selector.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/filter_tree.h"
 #include "proto/mqtt/types.h"
@@ -27,6 +29,7 @@ inline constexpr std::size_t kLoopsMax = 64;  // bits of a loop mask
 struct ShardRoute {
     ShardId shard;
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
+    Selector selector{};  // a match applies it, so Destinations have none
     bool operator==(const ShardRoute&) const = default;
 };
 
@@ -92,11 +95,13 @@ class DirectoryTable {
         std::unique_ptr<Replicated> replicated;
         ShardId shard;
         mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
-        bool single = false;  // `shard` is the only replicated route
+        bool single = false;  // `shard` is the only replicated route, and takes all topics
         [[nodiscard]] bool empty() const { return loops == 0 && !single && replicated == nullptr; }
     };
     static void add(const ShardRoute& route, Destinations& out);
-    static void add(const Entry& entry, Destinations& out);
+    // `hash`: of the topic, once a selector has needed it.
+    static void add(const Entry& entry, std::string_view topic, std::optional<uint64_t>& hash,
+                    Destinations& out);
 
     mqtt::FilterTree<Entry> tree_;
 };

@@ -33,6 +33,7 @@
 #include "cluster/sessions/queue.h"
 #include "cluster/sessions/queue_limits.h"
 #include "cluster/topics/replay.h"
+#include "cluster/topics/selector.h"
 #include "proto/base/compact_string.h"
 #include "proto/base/compact_vector.h"
 #include "proto/base/heap_optional.h"
@@ -115,6 +116,9 @@ struct SessionFlow {
     // See QueueLimits::partition.
     [[nodiscard]] bool takes(std::string_view topic) const {
         return !limits || limits->partitions == 1 || in_partition(topic);
+    }
+    [[nodiscard]] Selector selector() const {
+        return limits ? Selector::of_partition(limits->partition, limits->partitions) : Selector();
     }
     // See QueueLimits::queue_qos0.
     [[nodiscard]] bool promotes(mqtt::QoS subscribed) const {

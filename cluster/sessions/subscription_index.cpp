@@ -14,6 +14,10 @@ namespace quorate::cluster {
 namespace {
 
 constexpr uint8_t kVersion = 1;
+// The flags of a record. Optional fields follow them, in this order.
+constexpr unsigned kOwedPresent = 1;
+constexpr unsigned kOwedHasSelector = 2;
+constexpr unsigned kOwedFlags = kOwedPresent | kOwedHasSelector;
 
 std::string record_key(const RouteKey& key) {
     return std::string(
@@ -31,7 +35,10 @@ void write_route(RecordWriter& out, const RouteKey& key, const OwedRoute& route)
     out.id(route.wanted);
     out.id(route.made);
     out.u8(static_cast<uint8_t>(route.best_qos));
-    out.u8(route.present ? 1 : 0);
+    const bool selects = !route.selector.takes_all();
+    out.u8(static_cast<uint8_t>((route.present ? kOwedPresent : 0U) |
+                                (selects ? kOwedHasSelector : 0U)));
+    if (selects) route.selector.write(out);
 }
 
 }  // namespace
@@ -56,13 +63,49 @@ void SubscriptionIndex::update(const RouteKey& key, OwedRoute& route, bool prese
     if (!present) best_qos = mqtt::QoS::AtMostOnce;
     const bool known = route.wanted.value() != 0;
     if (known && route.present == present && route.best_qos == best_qos) return;
+    route.present = present;
+    route.best_qos = best_qos;
+    owe(key, route, batch);
+}
+
+void SubscriptionIndex::owe(const RouteKey& key, OwedRoute& route, storage::StateBatch& batch) {
     if (route.made < route.wanted) owed_.erase(route.wanted);
     ++last_serial_;
     route.wanted = last_serial_;
-    route.present = present;
-    route.best_qos = best_qos;
     owed_.emplace(route.wanted, key);
     batch.put_with(record_key(key), [&](RecordWriter& out) { write_route(out, key, route); });
+}
+
+// Only connectors have partitions, so the first other subscriber ends the loop.
+Selector SubscriptionIndex::selector_of(const FilterEntry& entry) const {
+    if (!selectors_ && !mutated(RuleMutant::SelectorBeforeLevel)) return {};
+    std::optional<Selector> all;
+    for (const Hit& hit : entry.subscribers) {
+        const Selector own = hit.session->durable->flow.selector();
+        all = all ? all->united(own) : own;
+        if (all->takes_all() || mutated(RuleMutant::SelectorOfFirst)) break;
+    }
+    return all.value_or(Selector());
+}
+
+void SubscriptionIndex::follow(std::string_view filter, FilterEntry& entry,
+                               storage::StateBatch& batch) {
+    OwedRoute& route = entry.route;
+    const bool present = !entry.subscribers.empty();
+    const mqtt::QoS best_qos = best_of(entry);
+    const Selector selector = selector_of(entry);
+    if (route.present == present && route.best_qos == best_qos && route.selector == selector)
+        return;
+    route.present = present;
+    route.best_qos = best_qos;
+    route.selector = selector;
+    owe({std::string(filter), SessionId()}, route, batch);
+}
+
+void SubscriptionIndex::reselect(const Session& session, storage::StateBatch& batch) {
+    for (const auto& [filter, subscription] : session.durable->subscriptions) {
+        if (subscription.share == 0) follow(filter, *tree_.find(filter), batch);
+    }
 }
 
 const OwedRoute& SubscriptionIndex::add(Session& session, std::string_view filter,
@@ -70,7 +113,7 @@ const OwedRoute& SubscriptionIndex::add(Session& session, std::string_view filte
                                         storage::StateBatch& batch) {
     FilterEntry& entry = tree_.get_or_insert(filter);
     upsert(entry, session, subscription);
-    update({std::string(filter), SessionId()}, entry.route, true, best_of(entry), batch);
+    follow(filter, entry, batch);
     return entry.route;
 }
 
@@ -83,7 +126,7 @@ OwedRoute SubscriptionIndex::remove(const Session& session, std::string_view fil
     if (at == list.end()) return entry->route;
     --entry->per_qos[static_cast<std::size_t>(at->subscription.route_qos())];
     if (!mutated(RuleMutant::UnsubscribeIgnored)) list.erase(at);
-    update({std::string(filter), SessionId()}, entry->route, !list.empty(), best_of(*entry), batch);
+    follow(filter, *entry, batch);
     return entry->route;
 }
 
@@ -180,9 +223,13 @@ Status SubscriptionIndex::load_record(std::string_view key, std::string_view val
     route.made = in.id<RouteSerial>();
     const uint8_t qos = in.u8();
     route.best_qos = static_cast<mqtt::QoS>(qos);
-    route.present = in.u8() == 1;
+    const uint8_t flags = in.u8();
+    route.present = (flags & kOwedPresent) != 0;
+    if ((flags & kOwedHasSelector) != 0) route.selector = Selector::read(in);
+    if (mutated(RuleMutant::SelectorNotLoaded)) route.selector = Selector();
     const bool shared = is_shared(name.filter);
     const bool sane = in.finished() && version == kVersion && qos <= 2 &&
+                      (flags & ~kOwedFlags) == 0 && (!shared || route.selector.takes_all()) &&
                       route.wanted.value() != 0 && route.made <= route.wanted &&
                       route.wanted <= last_serial_ && key == record_key(name) &&
                       mqtt::parse_filter(name.filter) && (shared || name.member.value() == 0);

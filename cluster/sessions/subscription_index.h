@@ -5,8 +5,8 @@
 // and any later leader. Shared subscriptions are no filter here: each member owes its own route to
 // the group's shard, and each group owes one for its filter.
 //
-//   subscribers 0 ─► 1, best QoS changes, 1 ─► 0 :  wanted = next serial, owed
-//   Made(serial)                                 :  made rises; no longer owed when it is wanted
+//   subscribers 0 ─► 1 ─► 0, other best QoS or selector :  wanted = next serial, owed
+//   Made(serial)                                        :  made rises; not owed when it is wanted
 //
 // Thread: the shard's worker. Owner: ShardState.
 // Errors: load answers Corrupt with the key. Spec: rules R-4; MQTT 5 §3.3.4, §3.8.4, §4.8.2.
@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "cluster/sessions/session.h"
+#include "cluster/topics/selector.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 #include "proto/base/sorted_blocks.h"
@@ -47,6 +48,7 @@ struct OwedRoute {
     RouteSerial made;
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     bool present = false;  // false: the route is to be removed
+    Selector selector{};   // of a filter's route: what its subscribers' partitions take
 
     [[nodiscard]] RouteSerial wait_for() const { return made < wanted ? wanted : RouteSerial(); }
 };
@@ -65,6 +67,11 @@ class SubscriptionIndex {
                          const Subscription& subscription, storage::StateBatch& batch);
     // Answers the route as it stands now.
     OwedRoute remove(const Session& session, std::string_view filter, storage::StateBatch& batch);
+    // From now on the routes of filters have selectors, where their subscribers allow it.
+    void use_selectors() { selectors_ = true; }
+    // For when the session's partition has changed, or selectors have come into use: adapts the
+    // routes of its filters.
+    void reselect(const Session& session, storage::StateBatch& batch);
     // A member's or a group's route ("$share/..."): present with this QoS, or to be removed.
     OwedRoute set_shared(const RouteKey& key, bool present, mqtt::QoS best_qos,
                          storage::StateBatch& batch);
@@ -108,6 +115,11 @@ class SubscriptionIndex {
 
     void update(const RouteKey& key, OwedRoute& route, bool present, mqtt::QoS best_qos,
                 storage::StateBatch& batch);
+    // Gives the route, which has changed, the next serial.
+    void owe(const RouteKey& key, OwedRoute& route, storage::StateBatch& batch);
+    // The route of a filter follows its subscribers.
+    void follow(std::string_view filter, FilterEntry& entry, storage::StateBatch& batch);
+    [[nodiscard]] Selector selector_of(const FilterEntry& entry) const;
     static void upsert(FilterEntry& entry, Session& session, const Subscription& subscription);
     static mqtt::QoS best_of(const FilterEntry& entry);
     [[nodiscard]] const OwedRoute* find(const RouteKey& key) const;
@@ -116,6 +128,7 @@ class SubscriptionIndex {
     std::map<RouteKey, OwedRoute> shared_;
     std::map<RouteSerial, RouteKey> owed_;  // wanted and not made
     RouteSerial last_serial_;
+    bool selectors_ = false;
 };
 
 template <typename Visit>

@@ -201,13 +201,22 @@ void write(RecordWriter& out, const OutboxReturn& body) {
     write_entries(out, body.target, body.numbers);
 }
 
+// The flags of a Route. Optional fields follow its serial, in this order.
+constexpr unsigned kRouteRemoves = 1;
+constexpr unsigned kRouteHasWindow = 2;
+constexpr unsigned kRouteHasSelector = 4;
+constexpr unsigned kRouteFlags = kRouteRemoves | kRouteHasWindow | kRouteHasSelector;
+
 void write(RecordWriter& out, const Route& body) {
     out.text(body.filter);
     body.destination.write(out);
     out.u8(static_cast<uint8_t>(body.best_qos));
-    out.u8(static_cast<uint8_t>((body.remove ? 1U : 0U) | (body.window != 0 ? 2U : 0U)));
+    out.u8(static_cast<uint8_t>((body.remove ? kRouteRemoves : 0U) |
+                                (body.window != 0 ? kRouteHasWindow : 0U) |
+                                (body.selector.takes_all() ? 0U : kRouteHasSelector)));
     out.id(body.serial);
     if (body.window != 0) out.u16(body.window);
+    if (!body.selector.takes_all()) body.selector.write(out);
 }
 
 void write(RecordWriter& out, const Made& body) {
@@ -500,11 +509,17 @@ Route read_route(RecordReader& in) {
     body.destination = Destination::read(in);
     body.best_qos = read_qos(in);
     const uint8_t flags = in.u8();
-    body.remove = (flags & 1U) != 0;
+    if ((flags & ~kRouteFlags) != 0) in.fail();
+    body.remove = (flags & kRouteRemoves) != 0;
     body.serial = in.id<RouteSerial>();
-    if (flags < 2) return body;
-    body.window = in.u16();
-    if (flags > 3 || body.window == 0) in.fail();
+    if ((flags & kRouteHasWindow) != 0) {
+        body.window = in.u16();
+        if (body.window == 0) in.fail();
+    }
+    if ((flags & kRouteHasSelector) != 0) {
+        body.selector = Selector::read(in);
+        if (body.destination.kind != DestinationKind::Shard) in.fail();
+    }
     return body;
 }
 

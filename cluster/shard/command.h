@@ -24,6 +24,7 @@
 #include "cluster/shard/shard_limits.h"
 #include "cluster/topics/destination.h"
 #include "cluster/topics/replay.h"
+#include "cluster/topics/selector.h"
 #include "proto/base/ids.h"
 #include "proto/base/result.h"
 #include "proto/mqtt/types.h"
@@ -242,6 +243,7 @@ struct Route {
     bool remove = false;
     RouteSerial serial;   // of the destination's changes: a smaller one changes nothing
     uint16_t window = 0;  // of a Connection; other than 0 it needs Feature::StoredGroups
+    Selector selector{};  // of a Shard; other than all topics it needs Feature::RouteSelectors
 };
 
 struct MadeRoute {

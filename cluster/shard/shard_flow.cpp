@@ -213,7 +213,7 @@ void ShardState::Impl::attach_queue(Session& session, const WaitingAttach& asked
     DurableState& durable = *session.durable;
     SessionFlow& flow = durable.flow;
     if (options_.flow_control) {
-        if (!asked.wakes()) flow.limits = asked.queue_limits;
+        if (!asked.wakes()) set_queue_limits(session, asked.queue_limits);
         // The returning client needs the headroom above its limit, or it would be evicted again.
         trim_evicted(session, UINT64_MAX);
         flow.evicted = false;

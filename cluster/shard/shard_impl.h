@@ -242,6 +242,8 @@ class ShardState::Impl {
     void remove_from_index(Session& session, std::string_view filter,
                            const Subscription& subscription);
     void change_member(const Route& body);
+    void add_selectors();
+    void set_queue_limits(Session& session, const std::optional<QueueLimits>& limits);
     void group_changed(SharedGroup& group);
 
     // In shard_replay.cpp.

@@ -28,6 +28,8 @@ struct ShardLimits {
     bool flow_control = false;
     // The same for Feature::StoredGroups, RetainedFirst and MessageClock.
     bool level9 = false;
+    // The same for Feature::RouteSelectors and SpreadGroups.
+    bool level12 = false;
 
     bool operator==(const ShardLimits&) const = default;
 
@@ -40,7 +42,8 @@ struct ShardLimits {
         out.u64(outbox_entries_max);
         out.u64(retained_max);
         out.u8(static_cast<uint8_t>((shared_handover_on_disconnect ? 1U : 0U) |
-                                    (flow_control ? 2U : 0U) | (level9 ? 4U : 0U)));
+                                    (flow_control ? 2U : 0U) | (level9 ? 4U : 0U) |
+                                    (level12 ? 8U : 0U)));
     }
 
     [[nodiscard]] static ShardLimits read(RecordReader& in) {
@@ -58,10 +61,11 @@ struct ShardLimits {
         limits.subscriptions_max = in.u32();
         limits.outbox_entries_max = in.u64();
         limits.retained_max = in.u64();
-        const uint8_t flags = up_to(7);
+        const uint8_t flags = up_to(15);
         limits.shared_handover_on_disconnect = (flags & 1U) != 0;
         limits.flow_control = (flags & 2U) != 0;
         limits.level9 = (flags & 4U) != 0;
+        limits.level12 = (flags & 8U) != 0;
         return limits;
     }
 };

@@ -373,6 +373,7 @@ WantedRoute wanted_route(const ShardState::Identity& self, const RouteKey& key,
     wanted.route.best_qos = owed.best_qos;
     wanted.route.remove = !owed.present;
     wanted.route.serial = owed.wanted;
+    wanted.route.selector = owed.selector;
     const auto group = shared_group_of(key.filter);
     if (group && key.member.value() != 0) {
         wanted.shard = shard_of_group(*group, self.layout);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/mutants.h"
 #include "cluster/shard/shard_impl.h"
 #include "cluster/topics/route_records.h"
 #include "cluster/topics/state_key.h"
@@ -49,6 +50,7 @@ ShardState::Impl::Impl(const Identity& identity, const ShardOptions& options)
     ASSERT(identity.layout.shards > 0, "a layout without shards");
     sessions_.set_first_number(MessageNumber(options.first_number));
     if (options.level9) outbox_.reserve_room();
+    if (options.level12) subscriptions_.use_selectors();
     if (options.users != nullptr) options.users->shards_changed(1);
 }
 
@@ -309,11 +311,13 @@ void ShardState::Impl::on(const Void& body) {
 void ShardState::Impl::on(const SetLimits& body) {
     // By a leader that had not yet heard of the feature level.
     if ((options_.flow_control && !body.limits.flow_control) ||
-        (options_.level9 && !body.limits.level9))
+        (options_.level9 && !body.limits.level9) || (options_.level12 && !body.limits.level12))
         return answer(AnswerCode::StaleEpoch);
     const bool begins = body.limits.flow_control && !options_.flow_control;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, false); });
+    const bool selectors_begin = body.limits.level12 && !options_.level12;
     obey(body.limits);
+    if (selectors_begin && !mutated(RuleMutant::SelectorsNotAdded)) add_selectors();
     if (begins) flow_control_since_ = now_;
     if (begins) sessions_.for_each([this](const Session& each) { count_offline(each, true); });
     batch_->put_with(StateKey(Family::Limits).view(), [this, &body](RecordWriter& out) {
@@ -346,6 +350,7 @@ void ShardState::Impl::obey(const ShardLimits& limits) {
     static_cast<ShardLimits&>(options_) = limits;
     outbox_.set_entries_max(limits.outbox_entries_max);
     if (limits.level9) outbox_.reserve_room();
+    if (limits.level12) subscriptions_.use_selectors();
     retained_.set_topics_max(limits.retained_max);
 }
 
@@ -486,9 +491,7 @@ uint64_t ShardState::Impl::digest() const {
     if (clock_.term != Term()) clock_.write(out);
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {
         out.text(filter);
-        route.destination.write(out);
-        out.u8(static_cast<uint8_t>(route.best_qos));
-        out.id(route.serial);
+        route.write(out);
     });
     const auto next = timers_.next();
     out.u64(next ? next->value() : 0);

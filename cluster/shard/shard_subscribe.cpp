@@ -125,11 +125,15 @@ RequestedSubscription ShardState::Impl::subscribe(Session& session,
     } else {
         subscription.may_sleep = durable.gateway != nullptr;
         const RouteSerial before = subscriptions_.last_serial();
+        const bool same_qos =
+            mutated(RuleMutant::WiderSelectorEarly) &&
+            subscriptions_.route({std::string(request.filter), SessionId()}).best_qos >=
+                request.qos;
         const OwedRoute& route = subscriptions_.add(session, request.filter, subscription, *batch_);
         result.code = static_cast<mqtt::ReasonCode>(request.qos);
         result.wait_for = route.wait_for();
         const bool early = mutated(RuleMutant::SubackEarly) && route.wanted <= before;
-        if (early) result.wait_for = RouteSerial();
+        if (early || same_qos) result.wait_for = RouteSerial();
     }
     if (result.is_new) ++subscription_count_;
     durable.subscriptions[request.filter] = subscription;
@@ -218,6 +222,26 @@ void ShardState::Impl::remove_from_index(Session& session, std::string_view filt
                                                             false, mqtt::QoS::AtMostOnce, *batch_)
                                 : subscriptions_.remove(session, filter, *batch_);
     if (route.wait_for().value() != 0) actions_->routes_wanted = true;
+}
+
+// To the routes that were made below Feature::RouteSelectors.
+void ShardState::Impl::add_selectors() {
+    for (const Session* session : sessions_.ordered(SessionId(), sessions_.size())) {
+        if (!session->durable || session->durable->flow.selector().takes_all()) continue;
+        subscriptions_.reselect(*session, *batch_);
+        actions_->routes_wanted = true;
+    }
+}
+
+// CONNACK does not wait for the routes of another partition; the next SUBACK of each filter does.
+void ShardState::Impl::set_queue_limits(Session& session,
+                                        const std::optional<QueueLimits>& limits) {
+    SessionFlow& flow = session.durable->flow;
+    const Selector before = flow.selector();
+    flow.limits = limits;
+    if (flow.selector() == before || mutated(RuleMutant::SelectorKeptAtAttach)) return;
+    subscriptions_.reselect(session, *batch_);
+    actions_->routes_wanted = true;
 }
 
 // With flow control a quarter, which keeps a replay below the threshold of pacing.
@@ -354,14 +378,14 @@ void ShardState::Impl::on(const Route& body) {
         change_member(body);
         return;
     }
-    const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
-                             body.serial};
+    const RouteChange change{body.filter, body.destination, body.best_qos,
+                             body.remove, body.serial,      body.selector};
     if (routes_.change(change)) {
         actions_->topics_changed = true;
         if (body.remove) {
             remove_route(*batch_, body.filter, body.destination);
         } else {
-            put_route(*batch_, body.filter, {body.destination, body.best_qos, body.serial});
+            put_route(*batch_, body.filter, change.entry());
         }
     }
     answer(AnswerCode::Applied, RouteResult{});

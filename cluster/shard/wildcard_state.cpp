@@ -63,14 +63,14 @@ AnswerCode WildcardState::route(const Route& body, storage::StateBatch& batch, A
     if (kind == DestinationKind::Node && producers_.down(body.destination.node)) {
         return AnswerCode::Fenced;
     }
-    const RouteChange change{body.filter, body.destination, body.best_qos, body.remove,
-                             body.serial};
+    const RouteChange change{body.filter, body.destination, body.best_qos,
+                             body.remove, body.serial,      body.selector};
     if (!routes_.change(change)) return AnswerCode::Applied;
     actions.topics_changed = true;
     if (body.remove) {
         remove_route(batch, body.filter, body.destination);
     } else {
-        put_route(batch, body.filter, {body.destination, body.best_qos, body.serial});
+        put_route(batch, body.filter, change.entry());
     }
     return AnswerCode::Applied;
 }
@@ -99,9 +99,7 @@ uint64_t WildcardState::digest() const {
     out.u64(producers_.digest());
     routes_.for_each([&out](std::string_view filter, const RouteEntry& route) {
         out.text(filter);
-        route.destination.write(out);
-        out.u8(static_cast<uint8_t>(route.best_qos));
-        out.id(route.serial);
+        route.write(out);
     });
     return hash64(bytes);
 }

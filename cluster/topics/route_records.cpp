@@ -25,9 +25,7 @@ void put_route(storage::StateBatch& batch, std::string_view filter, const RouteE
     batch.put_with(route_key(filter, entry.destination), [&](RecordWriter& out) {
         out.u8(kVersion);
         out.text(filter);
-        entry.destination.write(out);
-        out.u8(static_cast<uint8_t>(entry.best_qos));
-        out.id(entry.serial);
+        entry.write(out);
     });
 }
 
@@ -40,14 +38,13 @@ Status load_route(std::string_view key, std::string_view value, RouteTable& tabl
     RecordReader in(value);
     const uint8_t version = in.u8();
     const std::string_view filter = in.text();
-    const Destination destination = Destination::read(in);
-    const uint8_t qos = in.u8();
-    const auto serial = in.id<RouteSerial>();
-    if (!in.finished() || version != kVersion || qos > 2 || !mqtt::valid_topic_filter(filter) ||
-        serial.value() == 0) {
+    const RouteEntry entry = RouteEntry::read(in);
+    if (!in.finished() || version != kVersion || !mqtt::valid_topic_filter(filter) ||
+        entry.serial.value() == 0) {
         return corrupt_record("route", key);
     }
-    if (!table.change({filter, destination, static_cast<mqtt::QoS>(qos), false, serial})) {
+    if (!table.change(
+            {filter, entry.destination, entry.best_qos, false, entry.serial, entry.selector})) {
         return corrupt_record("route", key);
     }
     return {};

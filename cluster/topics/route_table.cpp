@@ -7,6 +7,39 @@
 
 namespace quorate::cluster {
 
+namespace {
+
+// Optional fields end an entry, behind a byte that says which. Without any, that byte is left out.
+constexpr unsigned kEntryHasSelector = 1;
+
+}  // namespace
+
+void RouteEntry::write(RecordWriter& out) const {
+    destination.write(out);
+    out.u8(static_cast<uint8_t>(best_qos));
+    out.id(serial);
+    const unsigned fields = selector.takes_all() ? 0U : kEntryHasSelector;
+    if (fields != 0) out.u8(static_cast<uint8_t>(fields));
+    if ((fields & kEntryHasSelector) != 0) selector.write(out);
+}
+
+RouteEntry RouteEntry::read(RecordReader& in) {
+    RouteEntry entry;
+    entry.destination = Destination::read(in);
+    const uint8_t qos = in.u8();
+    if (qos > 2) in.fail();
+    entry.best_qos = static_cast<mqtt::QoS>(qos);
+    entry.serial = in.id<RouteSerial>();
+    if (in.finished()) return entry;
+    const unsigned fields = in.u8();
+    if (fields == 0 || fields > kEntryHasSelector) in.fail();
+    if ((fields & kEntryHasSelector) != 0) {
+        entry.selector = Selector::read(in);
+        if (entry.destination.kind != DestinationKind::Shard) in.fail();
+    }
+    return entry;
+}
+
 std::optional<RouteSerial> RouteTable::Routes::serial_of(const Destination& destination) const {
     if (single_ && destination == Destination::to_shard(shard_)) return serial_;
     const auto* at = std::ranges::lower_bound(entries_, destination, {}, &RouteEntry::destination);
@@ -17,7 +50,8 @@ std::optional<RouteSerial> RouteTable::Routes::serial_of(const Destination& dest
 void RouteTable::Routes::set(RouteEntry entry) {
     if (single_ && entry.destination != Destination::to_shard(shard_))
         entries_.push_back({Destination::to_shard(shard_), best_qos_, serial_});
-    single_ = entries_.empty() && entry.destination.kind == DestinationKind::Shard;
+    single_ = entries_.empty() && entry.destination.kind == DestinationKind::Shard &&
+              entry.selector.takes_all();
     if (single_) {
         shard_ = entry.destination.shard;
         best_qos_ = entry.best_qos;
@@ -61,7 +95,7 @@ bool RouteTable::change(const RouteChange& change) {
         if (routes->empty()) tree_.erase(change.filter);
         return true;
     }
-    routes->set({change.destination, change.best_qos, change.serial});
+    routes->set(change.entry());
     if (found) return true;
     if (node) by_node_[change.destination.node].emplace(change.filter);
     ++size_;

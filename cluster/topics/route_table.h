@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cluster/topics/destination.h"
+#include "cluster/topics/selector.h"
 #include "proto/base/compact_vector.h"
 #include "proto/base/ids.h"
 #include "proto/mqtt/filter_tree.h"
@@ -26,7 +27,12 @@ namespace quorate::cluster {
 struct RouteEntry {
     Destination destination;
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
-    RouteSerial serial;  // of the destination's changes; an older change never beats a newer one
+    RouteSerial serial;   // of the destination's changes; an older change never beats a newer one
+    Selector selector{};  // of a Shard
+
+    // As in its record, and in digests.
+    void write(RecordWriter& out) const;
+    [[nodiscard]] static RouteEntry read(RecordReader& in);
 };
 
 struct RouteChange {
@@ -35,6 +41,9 @@ struct RouteChange {
     mqtt::QoS best_qos = mqtt::QoS::AtMostOnce;
     bool remove = false;
     RouteSerial serial;
+    Selector selector{};
+
+    [[nodiscard]] RouteEntry entry() const { return {destination, best_qos, serial, selector}; }
 };
 
 class RouteTable {
@@ -67,7 +76,7 @@ class RouteTable {
     [[nodiscard]] std::vector<RouteEntry> routes_of(std::string_view filter) const;
 
   private:
-    // Of one filter. Most have a single route, to a shard, which takes no allocation.
+    // Of one filter. Most have a single route, to a whole shard, which takes no allocation.
     class Routes {
       public:
         // In order of destination.

@@ -214,7 +214,7 @@ DirectoryOp GroupRunnerBase::directory_op(std::string_view filter,
     for (const RouteEntry& route : routes) {
         switch (route.destination.kind) {
             case DestinationKind::Shard:
-                op.shards.push_back({route.destination.shard, route.best_qos});
+                op.shards.push_back({route.destination.shard, route.best_qos, route.selector});
                 break;
             case DestinationKind::Group:
                 op.groups.push_back({route.destination.shard, route.destination.group});

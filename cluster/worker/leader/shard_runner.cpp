@@ -486,13 +486,13 @@ void ShardRunner::report_done() {
 }
 
 bool ShardRunner::has_work() const {
-    const bool awaits_level = options_.flow_control && !limits_.level9;
+    const bool awaits_level = options_.flow_control && !limits_.level12;
     return leading() && (awaits_level || !gate_.open() || !shared_.idle() || !feed_.idle() ||
                          outbox_.has_work());
 }
 
 void ShardRunner::work() {
-    if (options_.flow_control && !limits_.level9 && wanted_limits() != limits_) {
+    if (options_.flow_control && !limits_.level12 && wanted_limits() != limits_) {
         propose_limits();
         set_clock();
         presence_dirty_ = true;
@@ -724,6 +724,8 @@ ShardLimits ShardRunner::wanted_limits() const {
     ShardLimits wanted = options_;
     wanted.level9 =
         wanted.flow_control && (limits_.level9 || services_.mode().has(Feature::StoredGroups));
+    wanted.level12 =
+        wanted.level9 && (limits_.level12 || services_.mode().has(Feature::RouteSelectors));
     return wanted;
 }
 
